@@ -25,3 +25,7 @@ training:
 
 encoding:
   preset: dense-f32
+
+# A running mean of versions, for ./anabranch model export --version average.
+average:
+  decay: 0.85

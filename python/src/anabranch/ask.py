@@ -39,6 +39,9 @@ class Ask:
     extra: what the federation's configuration says to loops of this kind, as text
     folder: empty at the beginning of a round's training, kept if the process is killed within it, and
         deleted at its end: for checkpoints of your own
+    micro_batch_size: the most samples that fit through the model at once; below batch_size, add up the
+        gradients of a batch's parts before each step
+    mask_absent_labels: whether logits of labels that this client does not have are to count 0 in its loss
     """
 
     round: int
@@ -57,6 +60,8 @@ class Ask:
     folder: pathlib.Path
     _adjust: Adjust | None = dataclasses.field(default=None, repr=False)
     _tell: Callable[[int, int], None] = dataclasses.field(default=lambda done, of: None, repr=False)
+    micro_batch_size: int = dataclasses.field(default=1, kw_only=True)
+    mask_absent_labels: bool = dataclasses.field(default=False, kw_only=True)
 
     def each_epoch(self, *state: Any) -> Iterator[int]:
         """Counts the epochs from 0, and goes on behind the last whole one if the process was killed.

@@ -155,7 +155,9 @@ class Auditor:
         old = self.model[index, self.versions(report, segment)[0]]
         scale = "bufferScale" if segment["role"] == "BUFFER" else "scale"
         sent = [(c["weight"], c[scale], self.updates[answer(report, c)][index])
-                for c in report["contributions"]]
+                for c in report["contributions"] if index in self.updates[answer(report, c)]]
+        if not sent:  # it is in nobody's span
+            return old
         one = sent[0][2]  # all have its reference and its transform
         transform = Transform(one["transform"], self.manifest, segment)
         n = transform.coefficients

@@ -12,6 +12,7 @@ from anabranch.innovation import innovation, is_asked
 from anabranch.invitation import Invitation
 from anabranch.records import Fields
 from anabranch.schedule import Backoff, CheckIns
+from anabranch.spans import within
 from anabranch.state import State
 from anabranch.topics import RING, Receipts, Topics, Vector
 from anabranch.uplink import Uplink
@@ -59,7 +60,8 @@ class Client:
     """Takes part. What fails for a while is taken up where it stood."""
 
     def __init__(self, invitation: Invitation, topics: Topics, state: State, trainer: Trainer,
-                 listener: Listener) -> None:
+                 listener: Listener, memory: int = 0) -> None:
+        self.memory = memory  # bytes that it gives to training, 0 where it does not say
         self.me, self.topics, self.state = invitation.client, topics, state
         self.trainer, self.listener = trainer, listener
         self.uplink = Uplink(invitation, topics.cluster, topics.records)
@@ -120,7 +122,7 @@ class Client:
     def check_in(self, status: str = "READY") -> None:
         """Says that this client takes part, or leaves."""
         check_in = {"clientId": self.me, "session": self.state.session, "status": status,
-                    "samples": self.state.samples, "memoryBytes": 0, "agent": AGENT}
+                    "samples": self.state.samples, "memoryBytes": self.memory, "agent": AGENT}
         if status == "LEAVING":
             self.uplink.leave(check_in)
             return
@@ -157,6 +159,7 @@ class Client:
             return self.me in plan["cohort"]
         share = samples if draw["share"] == "SAMPLES" else 1
         return (self._older is not None and plan["planId"] != self._older
+                and not 0 < self.memory < plan["assignment"]["requiredMemoryBytes"]
                 and samples >= draw["minSamples"] and ticket(plan["seed"], self.me, share) <= draw["limit"])
 
     def _listed(self, receipts: Fields) -> str | None:
@@ -284,11 +287,12 @@ class Client:
     def _train(self, announcement: Fields) -> None:
         """Trains, and writes the update; none if the round is sat out."""
         plan, manifest = announcement["plan"], self.manifest(announcement)
-        assignment = plan["assignment"]
-        received = self.bring_up_to_date(announcement, assignment["trainBlocks"] + assignment["holdBlocks"])
-        encoder = UpdateEncoder(self.me, plan, manifest)
         try:
-            trained = self.trainer.train(announcement, manifest, received, encoder)
+            plan = within(plan, manifest, self.memory)
+            needed = plan["assignment"]["trainBlocks"] + plan["assignment"]["holdBlocks"]
+            received = self.bring_up_to_date(announcement, needed)
+            encoder = UpdateEncoder(self.me, plan, manifest)
+            trained = self.trainer.train({**announcement, "plan": plan}, manifest, received, encoder)
         except SitOut as reason:
             self._sat_out = plan["planId"]
             self.listener.say(f"round {plan['round']} is sat out: {reason}")

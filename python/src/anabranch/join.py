@@ -15,6 +15,7 @@ from anabranch.model import Array, Model, model_of
 from anabranch.records import Fields
 from anabranch.schedule import Backoff
 from anabranch.score import Score, verdict
+from anabranch.spans import bytes_of
 from anabranch.state import State, default_folder
 from anabranch.topics import Topics
 from anabranch.training import Fit, Training
@@ -56,7 +57,8 @@ class Result:
 
 def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, data: Any = None,
          test: Any = None, samples: int | None = None, alone: bool = True, rounds: int | None = None,
-         state: str | os.PathLike[str] | None = None, quiet: bool = False) -> Result:
+         state: str | os.PathLike[str] | None = None, quiet: bool = False,
+         memory: int | str | None = None) -> Result:
     """Takes part in a federation until it is finished.
 
         result = anabranch.join("hospital-1.invite", Readmission(), fit, test=(x_test, y_test))
@@ -76,6 +78,9 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
     state: folder of what is to survive a crash. Whoever calls `join` again with it goes on where it stood,
         inside a round too if fit uses Ask.each_epoch
     quiet: prints nothing
+    memory: what training may take beside the copies of the weights that are sent and received, such as
+        "200mb": only the blocks that fit get gradients, see `example` of publish. Nothing is trained alone
+        then, since that would be the whole model
 
     Ctrl-C leaves the federation in order, and returns. AnabranchError says what somebody has to mend.
     """
@@ -86,11 +91,13 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
         raise AnabranchError("fit has to be a function: def fit(model, ask)")
     if samples is not None and samples < 1:
         raise AnabranchError(f"samples is {samples}: nobody can take part without any")
-    console, ours = Console(quiet), model_of(model)
+    console, ours, limit = Console(quiet), model_of(model), bytes_of(memory)
     if data is not None:
         given = data if isinstance(data, (tuple, list)) else (data,)
         samples = samples or (len(given[0]) if given and hasattr(given[0], "__len__") else None)
         fit = behind_ask(fit, given)
+    if limit and not samples:
+        raise AnabranchError("with `memory`, give `data` or `samples`: counting would train the whole model")
     folder = pathlib.Path(state) if state else default_folder(invited.federation, invited.client)
     kept = State(folder, invited.federation, invited.client)
     try:
@@ -100,14 +107,14 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
             training.score()  # what does not work is to be seen now, and not by others who wait
         kept.samples = samples or kept.samples or count_samples(training, initial, kept)
         kept.save()
-        client = Client(invited, Topics(invited), kept, training, console)
+        client = Client(invited, Topics(invited), kept, training, console, limit)
         try:
             finished = take_part(client, training, console, rounds)
         finally:
             client.close()
         together = None if test is None else training.score()
         baseline = None
-        if alone and finished and together and kept.rounds and training.asked:
+        if alone and not limit and finished and together and kept.rounds and training.asked:
             baseline = train_alone(ours, training, initial, kept, console)
         return Result(model, kept.rounds, together, baseline, console.rounds, finished)
     finally:

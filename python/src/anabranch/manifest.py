@@ -11,18 +11,20 @@ import numpy as np
 from anabranch.errors import AnabranchError
 from anabranch.model import FLOATS, Array, Arrays, Model
 from anabranch.records import Fields
+from anabranch.spans import blocks_of
 from anabranch.topics import Vector
 
 LONGEST = 131_072  # elements of a segment
 ROLES = "PARAMETER", "BUFFER"
 
 
-def manifest_of(model: Model, local: Collection[str], ring: int) -> Fields:
+def manifest_of(model: Model, local: Collection[str], ring: int, divided: bool = False) -> Fields:
     """A manifest of one block, as ./anabranch model init --from makes it of the same tensors.
 
     What is not floating point, such as counters of batches, stays with the clients.
     local: names of more tensors that do; * stands for any characters
     ring: versions that stay on the model topic
+    divided: whether the module's children are blocks of their own instead
     """
     arrays, types, buffers = model.read(), model.types(), model.buffers()
     aliases = {name: [alias for alias, first in model.aliases().items() if first == name] for name in arrays}
@@ -31,27 +33,32 @@ def manifest_of(model: Model, local: Collection[str], ring: int) -> Fields:
             raise AnabranchError(f"no tensor is called {pattern!r}, the model has {some(arrays)}")
     roles = {name: "LOCAL" if types[name] not in FLOATS or any(fnmatch.fnmatchcase(name, p) for p in local)
              else "BUFFER" if name in buffers else "PARAMETER" for name in arrays}
-    tensors: list[Fields] = []
-    segments: list[Fields] = []
-    end = 0
-    for role in ROLES:
-        placed = []
-        for name in (name for name in arrays if roles[name] == role):
-            shape = list(arrays[name].shape)
-            placed.append({"name": name, "shape": shape, "role": role, "offset": end,
-                           "dtype": FLOATS[types[name]], "aliases": aliases[name]})
-            end += math.prod(shape)
-        for begin, length in cuts(placed):
-            segments.append({"index": len(segments), "block": 0, "role": role, "offset": begin,
-                             "length": length})
-        tensors += placed
-    if not segments:
+    travelling = [name for name in arrays if roles[name] != "LOCAL"]
+    if not travelling:
         raise AnabranchError("the model has no tensor that could be trained together")
-    tensors += [{"name": name, "shape": list(arrays[name].shape), "role": "LOCAL", "offset": -1,
-                 "dtype": FLOATS.get(types[name], ""), "aliases": aliases[name]}
-                for name in arrays if roles[name] == "LOCAL"]
+
+    def tensor(name: str, offset: int) -> Fields:
+        return {"name": name, "shape": list(arrays[name].shape), "role": roles[name], "offset": offset,
+                "dtype": FLOATS.get(types[name], ""), "aliases": aliases[name]}
+
+    blocks: list[Fields] = []
+    segments: list[Fields] = []
+    for block, names in (blocks_of(travelling) if divided else {"model": travelling}).items():
+        tensors: list[Fields] = []
+        end = 0
+        for role in ROLES:
+            placed = []
+            for name in (name for name in names if roles[name] == role):
+                placed.append(tensor(name, end))
+                end += arrays[name].size
+            for begin, length in cuts(placed):
+                segments.append({"index": len(segments), "block": len(blocks), "role": role, "offset": begin,
+                                 "length": length})
+            tensors += placed
+        blocks.append({"index": len(blocks), "name": block, "tensors": tensors})
+    blocks[-1]["tensors"] += [tensor(name, -1) for name in arrays if roles[name] == "LOCAL"]
     return {"architecture": type(model.module).__name__, "settings": {}, "ring": ring, "stages": [],
-            "blocks": [{"index": 0, "name": "model", "tensors": tensors}], "segments": segments}
+            "spans": [], "blocks": blocks, "segments": segments}
 
 
 def cuts(tensors: list[Fields]) -> Iterator[tuple[int, int]]:

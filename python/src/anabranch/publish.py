@@ -14,6 +14,7 @@ from anabranch.errors import AnabranchError
 from anabranch.invitation import Invitation, invitation
 from anabranch.manifest import Layout, manifest_of
 from anabranch.model import model_of
+from anabranch.spans import costs
 from anabranch.topics import Topics, digest_of
 
 UNDER_WAY = 16 << 20  # bytes that the producer has at a time
@@ -21,7 +22,7 @@ VISIBLE = 15  # seconds
 
 
 def publish(model: Any, where: str | os.PathLike[str] | Invitation, *, local: Collection[str] = (),
-            ring: int = 4) -> None:
+            ring: int = 4, example: Any = None, micro_batches: bool = False) -> None:
     """Makes a model the first version of a federation's: for its operator, once, before the job begins.
 
         anabranch.publish(Readmission(), anabranch.Invitation("readmission", ["localhost:9092"]))
@@ -30,15 +31,20 @@ def publish(model: Any, where: str | os.PathLike[str] | Invitation, *, local: Co
     where: the federation, with the rights of an operator. Its topics have to be there
     local: names of tensors that stay with each client, such as ["head.*"]; these may have other shapes there
     ring: versions that stay on the model topic: model.ring of the configuration
+    example: a batch of a module's inputs, two samples or more. With it the memory of training is measured,
+        and clients that say how much they have train all that fits; none of its values is published
+    micro_batches: whether the clients' loops take no more than Ask.micro_batch_size samples at once
     """
     topics = Topics(invitation(where))
     ours = model_of(model)
-    manifest = manifest_of(ours, local, ring)
-    vectors = Layout(manifest, ours, topics.federation).vectors(ours.read(), [0])
-    if not np.isfinite(vectors[0]).all():
+    manifest = manifest_of(ours, local, ring, divided=example is not None)
+    if example is not None:
+        manifest["spans"] = costs(ours, manifest, example, micro_batches)
+    vectors = Layout(manifest, ours, topics.federation).vectors(ours.read(), range(len(manifest["blocks"])))
+    if not all(np.isfinite(vector).all() for vector in vectors.values()):
         raise AnabranchError("the model has values that are not finite: no federation can begin with it")
     name, now, encode = topics.name, int(time.time() * 1000), topics.records.encode
-    size = vectors[0].nbytes
+    size = sum(vector.nbytes for vector in vectors.values())
     producer = topics.cluster.producer(**{
         "transactional.id": f"anabranch-{topics.federation}-init", "message.timeout.ms": 60_000,
         "socket.timeout.ms": 60_000,
@@ -51,12 +57,12 @@ def publish(model: Any, where: str | os.PathLike[str] | Invitation, *, local: Co
         raw, under_way = encode("ModelManifest", manifest), 0
         producer.produce(name("model"), raw, b"manifest", partition=0, timestamp=now)
         for segment in manifest["segments"]:
-            index, begin = segment["index"], segment["offset"]
-            values = vectors[0][begin:begin + segment["length"]].tobytes()
+            block, index, begin = segment["block"], segment["index"], segment["offset"]
+            values = vectors[block][begin:begin + segment["length"]].tobytes()
             producer.produce(
                 name("model"), encode("ModelSegment", {
-                    "block": 0, "segment": index, "version": 0, "values": values}),
-                f"0/{index}/0".encode(), partition=index % partitions, timestamp=now)
+                    "block": block, "segment": index, "version": 0, "values": values}),
+                f"{block}/{index}/0".encode(), partition=index % partitions, timestamp=now)
             under_way += len(values)
             if under_way > UNDER_WAY:
                 producer.flush()
@@ -64,8 +70,9 @@ def publish(model: Any, where: str | os.PathLike[str] | Invitation, *, local: Co
         producer.produce(name("plans"), encode("Announcement", {
             "federation": topics.federation, "incarnation": 0, "sequence": 0, "modelVersion": 0,
             "manifest": hashlib.sha256(raw).digest(),
-            "blocks": [{"block": 0, "version": 0, "issued": 0, "publishedAt": now, "snapshot": None,
-                        "digest": digest_of(vectors[0], manifest["segments"])}],
+            "blocks": [{"block": block, "version": 0, "issued": 0, "publishedAt": now, "snapshot": None,
+                        "digest": digest_of(vector, [s for s in manifest["segments"] if s["block"] == block])}
+                       for block, vector in vectors.items()],
             "state": "RUNNING", "stateReason": "", "plan": None, "receipts": None}),
             b"announcement/0", partition=0, timestamp=now)
         producer.commit_transaction(60)

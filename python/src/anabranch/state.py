@@ -262,7 +262,8 @@ class State:
     def training(self, announcement: Fields) -> pathlib.Path:
         """The folder of this plan's training: empty, or as it was when the process ended in it."""
         # The same plan on other weights is that of a federation that was begun anew.
-        task = f"{announcement['plan']['planId']} {self.samples} " + " ".join(
+        plan = announcement["plan"]
+        task = f"{plan['planId']} {self.samples} {plan['assignment']['trainBlocks']} " + " ".join(
             block["digest"].hex() for block in announcement["blocks"])
         return self.task_folder(task)
 

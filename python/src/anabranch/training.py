@@ -60,7 +60,8 @@ class Training:
         blocks = plan["assignment"]["trainBlocks"]
         self.receive(received)
         began = self.model.read()  # in the model's own precision
-        trained = frozenset(name for name, block in layout.block.items() if block in blocks)
+        # What stays with this client is in no block, and is always its own to train.
+        trained = frozenset(name for name in began if layout.block.get(name, blocks[0]) in blocks)
 
         proximal = np.float32(plan["training"]["proximal"])
 
@@ -70,7 +71,7 @@ class Training:
                 gradients = {name: kept.get(name, array) for name, array in gradients.items()}
             if proximal:
                 now = self.model.read(gradients)
-                gradients = {name: array + proximal * (now[name] - began[name])
+                gradients = {name: array + proximal * (now[name] - began[name]) * (name in layout.block)
                              for name, array in gradients.items()}
             return gradients
 
@@ -117,7 +118,9 @@ class Training:
         ask = Ask(round_, math.ceil(steps / of_epoch), asked["batchSize"], asked["learningRate"],
                   asked["momentum"], asked["proximal"], steps, trained, asked["stage"], asked["lambda"],
                   asked["gamma"], seed % 2**63, asked["extra"], folder, adjust,
-                  lambda done, of: self._console.progress(what, done, of))
+                  lambda done, of: self._console.progress(what, done, of),
+                  micro_batch_size=asked.get("microBatchSize") or asked["batchSize"],
+                  mask_absent_labels=asked.get("maskAbsentLabels", False))
         self._console.now(what)
         start = time.perf_counter()
         with self.model.training(trained, adjust):

@@ -93,13 +93,6 @@ final class ClientCommand implements Callable<Integer> {
   private double heldOut;
 
   @Option(
-      names = "--mask-absent-labels",
-      description =
-          "leaves alone what the received model knows of labels that this client has no samples of:"
-              + " their logits count 0 in its loss")
-  private boolean masked;
-
-  @Option(
       names = "--memory",
       paramLabel = "SIZE",
       defaultValue = "0b",
@@ -155,7 +148,7 @@ final class ClientCommand implements Callable<Integer> {
     LocalData samples = samples(config.seed());
     String servers = settings.connection().bootstrapServers();
     ClientLog log = new ClientLog(servers, spec.commandLine().getOut());
-    TorchTrainer trainer = masked ? TorchTrainer.maskingAbsentLabels() : new TorchTrainer();
+    TorchTrainer trainer = new TorchTrainer();
     try (Participant participant = new Participant(settings, trainer.on(samples), log)) {
       Runtime.getRuntime().addShutdownHook(new Thread(participant::close, "leave-federation"));
       log.begin(settings);

@@ -2,12 +2,15 @@
 package anabranch.cli;
 
 import anabranch.job.config.ConfigException;
+import anabranch.job.config.ConfigWarnings;
 import anabranch.job.config.FederationConfig;
 import java.nio.file.Path;
 import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Parameters;
 import picocli.CommandLine.Spec;
 
@@ -24,12 +27,33 @@ final class ConfigCheckCommand implements Callable<Integer> {
   @Parameters(arity = "0..1", paramLabel = "FILE", description = "the same as --config")
   private Path file;
 
+  @Option(
+      names = "--clients",
+      paramLabel = "N",
+      description = "that will take part, for warnings (default: cohort.min-available)")
+  private Integer clients;
+
+  @Option(
+      names = "--stages",
+      paramLabel = "N",
+      description =
+          "of the model, for warnings (default: as many as cohort.required-memory has sizes)")
+  private Integer stages;
+
   @Override
   public Integer call() throws ConfigException {
+    if (clients != null && clients < 1 || stages != null && stages < 1) {
+      throw new ParameterException(spec.commandLine(), "--clients and --stages are at least 1");
+    }
     FederationConfig config = options.at(file).load();
     spec.commandLine()
         .getOut()
         .printf("%s is sound, for federation '%s'%n", options.source(), config.federation());
+    ConfigWarnings.of(
+            config,
+            clients == null ? config.cohort().minAvailable() : clients,
+            stages == null ? config.cohort().requiredMemoryBytes().size() : stages)
+        .forEach(warning -> spec.commandLine().getOut().println("warning: " + warning));
     return 0;
   }
 }

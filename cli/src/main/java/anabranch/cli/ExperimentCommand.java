@@ -4,6 +4,8 @@ package anabranch.cli;
 import anabranch.experiments.Experiment;
 import anabranch.experiments.asynchrony.Asynchrony;
 import anabranch.experiments.compression.Compression;
+import anabranch.experiments.memory.Devices;
+import anabranch.experiments.memory.Memory;
 import anabranch.experiments.robust.Robust;
 import anabranch.experiments.sampling.Sampling;
 import anabranch.experiments.scalefl.Scalefl;
@@ -21,7 +23,14 @@ final class ExperimentCommand {
 
   /** Every experiment; its command has its name. */
   private static final List<Experiment<?>> EXPERIMENTS =
-      List.of(new Compression(), new Scalefl(), new Robust(), new Asynchrony(), new Sampling());
+      List.of(
+          new Compression(),
+          new Scalefl(),
+          new Memory(),
+          new Devices(),
+          new Robust(),
+          new Asynchrony(),
+          new Sampling());
 
   private ExperimentCommand() {}
 

@@ -13,7 +13,6 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
-import java.util.Optional;
 import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -43,32 +42,75 @@ final class ModelExportCommand implements Callable<Integer> {
           "where to write, such as model.safetensors or model.npz; a file that is there is replaced")
   private Path output;
 
+  /** Which model is written. */
+  enum Version {
+    NEWEST,
+    AVERAGE
+  }
+
+  @Option(
+      names = "--version",
+      paramLabel = "WHICH",
+      defaultValue = "newest",
+      description = "newest (default), or average: the running mean of versions, see average.decay")
+  private Version version;
+
+  /** The standard options are not inherited beside a --version of its own. */
+  @Option(
+      names = {"-h", "--help"},
+      usageHelp = true,
+      description = "Show this help message and exit.")
+  private boolean help;
+
   @Override
   public Integer call() throws ConfigException {
     FederationConfig config = options.load();
     try (GlobalModelReader reader =
         GlobalModelReader.ofDeployedBlocks(FederationOptions.reach(config), config.topics())) {
-      Optional<GlobalModel> newest = reader.newest(Duration.ZERO);
-      if (newest.isEmpty()) {
-        throw new IllegalStateException(
-            "federation '%s' has no model: run './anabranch model init'"
-                .formatted(config.federation()));
-      }
+      GlobalModel model = read(reader, config);
       if (output.toString().endsWith(".npz")) {
-        NpzFile.write(newest.get(), output);
+        NpzFile.write(model, output);
       } else {
-        SafetensorsFile.of(newest.get()).writeTo(output);
+        SafetensorsFile.of(model).writeTo(output);
       }
       spec.commandLine()
           .getOut()
           .printf(
-              "version %d of %s is in %s%n", newest.get().version(), config.federation(), output);
-      tellWhatIsMissing(newest.get().manifest());
+              "%s %d of %s is in %s%n",
+              version == Version.AVERAGE ? "the average up to version" : "version",
+              model.version(),
+              config.federation(),
+              output);
+      tellWhatIsMissing(model.manifest());
       return 0;
     } catch (IOException e) {
       throw new IllegalStateException(
           "%s cannot be written (%s): choose another place by --output".formatted(output, e), e);
     }
+  }
+
+  private GlobalModel read(GlobalModelReader reader, FederationConfig config) {
+    if (version == Version.NEWEST) {
+      return reader
+          .newest(Duration.ZERO)
+          .orElseThrow(
+              () ->
+                  new IllegalStateException(
+                      "federation '%s' has no model: run './anabranch model init'"
+                          .formatted(config.federation())));
+    }
+    String remedy =
+        config.average().isOn()
+            ? "it is published every %d rounds (average.every), and after the last"
+                .formatted(config.average().every())
+            : "run the job with average.decay, such as 0.85";
+    return reader
+        .average()
+        .orElseThrow(
+            () ->
+                new IllegalStateException(
+                    "federation '%s' has no averaged version: %s"
+                        .formatted(config.federation(), remedy)));
   }
 
   /** PyTorch makes counters of batches itself; whatever else stays with clients it would miss. */

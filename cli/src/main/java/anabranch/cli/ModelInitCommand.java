@@ -9,6 +9,7 @@ import anabranch.job.config.FederationConfig;
 import anabranch.protocol.model.Block;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Tensor;
+import anabranch.training.memory.SpanCosts;
 import anabranch.training.model.ModelDefinition;
 import java.io.IOException;
 import java.io.PrintWriter;
@@ -115,7 +116,7 @@ final class ModelInitCommand implements Callable<Integer> {
     ModelManifest manifest =
         shipped == null
             ? weights.manifest(name(from), config.modelRing(), local)
-            : shipped.manifest(config.modelRing());
+            : SpanCosts.manifest(shipped, config.modelRing());
     List<float[]> initial =
         shipped == null
             ? manifest.blocks().stream().map(block -> new float[block.size()]).toList()

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cli;
 
+import anabranch.quickstart.FleetDivision;
 import anabranch.training.memory.CutPlanner;
 import anabranch.training.memory.CutPlanner.Partition;
 import anabranch.training.memory.MemoryEstimate;
@@ -27,10 +28,11 @@ import picocli.CommandLine.Spec;
     name = "plan",
     sortOptions = false,
     description = {
-      "Finds the coarsest cuts of a network for which every stage fits into a given memory.",
+      "With the memories of several clients, tells who of them will train what.",
+      "With one, finds the coarsest cuts of a network for which every stage fits into it.",
       "The need of a stage is expected from its account and a margin that measurements gave; see"
           + " docs/benchmarks/memory.md, and './anabranch model profile' to measure it.",
-      "It ends with 1 when no cuts are fine enough."
+      "It ends with 1 when no cuts are fine enough, or no client can train anything."
     })
 final class ModelPlanCommand implements Callable<Integer> {
 
@@ -42,15 +44,22 @@ final class ModelPlanCommand implements Callable<Integer> {
       names = "--memory",
       paramLabel = "SIZE",
       required = true,
+      split = ",",
       converter = MemoryConverter.class,
-      description = "memory that training may take, such as 200mb, over the idle client")
-  private MemorySize memory;
+      description =
+          "memory that training may take, such as 200mb, over the idle client;"
+              + " of a fleet one for each client")
+  private List<MemorySize> memories;
 
   @Option(names = "--json", description = "print the plan as one JSON object in the last line")
   private boolean json;
 
   @Override
   public Integer call() throws IOException {
+    if (memories.size() > 1) {
+      return divide();
+    }
+    MemorySize memory = memories.get(0);
     CutPlanner planner = planner();
     PrintWriter out = spec.commandLine().getOut();
     Optional<Partition> found = planner.coarsest(memory.getBytes());
@@ -70,6 +79,30 @@ final class ModelPlanCommand implements Callable<Integer> {
     }
     out.flush();
     return found.isPresent() ? 0 : 1;
+  }
+
+  private int divide() throws IOException {
+    FleetDivision division;
+    try {
+      training.requireSound();
+      division =
+          new FleetDivision(
+              training.cut(network.defineToCut()),
+              training.need(),
+              memories.stream().map(MemorySize::getBytes).toList());
+    } catch (IllegalArgumentException e) {
+      throw new ParameterException(spec.commandLine(), e.getMessage(), e);
+    }
+    PrintWriter out = spec.commandLine().getOut();
+    division.lines().forEach(out::println);
+    if (json) {
+      out.println(
+          new ObjectMapper()
+              .writeValueAsString(
+                  Map.of("rows", division.rows(), "warnings", division.warnings())));
+    }
+    out.flush();
+    return division.trainers() > 0 ? 0 : 1;
   }
 
   private CutPlanner planner() throws IOException {

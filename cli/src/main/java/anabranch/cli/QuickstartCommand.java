@@ -8,13 +8,16 @@ import anabranch.quickstart.display.Display;
 import anabranch.training.data.DatasetCatalog;
 import anabranch.training.data.FederatedDataset;
 import anabranch.training.data.Partition;
+import anabranch.training.model.Architecture;
 import java.io.IOException;
 import java.io.PrintStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.LocalDateTime;
 import java.time.format.DateTimeFormatter;
+import java.util.List;
 import java.util.concurrent.Callable;
+import org.apache.flink.configuration.MemorySize;
 import org.apache.flink.util.FileUtils;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Model.CommandSpec;
@@ -36,6 +39,8 @@ import picocli.CommandLine.Spec;
 final class QuickstartCommand implements Callable<Integer> {
 
   private static final DateTimeFormatter TIME = DateTimeFormatter.ofPattern("yyyyMMdd-HHmmss");
+
+  private static final int ROUNDS_OF_LARGER = 15;
 
   @Spec private CommandSpec spec;
 
@@ -85,6 +90,16 @@ final class QuickstartCommand implements Callable<Integer> {
           "let devices have very different speeds, and make versions of the updates that come first"
               + " (FedBuff); --cohort is how many train at a time")
   private boolean asynchronous;
+
+  @Option(
+      names = "--memory",
+      paramLabel = "SIZE",
+      split = ",",
+      converter = MemoryConverter.class,
+      description =
+          "what clients give to training, in turn, such as 40mb,80mb,200mb: each trains all that"
+              + " fits. On images it is mcmahan-cnn for 15 rounds then, unless you say otherwise")
+  private List<MemorySize> memory;
 
   @Option(names = "--epochs", description = "local epochs a round (1)")
   private Integer epochs;
@@ -202,16 +217,19 @@ final class QuickstartCommand implements Callable<Integer> {
     try {
       DatasetCatalog chosen = DatasetCatalog.named(dataset);
       FederatedDataset.Defaults usual = chosen.defaults();
+      // The usual network is so small that whoever can load PyTorch trains all of it.
+      boolean larger = memory != null && model == null && chosen == DatasetCatalog.FASHION_MNIST;
       return new QuickstartSettings(
           orElse(clients, usual.clients()),
           orElse(cohort, usual.cohort()),
-          orElse(rounds, usual.rounds()),
+          orElse(rounds, larger ? ROUNDS_OF_LARGER : usual.rounds()),
           partition == null ? usual.partition() : Partition.parse(partition),
           chosen,
           data,
-          model,
+          larger ? Architecture.MCMAHAN_CNN.label() : model,
           scalefl,
           asynchronous,
+          memory == null ? List.of() : memory.stream().map(MemorySize::getBytes).toList(),
           orElse(epochs, usual.training().epochs()),
           orElse(learningRate, usual.training().learningRate()),
           encoding,

@@ -68,4 +68,16 @@ class ConfigCommandTest {
   private static String values(String shown) {
     return shown.replaceAll("(?m) +# .*$", "");
   }
+
+  @Test
+  void checkWarnsOfErrorFeedbackWhereClientsHaveFewTurns() {
+    String check =
+        "config check ../deploy/federation.yaml --set encoding.preset=stc(1/100) --clients ";
+
+    assertThat(CommandRun.of((check + 4).split(" ")).out())
+        .contains("is sound")
+        .doesNotContain("warning");
+    assertThat(CommandRun.of((check + 30).split(" ")).out())
+        .contains("one in 10 rounds, some 3 in all", "probabilistic(2, rotated)");
+  }
 }

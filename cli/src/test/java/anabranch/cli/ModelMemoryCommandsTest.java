@@ -147,4 +147,15 @@ class ModelMemoryCommandsTest {
     String[] lines = run.out().strip().split("\n");
     return new ObjectMapper().readTree(lines[lines.length - 1]);
   }
+
+  @Test
+  void planTellsAFleetWhoTrainsWhatAndWhatNobodyDoes() {
+    CommandRun run =
+        CommandRun.of("model", "plan", "--model", "resnet-18", "--memory", "50mb,80mb,160mb");
+
+    assertThat(run.exitCode()).isZero();
+    assertThat(run.out())
+        .containsPattern("80.0 MiB +1 +100 % +\\d+  output")
+        .contains("clients with 50.0 MiB are not drawn", "nobody trains body1");
+  }
 }

@@ -88,6 +88,11 @@ public abstract class Experiment<S extends Settings> {
     return method;
   }
 
+  /** A run of tuning with the accuracy by which knobs are chosen; its own by default. */
+  public Run<S> judged(Run<S> run) {
+    return run;
+  }
+
   /** Methods that are tuned; by default those of the table that are no variants. */
   public List<String> tunedMethods() {
     return cells().stream()

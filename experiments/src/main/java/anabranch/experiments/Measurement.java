@@ -79,15 +79,10 @@ public final class Measurement<S extends Settings> {
     Measurement<S> measurement = new Measurement<>(settings, workload);
     double accuracy;
     try {
-      settings
-          .where()
-          .run(
-              broker -> config(settings, workload.configuration(), broker),
-              workload.model(),
-              workload.model().initialWeights(settings.seed()),
-              measurement.clients,
-              workload.pace(),
-              measurement::measure);
+      workload.run(
+          settings,
+          broker -> config(settings, workload.configuration(), broker),
+          measurement::measure);
       accuracy = measurement.accuracy();
     } catch (DivergedException e) {
       accuracy = workload.accuracyOfDiverged().orElseThrow(() -> e);
@@ -124,7 +119,9 @@ public final class Measurement<S extends Settings> {
 
   private void measure(CompletedRound round) {
     account(round.report());
-    if (settings.isMeasured(round.version())) {
+    boolean measured = settings.isMeasured(round.version());
+    Map<String, Double> figures = workload.observe(round, measured);
+    if (measured) {
       points.add(
           new Point(
               round.version(),
@@ -133,7 +130,8 @@ public final class Measurement<S extends Settings> {
               round.downlinkBytes(),
               round.slowestUplinkBytes(),
               flops,
-              workload.pace().equals(Pace.AT_ONCE) ? 0 : round.seconds()));
+              workload.pace().equals(Pace.AT_ONCE) ? 0 : round.seconds(),
+              figures));
     }
     if (round.version() == settings.rounds()) {
       modelSha256 = ModelHash.of(round.weights());
@@ -144,14 +142,17 @@ public final class Measurement<S extends Settings> {
     MemoryNeed need = new MemoryNeed(training.batchSize(), training.momentum() > 0, false);
     for (Contribution contribution : report.contributions()) {
       int client = numbers.get(contribution.clientId());
-      MemoryEstimate account = workload.account(client, report.stage());
+      MemoryEstimate account =
+          contribution.trainedBlocks().isEmpty()
+              ? workload.account(client, report.stage())
+              : MemoryEstimate.ofSpan(workload.model(), contribution.trainedBlocks());
       double own = clients.get(client).trainer().samples();
       double samples =
           training.steps() > 0
               ? training.steps() * Math.min(own, training.batchSize())
               : own * training.epochs();
       tookPart[client] = true;
-      peakMemoryBytes = Math.max(peakMemoryBytes, need.accounted(account));
+      peakMemoryBytes = Math.max(peakMemoryBytes, workload.memoryBytes(client, account, need));
       flops += 2 * account.trainingOperations() * samples;
     }
     if (!workload.model().stages().isEmpty()) {
@@ -177,7 +178,9 @@ public final class Measurement<S extends Settings> {
 
   private Run<S> result(double accuracy, double seconds) {
     Point last =
-        points.isEmpty() ? new Point(0, accuracy, 0, 0, 0, 0, 0) : points.get(points.size() - 1);
+        points.isEmpty()
+            ? new Point(0, accuracy, 0, 0, 0, 0, 0, Map.of())
+            : points.get(points.size() - 1);
     int participants = 0;
     for (boolean client : tookPart) {
       participants += client ? 1 : 0;

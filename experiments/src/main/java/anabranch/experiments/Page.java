@@ -74,6 +74,17 @@ public final class Page {
     return plusMinus(form, statistics.getMean(), values.size(), statistics.getStandardDeviation());
   }
 
+  /** Paired differences: mean, deviation, and what the mean is above with 95 % confidence. */
+  public static String bounded(List<Double> differences) {
+    if (differences.isEmpty()) {
+      return NOTHING;
+    }
+    return plusMinus("%+.2f", differences)
+        + (differences.size() > 1
+            ? format(" (%+.2f)", new Comparison(differences).lowerBound())
+            : "");
+  }
+
   @Override
   public String toString() {
     return text.toString();

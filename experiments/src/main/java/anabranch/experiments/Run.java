@@ -6,9 +6,11 @@ import com.fasterxml.jackson.annotation.JsonAnyGetter;
 import com.fasterxml.jackson.annotation.JsonAnySetter;
 import com.fasterxml.jackson.annotation.JsonIgnoreProperties;
 import com.fasterxml.jackson.annotation.JsonInclude;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.TreeMap;
 import java.util.stream.IntStream;
 
 /**
@@ -58,6 +60,7 @@ public record Run<S extends Settings>(
    * @param slowestUplinkBytes for each round the most that one client had to send, added up
    * @param clientComputeFlops computed so far
    * @param seconds since the start, where the experiment is about time
+   * @param figures what the experiment measures of this version beside these
    */
   public record Point(
       long round,
@@ -66,7 +69,24 @@ public record Run<S extends Settings>(
       long downlinkBytes,
       long slowestUplinkBytes,
       double clientComputeFlops,
-      @JsonInclude(JsonInclude.Include.NON_DEFAULT) double seconds) {
+      @JsonInclude(JsonInclude.Include.NON_DEFAULT) double seconds,
+      @JsonInclude(JsonInclude.Include.NON_EMPTY) Map<String, Double> figures) {
+
+    public Point {
+      figures = figures == null ? Map.of() : Collections.unmodifiableMap(new TreeMap<>(figures));
+    }
+
+    private Point by(String figure) {
+      return new Point(
+          round,
+          figures.get(figure),
+          uplinkBytes,
+          downlinkBytes,
+          slowestUplinkBytes,
+          clientComputeFlops,
+          seconds,
+          figures);
+    }
 
     /** Measurements in a row whose mean must reach a goal: one alone may do so by chance. */
     private static final int IN_A_ROW = 3;
@@ -115,5 +135,23 @@ public record Run<S extends Settings>(
   /** A figure of the experiment's own. */
   public double figure(String name) {
     return figures.get(name);
+  }
+
+  /** The same run with a figure that it and all its points have in place of their accuracy. */
+  public Run<S> by(String figure) {
+    return new Run<>(
+        parameters,
+        figure(figure),
+        participation,
+        peakMemoryBytes,
+        uplinkBytes,
+        downlinkBytes,
+        clientComputeFlops,
+        seconds,
+        modelSha256,
+        settings,
+        points.stream().map(point -> point.by(figure)).toList(),
+        stages,
+        figures);
   }
 }

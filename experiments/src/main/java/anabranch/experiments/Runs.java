@@ -33,6 +33,7 @@ public final class Runs<S extends Settings> {
   /** The others of cells that ran both in the cluster and in the driver. */
   private final Map<Cell, Run<S>> twins = new HashMap<>();
 
+  private final List<Run<S>> finished;
   private int throughCluster;
 
   /**
@@ -44,6 +45,7 @@ public final class Runs<S extends Settings> {
       Experiment<S> experiment, List<Run<S>> all, List<Divergence<S>> divergences, Scale scale) {
     this.experiment = experiment;
     this.scale = scale;
+    this.finished = List.copyOf(all);
     this.divergences = List.copyOf(divergences);
     this.tuning = new Tuning<>(experiment, all, divergences, scale);
     all.stream()
@@ -68,6 +70,15 @@ public final class Runs<S extends Settings> {
   /** What a run of a cell has to be, as things stand. */
   S settings(Cell cell, ExecutionMode where) {
     return experiment.settings(cell, tuning.knobs(cell.method()), scale, where);
+  }
+
+  /** The same runs, judged by a figure in place of their accuracy, see {@link Run#by}. */
+  public Runs<S> by(String figure) {
+    return new Runs<>(
+        experiment,
+        finished.stream().map(run -> run.settings().cell().tunes() ? run : run.by(figure)).toList(),
+        divergences,
+        scale);
   }
 
   public Tuning<S> tuning() {

@@ -53,7 +53,8 @@ public final class Tuning<S extends Settings> {
       Scale scale) {
     this.experiment = experiment;
     this.scale = scale;
-    List<Run<S>> tuned = all.stream().filter(run -> run.settings().cell().tunes()).toList();
+    List<Run<S>> tuned =
+        all.stream().filter(run -> run.settings().cell().tunes()).map(experiment::judged).toList();
     Set<String> methods = new TreeSet<>(experiment.tunedMethods());
     tuned.forEach(run -> methods.add(run.settings().method()));
     methods.removeIf(method -> !experiment.tunedAs(method).equals(method));

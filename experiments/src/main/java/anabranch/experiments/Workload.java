@@ -1,16 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.experiments;
 
+import anabranch.experiments.federation.CompletedRound;
 import anabranch.experiments.federation.Pace;
+import anabranch.job.config.FederationConfig;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.training.data.Dataset;
 import anabranch.training.fleet.FleetClient;
 import anabranch.training.memory.MemoryEstimate;
+import anabranch.training.memory.MemoryNeed;
 import anabranch.training.model.ModelDefinition;
 import anabranch.training.torch.TorchEvaluator;
 import java.util.List;
 import java.util.Map;
 import java.util.OptionalDouble;
+import java.util.function.Consumer;
+import java.util.function.Function;
 
 /** What a run trains and how, which is the same wherever it runs. */
 public interface Workload {
@@ -33,6 +38,18 @@ public interface Workload {
   /** How long the clients take, where a run's time is simulated. */
   default Pace pace() {
     return Pace.AT_ONCE;
+  }
+
+  /** Runs the federation to its last round, as {@link ExecutionMode#run} says. */
+  default void run(
+      Settings settings,
+      Function<String, FederationConfig> config,
+      Consumer<CompletedRound> completed)
+      throws Exception {
+    settings
+        .where()
+        .run(
+            config, model(), model().initialWeights(settings.seed()), clients(), pace(), completed);
   }
 
   /** Values of what is measured. */
@@ -65,6 +82,21 @@ public interface Workload {
         model,
         model.stages().isEmpty() ? MemoryEstimate.whole(model) : model.stages().get(stage - 1),
         false);
+  }
+
+  /** Bytes that a client's training took, given its number and its {@link #account}. */
+  default long memoryBytes(int client, MemoryEstimate account, MemoryNeed need) {
+    return need.accounted(account);
+  }
+
+  /**
+   * Sees every version, in order.
+   *
+   * @param measured whether it is a point of the curves
+   * @return what the experiment measures of it then, beside its accuracy
+   */
+  default Map<String, Double> observe(CompletedRound round, boolean measured) {
+    return Map.of();
   }
 
   /**

@@ -33,7 +33,14 @@ final class TestRuns {
             .mapToObj(
                 r ->
                     new Point(
-                        r, r + shift, r * megabytes * MEGABYTE, r * 2 * MEGABYTE, r, r * TERA, 0))
+                        r,
+                        r + shift,
+                        r * megabytes * MEGABYTE,
+                        r * 2 * MEGABYTE,
+                        r,
+                        r * TERA,
+                        0,
+                        Map.of()))
             .toList();
     return new Run<>(
         1_000,

@@ -2,7 +2,10 @@
 package anabranch.job;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.within;
 
+import anabranch.client.topic.GlobalModel;
+import anabranch.client.topic.GlobalModelReader;
 import anabranch.job.testkit.Await;
 import anabranch.job.testkit.JobMetrics;
 import anabranch.job.testkit.Participants;
@@ -17,6 +20,7 @@ import anabranch.protocol.message.BlockVersion;
 import anabranch.protocol.message.Ledger;
 import anabranch.protocol.message.RejectedRecord;
 import anabranch.protocol.message.RoundReport;
+import anabranch.protocol.model.Segment;
 import java.time.Duration;
 import java.util.Map;
 import java.util.TreeMap;
@@ -38,10 +42,13 @@ class OneHashITCase {
   private static final String[] TEN_ROUNDS = {
     "round.limit=" + RecordedUpdates.ROUNDS,
     "downlink.preset=top-k(0.02)",
-    "downlink.snapshot-every=4"
+    "downlink.snapshot-every=4",
+    "average.decay=0.5",
+    "average.every=3"
   };
 
   private static PublishedVersions reference;
+  private static GlobalModel average;
 
   @BeforeAll
   static void playUndisturbed() throws Exception {
@@ -51,12 +58,40 @@ class OneHashITCase {
       participants.play(RecordedUpdates.ROUNDS, RecordedFederation.PATIENCE);
       federation.cancel();
       reference = PublishedVersions.read(federation);
+      average = average(federation);
     }
     assertThat(reference.hashes()).hasSize(BLOCKS * (1 + RecordedUpdates.ROUNDS));
     assertThat(reference.hashes().values()).doesNotHaveDuplicates();
   }
 
-  private static void assertSameVersions(PublishedVersions read) {
+  private static GlobalModel average(LocalFederation federation) {
+    try (GlobalModelReader reader =
+        GlobalModelReader.ofDeployedBlocks(federation.connection(), RecordedFederation.TOPICS)) {
+      return reader.average().orElseThrow();
+    }
+  }
+
+  @Test
+  void averageWeighsEachVersionHalfAsMuchAsTheNext() {
+    assertThat(average.version()).isEqualTo(RecordedUpdates.ROUNDS);
+    for (Segment segment : average.manifest().segments()) {
+      double expected = 0;
+      for (int version = 1; version <= RecordedUpdates.ROUNDS; version++) {
+        expected +=
+            reference.values(segment, version)[0]
+                * Math.pow(2, version - 1)
+                / (Math.pow(2, RecordedUpdates.ROUNDS) - 1);
+      }
+      assertThat((double) average.weights().get(segment.block())[segment.offset()])
+          .isCloseTo(expected, within(1e-6));
+    }
+  }
+
+  private static void assertSameVersions(LocalFederation federation) {
+    average(federation)
+        .weights()
+        .forEach((block, values) -> assertThat(values).isEqualTo(average.weights().get(block)));
+    PublishedVersions read = PublishedVersions.read(federation);
     assertThat(read.hashes()).isEqualTo(reference.hashes());
     assertThat(read.planIds()).isEqualTo(reference.planIds());
   }
@@ -91,7 +126,7 @@ class OneHashITCase {
           });
       participants.play(RecordedUpdates.ROUNDS, RecordedFederation.PATIENCE);
       federation.cancel();
-      assertSameVersions(PublishedVersions.read(federation));
+      assertSameVersions(federation);
     }
   }
 
@@ -113,7 +148,7 @@ class OneHashITCase {
       participants.play(RecordedUpdates.ROUNDS, RecordedFederation.PATIENCE);
       assertThat(federation.restarts()).isGreaterThanOrEqualTo(2);
       federation.cancel();
-      assertSameVersions(PublishedVersions.read(federation));
+      assertSameVersions(federation);
     }
   }
 

@@ -90,7 +90,13 @@ public enum Topic {
       COMPACT.because("a job without state reads to whom each name belongs, for ever"),
       ONE.because("enrolments and revocations are read in their order"),
       EnumSet.of(OPERATOR),
-      EnumSet.of(JOB, OPERATOR));
+      EnumSet.of(JOB, OPERATOR)),
+  AVERAGE(
+      "the running mean of versions, key = segment and one of two slots",
+      COMPACT.because("the newest two stay, so one is whole while the other is published"),
+      ONE.because("it is written now and then, and the newest is the last that is whole"),
+      EnumSet.of(JOB),
+      EnumSet.of(CLIENT, JOB, OPERATOR));
 
   /** Who has to do with topics, each with rights of its own. */
   public enum Party {

@@ -75,6 +75,11 @@ public record Topics(String federation) {
     return of(Topic.ROSTER);
   }
 
+  /** The name of {@link Topic#AVERAGE}. */
+  public String average() {
+    return of(Topic.AVERAGE);
+  }
+
   /** The prefix of the job's Kafka transactional ids; it never changes, see the protocol page. */
   public String transactionalIdPrefix() {
     return "anabranch-" + federation;

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.quickstart;
 
-import anabranch.job.encoding.EncodingPresets;
 import anabranch.training.fleet.MemoryBudgets;
 import anabranch.training.memory.MemoryEstimate;
 import anabranch.training.memory.MemoryNeed;
@@ -32,12 +31,7 @@ record BlockwiseTraining(MemoryBudgets budgets, List<Long> required, List<String
    * @throws IllegalArgumentException if a stage finds no client with memory for it
    */
   static BlockwiseTraining of(ModelDefinition model, QuickstartSettings settings) {
-    MemoryNeed need =
-        new MemoryNeed(
-            settings.training().batchSize(),
-            settings.training().momentum() > 0,
-            settings.training().proximal() > 0,
-            EncodingPresets.parse(settings.encoding()).restricted());
+    MemoryNeed need = settings.need();
     MemoryEstimate whole = MemoryEstimate.of(model, MemoryEstimate.whole(model), false);
     // What libraries and the client itself take is hardly less for a stage: all clients have that.
     long besides = need.expected(whole) - need.accounted(whole);

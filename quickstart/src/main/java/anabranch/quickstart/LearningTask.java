@@ -22,6 +22,7 @@ import java.util.stream.IntStream;
  * @param data all samples
  * @param model the network, fitted to them
  * @param blockwise how the network is trained block by block, if it is
+ * @param memoryBytes that each client gives to training; 0 where it does not say
  * @param shares of the training samples, one a client
  * @param seed of the model's first values
  */
@@ -29,6 +30,7 @@ record LearningTask(
     FederatedDataset data,
     ModelDefinition model,
     Optional<BlockwiseTraining> blockwise,
+    List<Long> memoryBytes,
     List<LocalData> shares,
     long seed) {
 
@@ -50,7 +52,23 @@ record LearningTask(
         settings.partition().divide(data.train(), settings.clients(), settings.seed()).stream()
             .map(share -> LocalData.split(data.train().subset(share), HELD_OUT, settings.seed()))
             .toList();
-    return new LearningTask(data, model, blockwise, shares, settings.seed());
+    List<Long> memory =
+        blockwise.map(stages -> stages.budgets().bytes()).orElseGet(() -> memory(model, settings));
+    return new LearningTask(data, model, blockwise, memory, shares, settings.seed());
+  }
+
+  private static List<Long> memory(ModelDefinition model, QuickstartSettings settings) {
+    List<Long> sizes = settings.memory();
+    if (sizes.isEmpty()) {
+      return Collections.nCopies(settings.clients(), 0L);
+    }
+    List<Long> memory =
+        IntStream.range(0, settings.clients()).mapToObj(i -> sizes.get(i % sizes.size())).toList();
+    FleetDivision division = new FleetDivision(model, settings.need(), memory);
+    if (division.trainers() < memory.size()) {
+      throw new IllegalArgumentException("--memory: " + division.warnings().get(0));
+    }
+    return memory;
   }
 
   private static ModelDefinition model(FederatedDataset data, QuickstartSettings settings) {
@@ -62,22 +80,15 @@ record LearningTask(
     return ModelChoice.of(data, architecture, BlockwiseTraining.MODEL_SETTINGS);
   }
 
-  /** Memory that each client gives to training, in bytes; 0 where it does not say. */
-  List<Long> memoryBytes() {
-    return blockwise
-        .map(stages -> stages.budgets().bytes())
-        .orElseGet(() -> Collections.nCopies(shares.size(), 0L));
-  }
-
   /**
    * The members of the fleet.
    *
    * @param trainer that they share
    */
   List<FleetClient> clients(TorchTrainer trainer) {
-    List<Long> memory = memoryBytes();
+
     return IntStream.range(0, shares.size())
-        .mapToObj(i -> new FleetClient(trainer.on(shares.get(i)), memory.get(i)))
+        .mapToObj(i -> new FleetClient(trainer.on(shares.get(i)), memoryBytes.get(i)))
         .toList();
   }
 

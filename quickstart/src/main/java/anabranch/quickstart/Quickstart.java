@@ -82,6 +82,12 @@ public final class Quickstart {
         if (workload.blockwise().isPresent()) {
           display.line("memory   " + memoryColumns());
         }
+        if (!settings.memory().isEmpty()) {
+          display.line("");
+          new FleetDivision(workload.model(), settings.need(), workload.memoryBytes())
+              .lines()
+              .forEach(display::line);
+        }
         if (settings.asynchronous()) {
           display.line("devices  the slowest tenth take some 20 times as long as the median");
           display.line(

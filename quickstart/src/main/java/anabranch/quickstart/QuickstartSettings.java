@@ -2,11 +2,14 @@
 package anabranch.quickstart;
 
 import anabranch.client.link.Bandwidth;
+import anabranch.job.encoding.EncodingPresets;
 import anabranch.protocol.message.TrainingSettings;
 import anabranch.training.data.DatasetCatalog;
 import anabranch.training.data.Partition;
 import anabranch.training.fleet.DeviceSpeeds;
+import anabranch.training.memory.MemoryNeed;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.Map;
 
 /**
@@ -21,6 +24,7 @@ import java.util.Map;
  * @param architecture label of the network, null for the one that suits the data set
  * @param scalefl whether the network is trained block by block by clients of little memory
  * @param asynchronous whether devices have very different speeds and no round waits for them
+ * @param memory bytes that clients give to training, in turn; empty if they do not say
  * @param epochs passes over a client's samples in a round
  * @param learningRate of the clients
  * @param encoding name of the preset by which updates are encoded
@@ -46,6 +50,7 @@ public record QuickstartSettings(
     String architecture,
     boolean scalefl,
     boolean asynchronous,
+    List<Long> memory,
     int epochs,
     double learningRate,
     String encoding,
@@ -86,6 +91,10 @@ public record QuickstartSettings(
     require(
         !asynchronous || !scalefl && !processes,
         "--asynchronous goes neither with --scalefl nor with --processes: leave one out");
+    memory = List.copyOf(memory);
+    require(
+        memory.isEmpty() || !scalefl,
+        "--scalefl draws its clients' memory itself: leave out --memory");
     require(
         webPort != brokerPort,
         "--web-port and --broker-port are both %d: choose two".formatted(webPort));
@@ -106,6 +115,16 @@ public record QuickstartSettings(
     TrainingSettings usual = dataset.defaults().training();
     return new TrainingSettings(
         epochs, usual.batchSize(), learningRate, usual.momentum(), usual.proximal(), Map.of());
+  }
+
+  /** What that training takes of memory. */
+  MemoryNeed need() {
+    TrainingSettings training = training();
+    return new MemoryNeed(
+        training.batchSize(),
+        training.momentum() > 0,
+        training.proximal() > 0,
+        EncodingPresets.parse(encoding).restricted());
   }
 
   private static void within(String flag, int value, int least, int most) {

@@ -62,7 +62,20 @@ final class RoundLine {
         blockwise
             .map(stages -> ofStage(round, score, stages))
             .orElseGet(() -> asynchronous ? ofAged(round, score) : ofWhole(round, score));
-    return report.note().isEmpty() ? line : line + "  " + report.note();
+    return line + trainers(report) + (report.note().isEmpty() ? "" : "  " + report.note());
+  }
+
+  /** How many have trained each block, where not all have trained all. */
+  private static String trainers(RoundReport report) {
+    List<List<Integer>> spans =
+        report.contributions().stream().map(Contribution::trainedBlocks).toList();
+    if (spans.stream().allMatch(List::isEmpty)) {
+      return "";
+    }
+    return report.plan().trainedBlocks().stream()
+        .map(block -> spans.stream().filter(span -> span.isEmpty() || span.contains(block)).count())
+        .map(String::valueOf)
+        .collect(Collectors.joining(" ", "  trainers by block: ", ""));
   }
 
   private static String ofStage(ReportedRound round, Score score, BlockwiseTraining stages) {

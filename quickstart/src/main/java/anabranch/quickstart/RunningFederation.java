@@ -10,11 +10,13 @@ import anabranch.local.JobStart;
 import anabranch.local.LocalFederation;
 import anabranch.local.LocalFlinkSettings;
 import anabranch.quickstart.display.Display;
+import anabranch.training.fleet.Device;
 import anabranch.training.fleet.Fleet;
 import anabranch.training.fleet.FleetClient;
 import anabranch.training.fleet.FleetData;
 import anabranch.training.fleet.FleetSettings;
 import anabranch.training.fleet.SlowTrainer;
+import anabranch.training.memory.SpanCosts;
 import anabranch.training.model.ModelDefinition;
 import anabranch.training.torch.TorchTrainer;
 import java.util.List;
@@ -73,7 +75,7 @@ final class RunningFederation implements AutoCloseable {
     ModelDefinition model = workload.model();
     federation =
         LocalFederation.of(broker -> QuickstartConfig.of(settings, workload.blockwise(), broker))
-            .model(model::manifest, model.initialWeights(settings.seed()))
+            .model(ring -> SpanCosts.manifest(model, ring), model.initialWeights(settings.seed()))
             .broker(
                 LocalBrokerSettings.keptIn(settings.directory().resolve("broker"))
                     .withPort(settings.brokerPort()))
@@ -98,7 +100,11 @@ final class RunningFederation implements AutoCloseable {
     clients =
         settings.processes()
             ? Fleet.startProcesses(
-                fleet, fleetData(), workload.memoryBytes(), MEMBER_HEAP_MIB, client -> troubles)
+                fleet,
+                fleetData(),
+                Device.of(workload.memoryBytes()),
+                MEMBER_HEAP_MIB,
+                client -> troubles)
             : Fleet.start(fleet, members(), client -> troubles);
     display.line(
         "clients  %d%s, %s, %s, encoding %s%s"

@@ -64,6 +64,7 @@ class BlockwiseTrainingTest {
         null,
         true,
         false,
+        List.of(),
         1,
         0.05,
         "dense-f32",

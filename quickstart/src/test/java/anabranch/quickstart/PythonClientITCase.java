@@ -18,6 +18,7 @@ import anabranch.protocol.message.RoundReport;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Stage;
 import anabranch.quickstart.PythonEnvironment.Ended;
+import anabranch.training.memory.SpanCosts;
 import anabranch.training.model.Architecture;
 import anabranch.training.model.ModelDefinition;
 import java.io.IOException;
@@ -56,6 +57,9 @@ class PythonClientITCase {
   @TempDir Path directory;
 
   private PythonEnvironment python;
+
+  /** What the client in Python gives to training. */
+  private String memory = "1gb";
 
   /** Before each, since of a class that is skipped as a whole no report tells why. */
   @BeforeEach
@@ -164,6 +168,19 @@ class PythonClientITCase {
         .satisfies(ended -> assertThat(ended.output()).contains("2 of 2 checked rounds"))
         .extracting(Ended::exitCode)
         .isEqualTo(0);
+  }
+
+  @Test
+  void clientTrainsTheSpanThatFitsAndEachBlockIsTheMeanOfItsTrainers() throws Exception {
+    ModelDefinition model = Architecture.MLP.define(Map.of());
+    memory = "33000kb";
+
+    List<RoundReport> reports = play("spans", ring -> SpanCosts.manifest(model, ring), model);
+
+    assertThat(reports)
+        .allSatisfy(
+            report -> assertThat(report.contributions().get(0).trainedBlocks()).containsExactly(1));
+    assertThat(audit("spans").output()).contains("2 of 2 checked rounds");
   }
 
   /** Each of the three makes a version, of weights that are older than the model. */
@@ -348,6 +365,8 @@ class PythonClientITCase {
         "anna",
         "--state",
         directory.resolve("state").toString(),
+        "--memory",
+        memory,
         "--hidden",
         hidden,
         "--samples",

@@ -212,6 +212,7 @@ class QuickstartITCase {
             architecture,
             scalefl,
             false,
+            List.of(),
             1,
             0.05,
             encoding,

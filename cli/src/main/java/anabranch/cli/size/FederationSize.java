@@ -178,6 +178,7 @@ public final class FederationSize {
     return switch (topic.topic()) {
       case CLIENTS -> (double) workload.clients() * checkIn;
       case MODEL -> (double) workload.manifest().ring() * model;
+      case AVERAGE -> workload.config().average().isOn() ? 2.0 * model : 0;
       case PLANS -> (double) Announcement.RING * announcement;
       case RECEIPTS -> (double) workload.clients() * receipt;
       default -> 0;
@@ -208,9 +209,14 @@ public final class FederationSize {
     return oneByOne ? 0 : (double) Float.BYTES * longest * workload.drawn() * slots();
   }
 
-  /** Of each parameter: the model, what the server optimizer keeps, and what changes left out. */
+  /**
+   * Of each parameter: the model, its average, what the optimizer keeps, and what changes left out.
+   */
   private long stateOfAParameter() {
-    int arrays = 1 + workload.config().aggregation().optimizer().arrays();
+    int arrays =
+        1
+            + workload.config().aggregation().optimizer().arrays()
+            + (workload.config().average().isOn() ? 1 : 0);
     return (long) Float.BYTES * (arrays + (workload.downlink().isPresent() ? 1 : 0));
   }
 

@@ -244,7 +244,7 @@ final class SampleRecords {
     List<Contribution> contributions =
         cohort().stream()
             .limit(workload.folded())
-            .map(id -> new Contribution(id, null, 0, SAMPLES, 1, 1, payload, METRICS))
+            .map(id -> new Contribution(id, null, 0, SAMPLES, 1, 1, List.of(), payload, METRICS))
             .toList();
     byte[] report =
         JsonRecords.encode(

@@ -279,7 +279,7 @@ public final class ClientRound {
     if (open == null) {
       return;
     }
-    Plan plan = open.plan();
+    Plan plan = open.plan().within(memoryLimit.bytes());
     if (isDone(plan)) {
       // Its receipt came apart from the announcements while it was being sent.
       open = null;
@@ -338,7 +338,8 @@ public final class ClientRound {
                       plan.assignment().gamma(),
                       ClientSeed.of(plan.seed(), clientId))
                   .withSubspace(encoder.subspace().orElse(null))
-                  .withProgress(state.progress(open, trainer.samples()))
+                  .withProgress(
+                      state.progress(open, trainer.samples(), plan.assignment().trainBlocks()))
                   .withMemory(memoryLimit.bytes()),
               trainer);
       TrainingResult result = reported(trained, memory);

@@ -177,8 +177,10 @@ public final class ClientState implements AutoCloseable {
    *
    * @param announcement with its plan
    * @param samples that the trainer has: with others it is another task
+   * @param trainBlocks that it trains: started again with less memory, a client takes another span
    */
-  public TrainingProgress progress(Announcement announcement, long samples) {
+  public TrainingProgress progress(
+      Announcement announcement, long samples, List<Integer> trainBlocks) {
     if (directory == null) {
       return TrainingProgress.NONE;
     }
@@ -186,8 +188,13 @@ public final class ClientState implements AutoCloseable {
     Digest weights =
         Digest.ofBlock(announcement.blocks().stream().map(BlockVersion::digest).toList());
     return directory.progress(
-        "%s plan %d samples %d weights %s"
-            .formatted(stored.clientId(), announcement.plan().planId(), samples, weights.toHex()));
+        "%s plan %d samples %d blocks %s weights %s"
+            .formatted(
+                stored.clientId(),
+                announcement.plan().planId(),
+                samples,
+                trainBlocks,
+                weights.toHex()));
   }
 
   /**

@@ -6,22 +6,21 @@ import anabranch.protocol.model.ModelManifest;
 import java.util.Map;
 
 /**
- * A version of the global model, verified by the digests of its blocks.
+ * A version of the global model, verified by the digests of its blocks, or a mean of versions.
  *
- * @param announcement that made it usable
+ * @param announcement that made it usable; of a mean the newest
  * @param manifest of the model
  * @param weights flat vectors of the blocks that were read, by block index: all, or those of the
  *     deployed model; they must not be changed
+ * @param version number of completed rounds behind it
  */
 public record GlobalModel(
-    Announcement announcement, ModelManifest manifest, Map<Integer, float[]> weights) {
+    Announcement announcement,
+    ModelManifest manifest,
+    Map<Integer, float[]> weights,
+    long version) {
 
   public GlobalModel {
     weights = Map.copyOf(weights);
-  }
-
-  /** Number of completed rounds behind this model. */
-  public long version() {
-    return announcement.modelVersion();
   }
 }

@@ -20,6 +20,8 @@ public final class GlobalModelReader implements AutoCloseable {
 
   private final AnnouncementReader announcements;
   private final ModelCache cache;
+  private final KafkaConnection connection;
+  private final Topics topics;
   private final Function<ModelManifest, List<Integer>> wanted;
   private final NavigableMap<Long, Announcement> recent = new TreeMap<>();
   private Announcement newest;
@@ -29,6 +31,8 @@ public final class GlobalModelReader implements AutoCloseable {
     this.announcements = new AnnouncementReader(connection, topics);
     this.cache = new ModelCache(connection, topics);
     this.wanted = wanted;
+    this.connection = connection;
+    this.topics = topics;
   }
 
   /** Reads all blocks. */
@@ -92,6 +96,16 @@ public final class GlobalModelReader implements AutoCloseable {
     }
   }
 
+  /**
+   * The running mean of the deployed model's versions, as it was published last.
+   *
+   * @return empty when none was: the job keeps one where {@code average.decay} says so
+   */
+  public Optional<GlobalModel> average() {
+    return newestManifest(Duration.ZERO)
+        .flatMap(manifest -> new AverageReader(manifest).read(connection, topics, newest));
+  }
+
   private void take(List<Announcement> come) {
     for (Announcement announcement : come) {
       if (newest != null && announcement.incarnation() != newest.incarnation()) {
@@ -109,7 +123,10 @@ public final class GlobalModelReader implements AutoCloseable {
   private GlobalModel read(Announcement announcement) {
     ModelManifest manifest = cache.manifest(announcement);
     return new GlobalModel(
-        announcement, manifest, cache.bringUpToDate(announcement, wanted.apply(manifest)));
+        announcement,
+        manifest,
+        cache.bringUpToDate(announcement, wanted.apply(manifest)),
+        announcement.modelVersion());
   }
 
   @Override

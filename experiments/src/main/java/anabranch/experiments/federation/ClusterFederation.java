@@ -2,6 +2,7 @@
 package anabranch.experiments.federation;
 
 import anabranch.client.link.Traffic;
+import anabranch.client.round.ParticipantListener;
 import anabranch.client.topic.GlobalModel;
 import anabranch.client.topic.GlobalModelReader;
 import anabranch.client.topic.KafkaConnection;
@@ -16,6 +17,7 @@ import anabranch.protocol.message.RoundReport;
 import anabranch.training.fleet.Fleet;
 import anabranch.training.fleet.FleetClient;
 import anabranch.training.fleet.FleetSettings;
+import anabranch.training.memory.SpanCosts;
 import anabranch.training.model.ModelDefinition;
 import java.time.Duration;
 import java.util.HashMap;
@@ -30,6 +32,11 @@ import java.util.function.ToLongFunction;
 /** A federation in this JVM with nothing left out: a Kafka broker, a Flink cluster, clients. */
 public final class ClusterFederation {
 
+  /** Starts the clients. */
+  public interface FleetStart {
+    Fleet start(FleetSettings settings, Function<String, ParticipantListener> listeners);
+  }
+
   private static final Duration POLL = Duration.ofMillis(200);
   private static final Duration ANNOUNCED = Duration.ofSeconds(10);
   private static final int PARALLELISM = 2;
@@ -38,7 +45,7 @@ public final class ClusterFederation {
   private final Function<String, FederationConfig> config;
   private final ModelDefinition definition;
   private final List<float[]> weights;
-  private final List<FleetClient> members;
+  private final FleetStart members;
   private final boolean allAnswer;
 
   /** A federation whose clients answer as soon as they can. */
@@ -63,11 +70,30 @@ public final class ClusterFederation {
       List<float[]> weights,
       List<FleetClient> members,
       Pace pace) {
+    this(
+        config,
+        definition,
+        weights,
+        (settings, listeners) -> Fleet.start(settings, pace.keptBy(members), listeners),
+        pace.isAtOnce());
+  }
+
+  /**
+   * A federation whose clients are started in another way.
+   *
+   * @param allAnswer whether a round without one of its cohort is an error
+   */
+  public ClusterFederation(
+      Function<String, FederationConfig> config,
+      ModelDefinition definition,
+      List<float[]> weights,
+      FleetStart members,
+      boolean allAnswer) {
     this.config = config;
     this.definition = definition;
     this.weights = weights;
-    this.members = pace.keptBy(members);
-    this.allAnswer = pace.isAtOnce();
+    this.members = members;
+    this.allAnswer = allAnswer;
   }
 
   /**
@@ -79,7 +105,9 @@ public final class ClusterFederation {
    */
   public void run(Consumer<CompletedRound> completed) throws Exception {
     try (LocalFederation federation =
-        LocalFederation.of(config::apply).model(definition::manifest, weights).prepare()) {
+        LocalFederation.of(config::apply)
+            .model(ring -> SpanCosts.manifest(definition, ring), weights)
+            .prepare()) {
       federation.submit(JobStart.PLAIN.at(PARALLELISM));
       KafkaConnection connection = federation.connection();
       Topics topics = federation.config().topics();
@@ -89,9 +117,8 @@ public final class ClusterFederation {
         models.newest(ANNOUNCED);
         Map<String, ClientTraffic> traffic = new HashMap<>();
         Fleet fleet =
-            Fleet.start(
+            members.start(
                 FleetSettings.of(topics, connection),
-                members,
                 client -> traffic.computeIfAbsent(client, c -> new ClientTraffic()));
         try {
           new Watch(federation, List.copyOf(traffic.values()), allAnswer)

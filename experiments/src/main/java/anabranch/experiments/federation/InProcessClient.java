@@ -64,14 +64,13 @@ final class InProcessClient {
           return true;
         };
     this.round =
-        // Who has the memory for a plan is settled by the cohort that is drawn.
         new ClientRound(
             id,
             state,
             new ModelCache(model),
             client.trainer(),
             ClientMethods.ALL,
-            0,
+            client.memoryBytes(),
             sender,
             new NobodySitsOut());
   }

@@ -14,6 +14,7 @@ import anabranch.protocol.message.RoundReport;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.training.fleet.FleetClient;
 import anabranch.training.fleet.FleetSettings;
+import anabranch.training.memory.SpanCosts;
 import anabranch.training.model.ModelDefinition;
 import anabranch.udf.message.OutputRecord;
 import java.util.ArrayList;
@@ -92,7 +93,7 @@ public final class InProcessFederation {
       Pace pace) {
     this.config = config;
     this.pace = pace;
-    this.manifest = definition.manifest(config.modelRing());
+    this.manifest = SpanCosts.manifest(definition, config.modelRing());
     int partitions = config.kafka().partitions().model();
     List<ProducerRecord<byte[], byte[]>> written = new ArrayList<>();
     Announcement head =
@@ -216,6 +217,9 @@ public final class InProcessFederation {
             throw new IllegalStateException(
                 "round %d: %s, %s".formatted(report.round(), report.outcome(), report.note()));
           }
+        }
+        case AVERAGE -> {
+          // Clients do not read it.
         }
         case REJECTED -> throw new IllegalStateException("a record was rejected");
         case RECEIPTS ->

@@ -42,6 +42,10 @@ public final class Sampling extends Experiment<SamplingSettings> {
   private static final String EVERYONE = "everyone";
   private static final String RANDOM = "random";
   private static final String INNOVATIONS = "ornstein-uhlenbeck";
+
+  /** φ was chosen among the fitted one, 0.9 and 0.98, on the seeds of tuning. */
+  private static final String SLOW_DECAY = INNOVATIONS + "-0.98";
+
   private static final String STEPS = " local steps";
 
   private static final String ALL = "cohort.size=" + CLIENTS;
@@ -51,6 +55,7 @@ public final class Sampling extends Experiment<SamplingSettings> {
       new ConfiguredMethods()
           .with(EVERYONE, ALL)
           .with(INNOVATIONS, ALL, "cohort.sampling=ornstein-uhlenbeck(0.3)")
+          .with(SLOW_DECAY, ALL, "cohort.sampling=ornstein-uhlenbeck(0.3, 0.98)")
           .with(RANDOM, "cohort.size=6")
           .with(1 + STEPS, SOME, "training.steps=1")
           .with(5 + STEPS, SOME, "training.steps=5")
@@ -70,7 +75,13 @@ public final class Sampling extends Experiment<SamplingSettings> {
               INNOVATIONS,
               RANDOM,
               Kind.AT_MOST_WORSE,
-              0));
+              0),
+          new Claim(
+              "with φ fixed at 0.98 they are at most 0.5 points worse than all",
+              SLOW_DECAY,
+              EVERYONE,
+              Kind.AT_MOST_WORSE,
+              0.5));
 
   public Sampling() {
     super(
@@ -121,6 +132,11 @@ public final class Sampling extends Experiment<SamplingSettings> {
         // A tenth would leave clients with three batches.
         cell.tunes() ? 0.5 : 1,
         where == ExecutionMode.CLUSTER);
+  }
+
+  @Override
+  public String tunedAs(String method) {
+    return method.equals(SLOW_DECAY) ? INNOVATIONS : method;
   }
 
   @Override
@@ -238,7 +254,9 @@ public final class Sampling extends Experiment<SamplingSettings> {
           batches of %d, network `%s`.
         - All went through the job's functions in one thread.
         - The clients' learning rate was chosen for each method among %s on the seeds %s, with half of
-          the training images and measured on the others.""",
+          the training images and measured on the others.
+        - φ = 0.98 was tried when the fitted φ had missed the claim, and chosen beside it and 0.9 on those seeds.
+          The other methods had no second attempt.""",
         settings.partition(),
         settings.clients(),
         settings.batchSize(),

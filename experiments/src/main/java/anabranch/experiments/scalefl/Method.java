@@ -9,8 +9,8 @@ import java.util.List;
 import java.util.Map;
 
 /** The methods that are compared. */
-enum Method {
-  /** Every client trains the whole model, whatever memory it has: what nobody can do. */
+public enum Method {
+  /** Every client trains the whole model, whatever memory it has. */
   FEDAVG_UNLIMITED("fedavg-unlimited", Part.WHOLE),
   /** Only clients with the memory for the whole model take part. */
   EXCLUSIVEFL("exclusivefl", Part.WHOLE),
@@ -85,7 +85,7 @@ enum Method {
   }
 
   /** Name in tables and on the command line. */
-  String label() {
+  public String label() {
     return label;
   }
 
@@ -135,7 +135,7 @@ enum Method {
   }
 
   /** Settings of the network, beside those of every method. */
-  Map<String, String> modelSettings() {
+  public Map<String, String> modelSettings() {
     return switch (part) {
       case STAGES ->
           gamma
@@ -153,7 +153,7 @@ enum Method {
    *
    * @param rounds of the run
    */
-  List<String> configuration(Hyperparameters knobs, int rounds) {
+  public List<String> configuration(Hyperparameters knobs, int rounds) {
     List<String> keys = new ArrayList<>();
     // λ falls from the high end to the low one over the stages, γ rises. The paper has no values.
     double high = knobs.strength();
@@ -201,7 +201,7 @@ enum Method {
   /**
    * @throws IllegalArgumentException if there is no method of that name
    */
-  static Method named(String label) {
+  public static Method named(String label) {
     return Arrays.stream(values())
         .filter(method -> method.label.equals(label))
         .findFirst()

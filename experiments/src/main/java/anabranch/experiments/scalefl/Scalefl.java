@@ -2,7 +2,6 @@
 package anabranch.experiments.scalefl;
 
 import anabranch.experiments.Cell;
-import anabranch.experiments.Comparison;
 import anabranch.experiments.Cost;
 import anabranch.experiments.CurvePlot;
 import anabranch.experiments.ExecutionMode;
@@ -217,9 +216,9 @@ public final class Scalefl extends Experiment<ScaleflSettings> {
         .map(
             best ->
                 Page.format(
-                    "After equal rounds `%s` is the most accurate of what respects the clients'"
+                    "After equal rounds `%s` is the most accurate of what holds whole batches in the clients'"
                         + " memory, at %.1f %%; training the whole model on every client, which"
-                        + " nobody can do, reaches %.1f %%.",
+                        + " takes [micro-batches](memory.md), reaches %.1f %%.",
                     best, accuracy(runs, best), accuracy(runs, Method.FEDAVG_UNLIMITED.label())));
   }
 
@@ -317,7 +316,9 @@ public final class Scalefl extends Experiment<ScaleflSettings> {
         Points of accuracy by which it is better, paired by seed; in parentheses what the
         mean is above with 95 %% confidence (one-sided, Student's t). Where two methods spend
         different amounts, each counts as far as the lesser amount took it: by the mean of its curve
-        over the last quarter of that; %s where one had not completed twenty rounds by then.
+        over the last quarter of that; %s where one had not completed twenty rounds by then. That hides
+        a loss: on what `allsmall` sends in a whole run, `scalefl` is at 29 to 38 %%, 40 points behind. And
+        `ablation-no-growth` has no deployed model before its last stage: tens of points against it say no more.
         """,
         one, partition, Page.NOTHING);
     row(page, List.of("against", "seeds"), cost -> "equal " + cost.label());
@@ -346,12 +347,7 @@ public final class Scalefl extends Experiment<ScaleflSettings> {
         isCompared(one, cost) && isCompared(other, cost)
             ? runs.differences(one, other, partition, cost)
             : List.of();
-    if (differences.isEmpty()) {
-      return Page.NOTHING;
-    }
-    double bound = new Comparison(differences).lowerBound();
-    return Page.plusMinus("%+.2f", differences)
-        + (differences.size() > 1 ? Page.format(" (%+.2f)", bound) : "");
+    return Page.bounded(differences);
   }
 
   private void tuning(Page page, Runs<ScaleflSettings> runs) {

@@ -20,15 +20,18 @@ import anabranch.training.model.ModelDefinition;
 import anabranch.training.torch.TorchEvaluator;
 import anabranch.training.torch.TorchTrainer;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.function.Function;
+import java.util.function.ToLongFunction;
 import java.util.stream.Collectors;
 
 /**
  * What a run trains: the federation's model, the clients with their data and memory, and what each
  * of them trains in which stage.
  */
-final class ScaleflWorkload implements Workload {
+public class ScaleflWorkload implements Workload {
 
   private static final String NETWORK = "resnet";
   private static final List<Integer> WIDTHS = List.of(8, 16, 32, 64);
@@ -46,20 +49,41 @@ final class ScaleflWorkload implements Workload {
   private final FederatedDataset data;
   private final ModelDefinition model;
   private final MemoryBudgets budgets;
+  private final ToLongFunction<MemoryEstimate> demand;
   private final List<LocalData> shares;
   private final Dataset measured;
 
   /** For each client the network that it trains a stage or all of. */
   private final List<ModelDefinition> trained = new ArrayList<>();
 
+  /** Memory is as accounted, with whole batches. */
   ScaleflWorkload(ScaleflSettings settings, FederatedDataset data) {
+    this(
+        settings,
+        data,
+        need(settings)::accounted,
+        whole ->
+            MemoryBudgets.draw(
+                need(settings).accounted(whole), settings.clients(), settings.seed()));
+  }
+
+  /**
+   * @param demand bytes that a client must have for a training
+   * @param memories of the clients, given what training the whole model takes
+   */
+  protected ScaleflWorkload(
+      ScaleflSettings settings,
+      FederatedDataset data,
+      ToLongFunction<MemoryEstimate> demand,
+      Function<MemoryEstimate, MemoryBudgets> memories) {
+    this.demand = demand;
     this.settings = settings;
     this.method = Method.named(settings.method());
     this.data = data;
     ModelDefinition full = full();
     // Methods are paired: the same seed gives clients the same memory, whatever their loss has.
-    this.budgets =
-        MemoryBudgets.draw(network(Map.of()), need(), settings.clients(), settings.seed());
+    ModelDefinition uncut = network(Map.of());
+    this.budgets = memories.apply(MemoryEstimate.of(uncut, MemoryEstimate.whole(uncut), false));
     this.model =
         switch (method.part()) {
           case NARROW_FOR_ALL -> widest(budgets.least());
@@ -80,7 +104,9 @@ final class ScaleflWorkload implements Workload {
   }
 
   private ModelDefinition network(Map<String, String> chosen) {
-    return ModelChoice.of(data, NETWORK, chosen);
+    Map<String, String> all = new HashMap<>(chosen);
+    all.computeIfAbsent("stem", settings.modelSettings()::get);
+    return ModelChoice.of(data, NETWORK, all);
   }
 
   /** The network that a method divides, or trains as a whole. */
@@ -116,7 +142,7 @@ final class ScaleflWorkload implements Workload {
     ModelDefinition network = full();
     for (int depth = network.stages().size(); depth > 1; depth--) {
       ModelDefinition own = DepthSlice.prefix(network, depth);
-      if (need().accounted(MemoryEstimate.together(own)) <= budget) {
+      if (demand.applyAsLong(MemoryEstimate.together(own)) <= budget) {
         return own;
       }
     }
@@ -124,10 +150,18 @@ final class ScaleflWorkload implements Workload {
   }
 
   private long bytes(ModelDefinition network, Stage stage) {
-    return need().accounted(account(network, stage));
+    return demand.applyAsLong(account(network, stage));
   }
 
-  private MemoryNeed need() {
+  protected final MemoryBudgets budgets() {
+    return budgets;
+  }
+
+  protected final List<LocalData> shares() {
+    return shares;
+  }
+
+  protected static MemoryNeed need(ScaleflSettings settings) {
     return new MemoryNeed(settings.batchSize(), settings.momentum() > 0, false);
   }
 
@@ -179,9 +213,7 @@ final class ScaleflWorkload implements Workload {
   }
 
   private TorchTrainer trainer() {
-    if (method.masksAbsentLabels()) {
-      return TorchTrainer.maskingAbsentLabels();
-    }
+
     return method.part() == Method.Part.FIRST_LAYERS ? TorchTrainer.of(model) : new TorchTrainer();
   }
 
@@ -194,7 +226,7 @@ final class ScaleflWorkload implements Workload {
     };
   }
 
-  /** Budgets are shares of what is accounted: what a real process takes beside it is left out. */
+  /** A budget says what its client may train; the simulation computes whole batches. */
   private record Budgeted(LocalTrainer trainer) implements LocalTrainer {
 
     @Override
@@ -204,7 +236,7 @@ final class ScaleflWorkload implements Workload {
 
     @Override
     public TrainingResult train(TrainingTask task) throws InterruptedException {
-      return trainer.train(task);
+      return trainer.train(task.withMemory(0));
     }
   }
 
@@ -222,7 +254,7 @@ final class ScaleflWorkload implements Workload {
       return List.of(bytes(least, MemoryEstimate.whole(least)));
     }
     if (method.part() == Method.Part.FIRST_LAYERS) {
-      return List.of(need().accounted(MemoryEstimate.together(deepest(0))));
+      return List.of(demand.applyAsLong(MemoryEstimate.together(deepest(0))));
     }
     return stages().stream().map(stage -> bytes(model, stage)).toList();
   }
@@ -255,6 +287,8 @@ final class ScaleflWorkload implements Workload {
     keys.add("training.epochs=" + settings.epochs());
     keys.add("training.batch-size=" + settings.batchSize());
     keys.add("training.momentum=" + settings.momentum());
+    keys.add("training.memory=manual");
+    keys.add("training.mask-absent-labels=" + method.masksAbsentLabels());
     keys.addAll(settings.configuration());
     return keys;
   }

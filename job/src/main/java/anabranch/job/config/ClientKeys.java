@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.job.config;
 
+import anabranch.job.config.ValueType.Choice;
 import anabranch.job.config.ValueType.Decimal;
 import anabranch.job.config.ValueType.Method;
 import anabranch.job.config.ValueType.TextMap;
+import anabranch.job.config.ValueType.Toggle;
 import anabranch.job.config.ValueType.WholeNumber;
 import anabranch.udf.round.work.LocalWork;
 import anabranch.udf.round.work.LocalWorks;
+import anabranch.udf.stage.MemoryUse;
 import java.util.Map;
 
 /** How clients train. */
@@ -58,6 +61,21 @@ final class ClientKeys {
           "0.0",
           "μ of FedProx (arXiv 1812.06127), which holds clients near the global model. Block-wise"
               + " training has the term too; the weight that its paper used is not published.");
+  static final ConfigKey<Boolean> TRAINING_MASK_ABSENT_LABELS =
+      TABLE.key(
+          "training.mask-absent-labels",
+          new Toggle(),
+          "false",
+          "Whether logits of labels that a client does not have count 0 in its loss, so that it does"
+              + " not push away what others know of them (arXiv 2010.01264).");
+  static final ConfigKey<MemoryUse> TRAINING_MEMORY =
+      TABLE.key(
+          "training.memory",
+          new Choice<>(MemoryUse.class),
+          "auto",
+          "Where rounds train the whole model: with `auto` every client trains as much of it as its"
+              + " memory admits, with `whole` only those are drawn who can train all, with `manual`"
+              + " `cohort.required-memory` alone decides; see [memory.md](memory.md).");
   static final ConfigKey<Map<String, String>> TRAINING_EXTRA =
       TABLE.key(
           "training.extra",

@@ -15,6 +15,7 @@ import anabranch.udf.stage.curriculum.Curriculum;
 import anabranch.udf.stage.curriculum.Curriculum.Range;
 import anabranch.udf.stage.curriculum.LinearCurriculum;
 import anabranch.udf.stage.freezing.FreezeCriterion;
+import anabranch.udf.version.AveragePolicy;
 import java.util.EnumMap;
 import java.util.List;
 import java.util.Map;
@@ -68,7 +69,9 @@ final class ConfigAssembly {
             values.get(OperationKeys.CHECKPOINT_INTERVAL),
             values.get(OperationKeys.CHECKPOINT_DIR)),
         values.get(OperationKeys.REPORT_SIMILARITY),
-        values.get(FederationKeys.AUTH) == FederationKeys.Auth.SIGNED);
+        values.get(FederationKeys.AUTH) == FederationKeys.Auth.SIGNED,
+        values.get(ClientKeys.TRAINING_MEMORY),
+        new AveragePolicy(values.get(RoundKeys.AVERAGE_DECAY), whole(RoundKeys.AVERAGE_EVERY)));
   }
 
   /** Where the job runs, and how often it saves its state, changes no round. */
@@ -141,7 +144,8 @@ final class ConfigAssembly {
         values.get(ClientKeys.TRAINING_MOMENTUM),
         values.get(ClientKeys.TRAINING_PROXIMAL),
         values.get(ClientKeys.TRAINING_EXTRA),
-        whole(ClientKeys.TRAINING_STEPS));
+        whole(ClientKeys.TRAINING_STEPS),
+        values.get(ClientKeys.TRAINING_MASK_ABSENT_LABELS));
   }
 
   private StageSchedule schedule() {

@@ -103,6 +103,7 @@ final class ConfigValidation {
     contradictions.innovations();
     contradictions.selection();
     contradictions.adaptation();
+    contradictions.average();
     contradictions.durations();
     contradictions.schedule();
     contradictions.curriculum();
@@ -257,6 +258,12 @@ final class ConfigValidation {
         && values.get(TRAINING_ADAPTATION).isAdaptive()
         && !values.get(REPORT_SIMILARITY)) {
       report(TRAINING_ADAPTATION, "needs report.similarity true: it goes by what that measures");
+    }
+  }
+
+  private void average() {
+    if (values.has(RoundKeys.AVERAGE_DECAY) && values.get(RoundKeys.AVERAGE_DECAY) == 0) {
+      requireUnused(List.of(RoundKeys.AVERAGE_EVERY), RoundKeys.AVERAGE_DECAY);
     }
   }
 

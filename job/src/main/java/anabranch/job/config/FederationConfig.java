@@ -9,8 +9,10 @@ import anabranch.udf.round.AggregationPolicy;
 import anabranch.udf.round.CohortPolicy;
 import anabranch.udf.round.FederationPolicy;
 import anabranch.udf.round.RoundPolicy;
+import anabranch.udf.stage.MemoryUse;
 import anabranch.udf.stage.StageSchedule;
 import anabranch.udf.stage.curriculum.Curriculum;
+import anabranch.udf.version.AveragePolicy;
 
 /**
  * A checked configuration: every value is in its range and none contradicts another. The keys, with
@@ -33,6 +35,8 @@ import anabranch.udf.stage.curriculum.Curriculum;
  * @param checkpoint how often the job's state is saved and where
  * @param reportSimilarity whether reports tell how similar the updates of a round were
  * @param signed whether clients have to sign what they write
+ * @param memory what is made of the memory that clients declare
+ * @param average whether a running mean of versions is kept, and when it is published
  */
 public record FederationConfig(
     String settings,
@@ -51,7 +55,9 @@ public record FederationConfig(
     Curriculum curriculum,
     CheckpointConfig checkpoint,
     boolean reportSimilarity,
-    boolean signed) {
+    boolean signed,
+    MemoryUse memory,
+    AveragePolicy average) {
 
   /** The names of the federation's topics. */
   public Topics topics() {
@@ -74,6 +80,8 @@ public record FederationConfig(
         bounds,
         reportSimilarity,
         signed,
-        downlink.policy());
+        downlink.policy(),
+        memory,
+        average);
   }
 }

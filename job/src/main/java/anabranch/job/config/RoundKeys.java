@@ -203,6 +203,21 @@ final class RoundKeys {
           "Which updates of a round count; see [aggregation.md](aggregation.md). Any but `all` needs"
               + " ND4J in the cluster's `lib/`.");
 
+  static final ConfigKey<Double> AVERAGE_DECAY =
+      TABLE.key(
+          "average.decay",
+          Decimal.fromToBelow(0, 1),
+          "0.0",
+          "What a version counts beside the next in the [averaged version](aggregation.md#the-averaged-version),"
+              + " such as 0.85. With 0 the job keeps none.");
+  static final ConfigKey<Long> AVERAGE_EVERY =
+      TABLE.key(
+          "average.every",
+          new WholeNumber(1, BILLION),
+          "10",
+          "rounds",
+          "Completed rounds after which the averaged version is published; after the last it is too.");
+
   private RoundKeys() {}
 
   private static ConfigKey<DiscardReporting> unused(String path, String which) {

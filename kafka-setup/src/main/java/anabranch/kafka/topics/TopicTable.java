@@ -97,7 +97,7 @@ public final class TopicTable {
               brokerClock(
                   "clients' clocks are not trusted: with a slow one an update could be deleted"
                       + " before it is read, with a fast one it would be refused or kept too long"));
-      case MODEL ->
+      case MODEL, AVERAGE ->
           List.of(
               dirtyRatio(
                   "0.5",

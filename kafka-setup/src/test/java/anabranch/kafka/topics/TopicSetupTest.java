@@ -72,10 +72,11 @@ class TopicSetupTest {
             "fresh.rejected",
             "fresh.control",
             "fresh.receipts",
-            "fresh.roster");
+            "fresh.roster",
+            "fresh.average");
     assertThat(states)
         .extracting(TopicState::partitions)
-        .containsExactly(1, 2, 2, 1, 1, 1, 1, 1, 1, 1);
+        .containsExactly(1, 2, 2, 1, 1, 1, 1, 1, 1, 1, 1);
   }
 
   @Test
@@ -99,6 +100,7 @@ class TopicSetupTest {
         .containsExactly(
             Condition.PRESENT,
             Condition.PRESENT,
+            Condition.CREATED,
             Condition.CREATED,
             Condition.CREATED,
             Condition.CREATED,
@@ -149,7 +151,7 @@ class TopicSetupTest {
   void describeSaysWhatIsMissing() {
     List<TopicState> states = setup.describe(TopicTable.of(new Topics("nowhere"), WANTED));
 
-    assertThat(states).hasSize(10).noneMatch(TopicState::exists).noneMatch(TopicState::asWanted);
+    assertThat(states).hasSize(11).noneMatch(TopicState::exists).noneMatch(TopicState::asWanted);
     assertThat(states).extracting(TopicState::condition).containsOnly(Condition.MISSING);
   }
 

@@ -2,6 +2,7 @@
 package anabranch.protocol.message;
 
 import com.fasterxml.jackson.annotation.JsonFormat;
+import java.util.List;
 import java.util.Map;
 
 /**
@@ -15,6 +16,8 @@ import java.util.Map;
  * @param scale what its changes were multiplied with, 0 to 1: less than 1 if they were clipped, or
  *     came for an earlier plan
  * @param bufferScale the same for its buffers, which are scaled down by clipping alone
+ * @param trainedBlocks indices of the blocks of its span, rising; empty if it trained all that the
+ *     plan trains
  * @param payloadBytes index and value bytes of its update
  * @param metrics as the client sent them
  */
@@ -25,16 +28,26 @@ public record Contribution(
     long weight,
     double scale,
     double bufferScale,
+    List<Integer> trainedBlocks,
     long payloadBytes,
     Map<String, Double> metrics) {
 
   public Contribution {
+    trainedBlocks = List.copyOf(trainedBlocks);
     metrics = Map.copyOf(metrics);
   }
 
   /** The same with other metrics. */
   public Contribution with(Map<String, Double> other) {
     return new Contribution(
-        clientId, planId, staleness, weight, scale, bufferScale, payloadBytes, other);
+        clientId,
+        planId,
+        staleness,
+        weight,
+        scale,
+        bufferScale,
+        trainedBlocks,
+        payloadBytes,
+        other);
   }
 }

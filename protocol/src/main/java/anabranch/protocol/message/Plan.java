@@ -12,7 +12,7 @@ import java.util.List;
  * @param previousPlanId 0 for the first plan
  * @param round number from 1, rising by 1 with every plan, failed ones included
  * @param cohort client ids that may answer, sorted; empty where {@code draw} says who
- * @param assignment what its clients train, the same for all
+ * @param assignment what its clients train
  * @param seed public seed of this round: batch order, seeded masks
  * @param durationMillis time from the moment the plan becomes visible to the deadline
  * @param training how to train
@@ -83,5 +83,23 @@ public record Plan(
     }
     return (client.memoryBytes() == 0 || client.memoryBytes() >= assignment.requiredMemoryBytes())
         && draw.includes(seed, client.clientId(), client.samples());
+  }
+
+  /** The plan as it is for one client, see {@link Assignment#within}. */
+  public Plan within(long memoryBytes) {
+    return new Plan(
+        planId,
+        previousPlanId,
+        round,
+        cohort,
+        assignment.within(memoryBytes),
+        seed,
+        durationMillis,
+        training,
+        encoding,
+        grids,
+        maxSamples,
+        draw,
+        restMillis);
   }
 }

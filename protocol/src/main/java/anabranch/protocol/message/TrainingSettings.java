@@ -16,6 +16,8 @@ import java.util.TreeMap;
  * @param proximal μ of the FedProx term μ/2·‖w − w_global‖², at least 0
  * @param extra what a user's own trainer needs, as text
  * @param steps in place of the epochs; 0 for whole epochs
+ * @param maskAbsentLabels whether logits of labels that a client does not have count 0 in its loss,
+ *     so that what others know of them is not pushed away (arXiv:2010.01264, section 3)
  */
 public record TrainingSettings(
     int epochs,
@@ -24,7 +26,8 @@ public record TrainingSettings(
     double momentum,
     double proximal,
     Map<String, String> extra,
-    int steps)
+    int steps,
+    boolean maskAbsentLabels)
     implements Serializable {
 
   /**
@@ -41,7 +44,7 @@ public record TrainingSettings(
       double momentum,
       double proximal,
       Map<String, String> extra) {
-    this(epochs, batchSize, learningRate, momentum, proximal, extra, 0);
+    this(epochs, batchSize, learningRate, momentum, proximal, extra, 0, false);
   }
 
   public TrainingSettings {
@@ -51,7 +54,8 @@ public record TrainingSettings(
 
   /** The same with other extras. */
   public TrainingSettings withExtra(Map<String, String> other) {
-    return new TrainingSettings(epochs, batchSize, learningRate, momentum, proximal, other, steps);
+    return new TrainingSettings(
+        epochs, batchSize, learningRate, momentum, proximal, other, steps, maskAbsentLabels);
   }
 
   /**
@@ -67,7 +71,8 @@ public record TrainingSettings(
         momentum,
         proximal,
         extra,
-        steps == 0 ? 0 : (int) Math.max(1, Math.round(share * steps)));
+        steps == 0 ? 0 : (int) Math.max(1, Math.round(share * steps)),
+        maskAbsentLabels);
   }
 
   /**

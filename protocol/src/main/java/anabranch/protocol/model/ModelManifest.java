@@ -17,6 +17,7 @@ import java.util.Map;
  * @param segments over all blocks, in order: each at its index, and those of a block together
  * @param stages of block-wise training, in order; the network of the last is the deployed model.
  *     Empty when the architecture declares none
+ * @param spans what it takes to train the deployed model, and parts of it; empty where nobody knows
  */
 public record ModelManifest(
     String architecture,
@@ -24,7 +25,8 @@ public record ModelManifest(
     int ring,
     List<Block> blocks,
     List<Segment> segments,
-    List<Stage> stages)
+    List<Stage> stages,
+    List<SpanCost> spans)
     implements Serializable {
 
   /** The manifest's record key on the model topic. */
@@ -43,15 +45,43 @@ public record ModelManifest(
     this(architecture, settings, ring, blocks, segments, List.of());
   }
 
+  /** The manifest of a model whose memory nobody knows. */
+  public ModelManifest(
+      String architecture,
+      Map<String, String> settings,
+      int ring,
+      List<Block> blocks,
+      List<Segment> segments,
+      List<Stage> stages) {
+    this(architecture, settings, ring, blocks, segments, stages, List.of());
+  }
+
   public ModelManifest {
     settings = Map.copyOf(settings);
     blocks = List.copyOf(blocks);
     segments = List.copyOf(segments);
     stages = List.copyOf(stages);
+    spans = List.copyOf(spans);
     requireOrder(segments);
     requireBlocks(stages, blocks.size());
+    requireSpans(spans, deployed(blocks, stages));
     if (ring < 2) {
       throw new IllegalArgumentException("the ring must keep at least 2 versions, not " + ring);
+    }
+  }
+
+  /** The same model with what it takes to train its spans. */
+  public ModelManifest withSpans(List<SpanCost> costs) {
+    return new ModelManifest(architecture, settings, ring, blocks, segments, stages, costs);
+  }
+
+  private static void requireSpans(List<SpanCost> spans, List<Integer> deployed) {
+    List<List<Integer>> trained = spans.stream().map(SpanCost::trainBlocks).toList();
+    if (!spans.isEmpty()
+        && !(trained.contains(deployed) && trained.stream().allMatch(deployed::containsAll))) {
+      throw new IllegalArgumentException(
+          "spans must be of the deployed blocks %s, and one of all of them; they are %s"
+              .formatted(deployed, trained));
     }
   }
 
@@ -85,6 +115,10 @@ public record ModelManifest(
    * or all blocks when the model declares no stages.
    */
   public List<Integer> deployedBlocks() {
+    return deployed(blocks, stages);
+  }
+
+  private static List<Integer> deployed(List<Block> blocks, List<Stage> stages) {
     return stages.isEmpty()
         ? blocks.stream().map(Block::index).toList()
         : stages.get(stages.size() - 1).blocks();

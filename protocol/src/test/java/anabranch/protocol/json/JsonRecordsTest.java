@@ -48,7 +48,9 @@ class JsonRecordsTest {
           new Timing(at(1_000), at(1_001), null, at(2_000), at(2_120)),
           new Traffic(600, 500, 2000),
           Map.of("loss", 0.5, "heldOutAccuracy", 0.75),
-          List.of(new Contribution("anna", PLAN_ID + 1, 3, 600, 0.5, 1, 500, Map.of("loss", 0.5))),
+          List.of(
+              new Contribution(
+                  "anna", PLAN_ID + 1, 3, 600, 0.5, 1, List.of(), 500, Map.of("loss", 0.5))),
           new Mixing(1.25, 0, 0),
           1.5,
           new StageMovement(0.5, null, true),
@@ -73,7 +75,7 @@ class JsonRecordsTest {
             "announcedAt":"1970-01-01T00:00:02.120Z"},\
             "traffic":{"recordBytes":600,"payloadBytes":500,"denseBytes":2000},\
             "metrics":{"heldOutAccuracy":0.75,"loss":0.5},\
-            "contributions":[{"clientId":"anna","planId":"-8123456789012345676","staleness":3,"weight":600,"scale":0.5,"bufferScale":1.0,"payloadBytes":500,"metrics":{"loss":0.5}}],\
+            "contributions":[{"clientId":"anna","planId":"-8123456789012345676","staleness":3,"weight":600,"scale":0.5,"bufferScale":1.0,"trainedBlocks":[],"payloadBytes":500,"metrics":{"loss":0.5}}],\
             "mixing":{"reach":1.25,"kept":0.0,"recalled":0.0},\
             "deltaNorm":1.5,\
             "movement":{"effectiveMovement":0.5,"change":null,"settled":true},\

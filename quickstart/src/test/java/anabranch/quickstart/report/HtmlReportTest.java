@@ -160,7 +160,7 @@ class HtmlReportTest {
             new Timing(at(1_000), at(1_100), at(1_200), at(2_000), at(2_500)),
             new Traffic(1_000_000, 500_000, 1_000_000),
             metrics,
-            List.of(new Contribution("a", null, 0, 10, 1, 1, 100, Map.of())),
+            List.of(new Contribution("a", null, 0, 10, 1, 1, List.of(), 100, Map.of())),
             Mixing.MEAN,
             0.1,
             null,

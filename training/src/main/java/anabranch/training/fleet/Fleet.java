@@ -53,8 +53,7 @@ public final class Fleet implements AutoCloseable {
    * They end when this JVM ends, however that happens.
    *
    * @param data of which each takes its share
-   * @param memoryBytes that each declares, 0 where it does not say: it sits out plans that take
-   *     more
+   * @param devices one for each client
    * @param heapMegabytes the largest heap of each, in MiB; PyTorch takes memory beside it
    * @param listeners gives the listener of a client id; each is called on a thread of its own. A
    *     process that ends by itself is told of as {@linkplain ParticipantListener#stopped stopped}
@@ -62,7 +61,7 @@ public final class Fleet implements AutoCloseable {
   public static Fleet startProcesses(
       FleetSettings settings,
       FleetData data,
-      List<Long> memoryBytes,
+      List<Device> devices,
       int heapMegabytes,
       Function<String, ParticipantListener> listeners) {
     Fleet fleet = new Fleet();
@@ -70,7 +69,7 @@ public final class Fleet implements AutoCloseable {
       for (int number = 0; number < data.clients(); number++) {
         fleet.members.add(
             ProcessMember.start(
-                new MemberCommands(settings, data, number, memoryBytes.get(number)),
+                new MemberCommands(settings, data, number, devices.get(number)),
                 heapMegabytes,
                 listeners.apply(FleetSettings.clientId(number))));
       }

@@ -6,9 +6,9 @@ package anabranch.training.fleet;
  * because the connection's properties may hold passwords.
  *
  * @param number of the member, from 0
- * @param memoryBytes that it gives to training, 0 where it does not say
+ * @param device that it is
  */
-record MemberCommands(FleetSettings settings, FleetData data, int number, long memoryBytes) {
+record MemberCommands(FleetSettings settings, FleetData data, int number, Device device) {
 
   String clientId() {
     return FleetSettings.clientId(number);

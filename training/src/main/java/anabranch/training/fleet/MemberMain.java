@@ -26,8 +26,11 @@ final class MemberMain {
       MemberCommands orders = MemberJson.readOrders(in.readLine());
       Participant participant =
           new Participant(
-              orders.settings().participant(orders.number()).withMemory(orders.memoryBytes()),
-              new TorchTrainer().on(orders.data().share(orders.number())),
+              orders
+                  .settings()
+                  .participant(orders.number())
+                  .withMemory(orders.device().memoryBytes()),
+              orders.device().throttle(new TorchTrainer().on(orders.data().share(orders.number()))),
               voice);
       Runtime.getRuntime().addShutdownHook(new Thread(participant::close, "leave-federation"));
       participant.start();

@@ -51,6 +51,10 @@ final class ProcessMember implements FleetMember {
         .filter(argument -> argument.startsWith("-D"))
         .forEach(command::add);
     command.addAll(List.of("-Xmx" + heapMegabytes + "m", "-XX:+UseSerialGC"));
+    if (orders.device().memoryBytes() > 0) {
+      // The heap is resident from the beginning, so what the process grows by is its training's.
+      command.addAll(List.of("-Xms" + heapMegabytes + "m", "-XX:+AlwaysPreTouch"));
+    }
     command.addAll(List.of("-XX:TieredStopAtLevel=1", "-Xshare:auto"));
     command.addAll(List.of("-cp", System.getProperty("java.class.path")));
     command.add(MemberMain.class.getName());

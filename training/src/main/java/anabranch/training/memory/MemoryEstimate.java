@@ -84,6 +84,15 @@ public record MemoryEstimate(
     return of(model, exits, Set.copyOf(Exit.blocks(exits)), false, false);
   }
 
+  /**
+   * Of the deployed model, of which some blocks are trained.
+   *
+   * @throws IllegalArgumentException as {@link #of(ModelDefinition, Stage, boolean)}
+   */
+  public static MemoryEstimate ofSpan(ModelDefinition model, List<Integer> trainBlocks) {
+    return of(model, Exit.ofOne(whole(model).blocks()), Set.copyOf(trainBlocks), false, false);
+  }
+
   private static MemoryEstimate of(
       ModelDefinition model,
       List<Exit> exits,

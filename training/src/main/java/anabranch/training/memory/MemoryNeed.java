@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.training.memory;
 
+import anabranch.protocol.model.SpanCost;
+import java.util.List;
+
 /**
  * How much memory training takes for an {@link MemoryEstimate}, over what the process with an idle
  * engine has resident: what the account lists, and what the libraries add to it. Java's heap, which
@@ -21,7 +24,7 @@ public record MemoryNeed(int batch, boolean momentum, boolean proximal, boolean 
   private static final int WORKING_COPIES = 2;
 
   /** Code and buffers that are there once, whatever is trained. */
-  private static final long FIXED = 32L << 20;
+  public static final long FIXED = 32L << 20;
 
   /** Of training that is not restricted to what can be sent. */
   public MemoryNeed(int batch, boolean momentum, boolean proximal) {
@@ -48,6 +51,16 @@ public record MemoryNeed(int batch, boolean momentum, boolean proximal, boolean 
   public int samplesWithin(long bytes, MemoryEstimate account) {
     long more = (bytes - least(account)) / ofSample(account);
     return account.divisible() ? (int) Math.max(1, Math.min(batch, 1 + more)) : batch;
+  }
+
+  /** The same figures for the job, which puts them together as {@link #least} does. */
+  static SpanCost cost(List<Integer> trainBlocks, MemoryEstimate account) {
+    return new SpanCost(
+        trainBlocks,
+        FIXED + account.weightBytes(),
+        account.gradientBytes(),
+        ofSample(account),
+        account.divisible());
   }
 
   private static long ofSample(MemoryEstimate account) {

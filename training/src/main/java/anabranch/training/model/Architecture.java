@@ -43,8 +43,9 @@ public enum Architecture {
    * channels} 1, {@code size} 28 (height and width), {@code classes} 10, {@code layers} 2,2,2,2
    * (residual units of each group), {@code widths} 8,16,32,64 (channels of each group), {@code
    * norm} group (or batch), {@code groups} 4 (of group normalisation), {@code stem} 3x3 (or
-   * imagenet: 7 × 7 with stride 2, then pooling); with these 176,258 parameters. For block-wise
-   * training: {@code cuts}, {@code tail}, {@code projection}, see {@link #RESNET_18}.
+   * strided: with stride 2, for a third of the operations; or imagenet: 7 × 7 with stride 2, then
+   * pooling); with these 176,258 parameters. For block-wise training: {@code cuts}, {@code tail},
+   * {@code projection}, see {@link #RESNET_18}.
    */
   RESNET("resnet", ResNet.small()),
 

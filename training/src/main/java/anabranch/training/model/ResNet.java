@@ -137,12 +137,14 @@ record ResNet(Map<String, String> defaults) implements Family {
     private List<Layer> stem() {
       int channels = settings.number("channels");
       int width = widths.get(0);
-      boolean large = settings.choice("stem", "3x3", "imagenet").equals("imagenet");
+      String kind = settings.choice("stem", "3x3", "strided", "imagenet");
+      boolean large = kind.equals("imagenet");
       List<Layer> stem = new ArrayList<>();
       stem.add(
           large
               ? Convolution.beforeNorm("stem.conv", channels, width, 7, 2)
-              : Convolution.beforeNorm("stem.conv", channels, width, 3, 1));
+              : Convolution.beforeNorm(
+                  "stem.conv", channels, width, 3, kind.equals("strided") ? 2 : 1));
       stem.add(norm("stem.norm", width));
       stem.add(new Relu());
       if (large) {

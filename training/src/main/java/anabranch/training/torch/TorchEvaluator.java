@@ -25,7 +25,8 @@ import java.util.stream.IntStream;
  */
 public final class TorchEvaluator implements Evaluator {
 
-  private static final int BATCH = 500;
+  /** The activations of larger batches leave the processor's cache. */
+  private static final int BATCH = 100;
 
   private final KnownModels models;
 

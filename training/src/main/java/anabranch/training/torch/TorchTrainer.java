@@ -60,19 +60,17 @@ public final class TorchTrainer {
 
   private final KnownModels models;
   private final TorchEvaluator evaluator;
-  private final boolean masksAbsentLabels;
 
   /**
    * @param own networks that are known beside those that are shipped
    */
   public TorchTrainer(DjlModel... own) {
-    this(KnownModels.with(own), false);
+    this(KnownModels.with(own));
   }
 
-  private TorchTrainer(KnownModels models, boolean masksAbsentLabels) {
+  private TorchTrainer(KnownModels models) {
     this.models = models;
     this.evaluator = new TorchEvaluator(models);
-    this.masksAbsentLabels = masksAbsentLabels;
   }
 
   /**
@@ -81,19 +79,7 @@ public final class TorchTrainer {
    * @param own each with an architecture's name of its own
    */
   public static TorchTrainer of(ModelDefinition... own) {
-    return new TorchTrainer(new KnownModels(List.of(own)), false);
-  }
-
-  /**
-   * A trainer that counts the logits of labels which the client's training samples do not have as
-   * 0, without gradient: what others know of these labels is not pushed away (the masked cross
-   * entropy of HeteroFL, arXiv:2010.01264, section 3). The classifier's rows of such labels stay as
-   * received.
-   *
-   * @param own networks that are known beside those that are shipped
-   */
-  public static TorchTrainer maskingAbsentLabels(DjlModel... own) {
-    return new TorchTrainer(KnownModels.with(own), true);
+    return new TorchTrainer(new KnownModels(List.of(own)));
   }
 
   /** This trainer with the samples of one client, for its participant. */
@@ -270,7 +256,7 @@ public final class TorchTrainer {
     SgdOptimizer optimizer = optimizer(task, network, soFar.orElse(null), manager);
     GradientProjection projection = GradientProjection.of(task, network, manager);
     Staging staging = new Staging();
-    NDArray mask = masksAbsentLabels ? manager.create(presentLabels(data)) : null;
+    NDArray mask = settings.maskAbsentLabels() ? manager.create(presentLabels(data)) : null;
     Objective objective = new Objective(terms, distillation, mask);
 
     SplittableRandom random = new SplittableRandom(task.seed());

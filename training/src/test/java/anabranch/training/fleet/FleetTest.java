@@ -35,7 +35,7 @@ class FleetTest {
   private static final int IMAGES = 300;
 
   /** Memory that the one member declares. */
-  private static final List<Long> NOT_SAID = List.of(0L);
+  private static final List<Device> NOT_SAID = Device.of(List.of(0L));
 
   @TempDir static Path images;
 

@@ -71,7 +71,7 @@ class MemoryLimitITCase {
             Fleet.startProcesses(
                 FleetSettings.of(federation.topics, federation.connection),
                 data,
-                LIMITS,
+                Device.of(LIMITS),
                 HEAP_MEGABYTES,
                 Listener::new)) {
       assertThat(fleet.size()).isEqualTo(CLIENTS);

@@ -178,7 +178,7 @@ class StagedArchitectureTest {
     refused(Architecture.RESNET, "cuts", "4,2", "8 residual units");
     refused(Architecture.RESNET, "groups", "3", "a divisor of each of 'widths'");
     refused(Architecture.RESNET, "norm", "layer", "group or batch");
-    refused(Architecture.RESNET, "stem", "5x5", "3x3 or imagenet");
+    refused(Architecture.RESNET, "stem", "5x5", "3x3 or strided or imagenet");
     refused(Architecture.RESNET, "widths", "8,16", "as many numbers as 'layers'");
     refused(Architecture.RESNET, "projection", "0", "'projection' of resnet");
     refused(Architecture.VIT_SMALL, "patch", "5", "a divisor of 'size', which is 28");

@@ -262,7 +262,7 @@ class TorchTrainerTest {
     float[] received = weights(CONV).get(3);
     TrainingTask task = task(CONV, List.of(0, 1, 2, 3), ONE_EPOCH, 1);
 
-    float[] masked = TorchTrainer.maskingAbsentLabels().train(task, firstHalf).blocks().get(3);
+    float[] masked = trainer.train(maskedTask(), firstHalf).blocks().get(3);
     float[] plain = trainer.train(task, firstHalf).blocks().get(3);
 
     int hidden = received.length / classes - 1;
@@ -278,7 +278,7 @@ class TorchTrainerTest {
   void whereNoLabelIsAbsentMaskingChangesNothing() throws InterruptedException {
     TrainingTask task = task(CONV, List.of(0, 1, 2, 3), ONE_EPOCH, 1);
 
-    float[] masked = TorchTrainer.maskingAbsentLabels().train(task, LOCAL).blocks().get(0);
+    float[] masked = trainer.train(maskedTask(), LOCAL).blocks().get(0);
 
     assertThat(masked).isEqualTo(trainer.train(task, LOCAL).blocks().get(0));
   }
@@ -348,5 +348,21 @@ class TorchTrainerTest {
       weights.put(block, initial.get(block));
     }
     return weights;
+  }
+
+  private static TrainingTask maskedTask() {
+    return task(
+        CONV,
+        List.of(0, 1, 2, 3),
+        new TrainingSettings(
+            1,
+            ONE_EPOCH.batchSize(),
+            ONE_EPOCH.learningRate(),
+            ONE_EPOCH.momentum(),
+            0,
+            Map.of(),
+            0,
+            true),
+        1);
   }
 }

@@ -98,4 +98,21 @@ public sealed interface Order {
       boolean whole,
       long timestamp)
       implements Order {}
+
+  /**
+   * Take the values that were published last into the averaged version.
+   *
+   * @param share that they have in it, above 0 to 1
+   */
+  record Average(int segment, long number, double share) implements Order {}
+
+  /**
+   * Publish the averaged version, if there is one.
+   *
+   * @param modelVersion the newest that is in it
+   * @param slot which of its keys the record gets
+   * @param timestamp of the record, in milliseconds since 1970
+   */
+  record PublishAverage(int segment, long number, long modelVersion, int slot, long timestamp)
+      implements Order {}
 }

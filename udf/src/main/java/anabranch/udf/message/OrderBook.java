@@ -94,6 +94,15 @@ public final class OrderBook {
     output.accept(new Order.Compare(segment, next[segment]++, planId, payloads, now));
   }
 
+  public void average(Segment segment, double share) {
+    output.accept(new Order.Average(segment.index(), next(segment), share));
+  }
+
+  public void publishAverage(Segment segment, long modelVersion, int slot, long timestamp) {
+    output.accept(
+        new Order.PublishAverage(segment.index(), next(segment), modelVersion, slot, timestamp));
+  }
+
   public void discard(int segment) {
     output.accept(new Order.Discard(segment, next[segment]++));
   }

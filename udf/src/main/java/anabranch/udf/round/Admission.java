@@ -267,7 +267,7 @@ final class Admission {
     if (!submission.complete()) {
       return;
     }
-    if (!submission.covers(round.segments())) {
+    if (!submission.covers(round.answers())) {
       refuseWhole(update, submission, round);
       return;
     }
@@ -453,9 +453,12 @@ final class Admission {
     }
     // Thousands may be missing, and each part is told of.
     String detail =
-        "no part brings %d of the plan's %d segments, the first of them is %d"
+        "no part brings %d of the plan's %d segments, the first of them is %d%s"
             .formatted(
-                missing.cardinality(), round.segments().cardinality(), missing.nextSetBit(0));
+                missing.cardinality(),
+                round.segments().cardinality(),
+                missing.nextSetBit(0),
+                round.answers().size() > 1 ? ", and the others are none of its spans" : "");
     for (Submission.Part part : submission.received()) {
       output.reject(
           new RejectedRecord(

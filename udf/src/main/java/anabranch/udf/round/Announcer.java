@@ -82,6 +82,10 @@ final class Announcer {
       versions.set(index, Versions.whole(block, policy.downlink()));
     }
     state.blocks = versions;
+    if (!blocks.isEmpty()) {
+      // What has cost these blocks their records may have cost the average its own.
+      new Averaging(manifest, policy, state).publish();
+    }
     state.sequence++;
     if (closed != null) {
       state.newestReceipts = closed.receipts();

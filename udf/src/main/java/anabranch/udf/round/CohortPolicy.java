@@ -41,6 +41,18 @@ public record CohortPolicy(
     return requiredMemoryBytes.get(requiredMemoryBytes.size() == 1 ? 0 : stage - 1);
   }
 
+  /** The same where no training takes less than so many bytes. */
+  CohortPolicy requiring(long leastBytes) {
+    return new CohortPolicy(
+        sampling,
+        size,
+        overSelection,
+        minAvailable,
+        minSamples,
+        reserve,
+        requiredMemoryBytes.stream().map(bytes -> Math.max(bytes, leastBytes)).toList());
+  }
+
   /** The memory that the least demanding stage takes. */
   long leastRequiredMemoryBytes() {
     return Collections.min(requiredMemoryBytes);

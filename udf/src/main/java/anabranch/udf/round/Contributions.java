@@ -3,6 +3,8 @@ package anabranch.udf.round;
 
 import anabranch.protocol.json.JsonRecords;
 import anabranch.protocol.message.Contribution;
+import anabranch.protocol.message.Plan;
+import anabranch.protocol.model.ModelManifest;
 import anabranch.udf.similarity.SimilarityReport;
 import anabranch.udf.stage.curriculum.MeanNhsic;
 import java.util.ArrayList;
@@ -39,12 +41,11 @@ record Contributions(
 
   /**
    * @param folded by client id, at least one
-   * @param planId of the round's own plan
-   * @param batchSize that the plan asks for, in samples
+   * @param plan of the round
    * @param similarity whether to compare the updates with each other
    */
   static Contributions of(
-      SortedMap<String, Submission> folded, long planId, int batchSize, boolean similarity) {
+      SortedMap<String, Submission> folded, Plan plan, ModelManifest manifest, boolean similarity) {
     List<Contribution> each = new ArrayList<>();
     long payloadBytes = 0;
     long denseBytes = 0;
@@ -52,19 +53,21 @@ record Contributions(
       Submission submission = entry.getValue();
       payloadBytes += submission.payloadBytes();
       denseBytes += submission.denseBytes();
+      List<Integer> blocks = submission.blocks(manifest);
       each.add(
           new Contribution(
               entry.getKey(),
-              submission.planId() == planId ? null : submission.planId(),
+              submission.planId() == plan.planId() ? null : submission.planId(),
               submission.staleness(),
               submission.weight(),
               submission.scale(),
               submission.bufferScale(),
+              blocks.equals(plan.assignment().trainBlocks()) ? List.of() : blocks,
               submission.payloadBytes(),
               submission.metrics()));
     }
     Map<String, Double> metrics = averages(each);
-    MeanNhsic nhsic = MeanNhsic.of(each, batchSize);
+    MeanNhsic nhsic = MeanNhsic.of(each, plan.training().batchSize());
     nhsic.replaceIn(metrics);
     if (similarity) {
       SimilarityReport report =

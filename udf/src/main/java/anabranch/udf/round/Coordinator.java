@@ -16,6 +16,7 @@ import anabranch.udf.message.PendingAnnouncement;
 import anabranch.udf.message.RecordHeader;
 import anabranch.udf.round.CoordinatorState.Phase;
 import anabranch.udf.round.RoundClosing.Closed;
+import anabranch.udf.stage.Spans;
 import anabranch.udf.version.ModelLoad;
 import anabranch.udf.version.ModelMissingException;
 import anabranch.udf.version.Versions;
@@ -87,12 +88,14 @@ public final class Coordinator {
     state.manifest = manifestDigest;
     state.orders.connect(output::order);
     policy.requireFits(manifest);
-    state.registry.connect(policy.cohort());
+    Spans spans = policy.spans(manifest);
+    CohortPolicy cohort = policy.cohort().requiring(spans.leastMemoryBytes());
+    state.registry.connect(cohort);
     state.stages.connect(
         manifest, policy.schedule(), policy.curriculum(), state.modelVersion, state.open == null);
-    eligibility = new Eligibility(policy, state);
+    eligibility = new Eligibility(policy, cohort, state);
     admission = new Admission(manifest, policy, state, output);
-    opening = new RoundOpening(manifest, policy, state);
+    opening = new RoundOpening(manifest, policy, spans, state);
     closing = new RoundClosing(manifest, policy, state, admission);
     announcer = new Announcer(manifest, policy, manifestDigest, state, output::draft);
     backoff = new RoundBackoff(policy.round(), state);

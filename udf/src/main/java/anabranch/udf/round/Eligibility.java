@@ -17,16 +17,27 @@ final class Eligibility {
    *
    * @param position that is its
    * @param stage from 1
+   * @param requiredMemoryBytes that they all have
    * @param eligible by client id
    * @param note of the stages that were skipped, or empty
    */
-  record Fit(StagePosition position, int stage, List<ClientCheckIn> eligible, String note) {}
+  record Fit(
+      StagePosition position,
+      int stage,
+      long requiredMemoryBytes,
+      List<ClientCheckIn> eligible,
+      String note) {}
 
   private final FederationPolicy policy;
+  private final CohortPolicy cohort;
   private final CoordinatorState state;
   private final StageProgress stages;
 
-  Eligibility(FederationPolicy policy, CoordinatorState state) {
+  /**
+   * @param cohort with the memory that this model takes
+   */
+  Eligibility(FederationPolicy policy, CohortPolicy cohort, CoordinatorState state) {
+    this.cohort = cohort;
     this.policy = policy;
     this.state = state;
     this.stages = state.stages;
@@ -86,12 +97,17 @@ final class Eligibility {
   private Fit fit(StagePosition position, int stage, String note) {
     List<ClientCheckIn> eligible = of(stage);
     state.newestEligible = eligible.size();
-    return new Fit(position, stage, eligible, note);
+    return new Fit(position, stage, cohort.requiredMemoryBytes(stage), eligible, note);
   }
 
   /** Why no round could be opened, if it is for the memory that the stage takes; else empty. */
   String whyNone() {
     int stage = stages.current();
+    long least = cohort.leastRequiredMemoryBytes();
+    if (least > 0 && available() < policy.leastClients() && available() < state.registry.size()) {
+      return "%d of %d clients have the samples and the %d bytes of memory that training takes at least, and %d are wanted"
+          .formatted(available(), state.registry.size(), least, policy.leastClients());
+    }
     boolean unfit = available() >= policy.round().quorum() && !isFit(stage);
     return unfit ? "stage %d waits: %s".formatted(stage, want(stage)) : "";
   }
@@ -101,7 +117,7 @@ final class Eligibility {
         .formatted(
             count(stage),
             state.registry.size(),
-            policy.cohort().requiredMemoryBytes(stage),
+            cohort.requiredMemoryBytes(stage),
             policy.round().quorum());
   }
 
@@ -111,12 +127,12 @@ final class Eligibility {
 
   /** Clients that can train a stage, with those that still answer an earlier plan. */
   private int count(int stage) {
-    return state.registry.countEligible(policy.cohort().requiredMemoryBytes(stage));
+    return state.registry.countEligible(cohort.requiredMemoryBytes(stage));
   }
 
   /** Without those that still answer an earlier plan, as long as enough others are there. */
   private List<ClientCheckIn> of(int stage) {
-    List<ClientCheckIn> able = state.registry.eligible(policy.cohort().requiredMemoryBytes(stage));
+    List<ClientCheckIn> able = state.registry.eligible(cohort.requiredMemoryBytes(stage));
     if (state.earlier.clients() == 0) {
       return able;
     }
@@ -128,6 +144,6 @@ final class Eligibility {
 
   /** Clients that can train one stage at least. */
   private int available() {
-    return state.registry.countEligible(policy.cohort().leastRequiredMemoryBytes());
+    return state.registry.countEligible(cohort.leastRequiredMemoryBytes());
   }
 }

@@ -2,15 +2,22 @@
 package anabranch.udf.round;
 
 import anabranch.protocol.codec.EncodingSettings;
+import anabranch.protocol.message.Span;
 import anabranch.protocol.message.TrainingSettings;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.udf.aggregation.MagnitudeBounds;
 import anabranch.udf.aggregation.rule.SummingRule;
+import anabranch.udf.stage.MemoryUse;
+import anabranch.udf.stage.Spans;
 import anabranch.udf.stage.StageSchedule;
 import anabranch.udf.stage.curriculum.Curriculum;
+import anabranch.udf.version.AveragePolicy;
 import anabranch.udf.version.DownlinkPolicy;
 import java.io.Serializable;
+import java.util.List;
+import java.util.Map;
 import java.util.Optional;
+import java.util.stream.Stream;
 
 /**
  * All that the coordinator decides by.
@@ -30,6 +37,8 @@ import java.util.Optional;
  * @param similarity whether reports tell how similar the updates of a round were
  * @param signed whether clients have to sign what they write, with keys that operators enrolled
  * @param downlink how new versions travel as changes, or null to publish each whole
+ * @param memory what is made of the memory that clients declare
+ * @param average whether a running mean of versions is kept, and when it is published
  */
 public record FederationPolicy(
     String settings,
@@ -45,7 +54,9 @@ public record FederationPolicy(
     MagnitudeBounds bounds,
     boolean similarity,
     boolean signed,
-    DownlinkPolicy downlink)
+    DownlinkPolicy downlink,
+    MemoryUse memory,
+    AveragePolicy average)
     implements Serializable {
 
   /** Clients that must have checked in before a round opens. */
@@ -62,6 +73,37 @@ public record FederationPolicy(
     return round.trigger().mixing() > 0 ? 1 : cohort.sampling().weight(samples);
   }
 
+  /** What clients may be given of a model, by their memory. */
+  public Spans spans(ModelManifest manifest) {
+    if (memory == MemoryUse.MANUAL || schedule.order() != StageSchedule.Order.WHOLE) {
+      return new Spans(List.of());
+    }
+    boolean divided = memory == MemoryUse.AUTO && needsWholeUpdates().isEmpty();
+    return new Spans(
+        manifest.spans().stream()
+            .filter(cost -> divided || cost.trainBlocks().equals(manifest.deployedBlocks()))
+            .map(cost -> Span.of(cost, training, encoding.restricted()))
+            .toList());
+  }
+
+  /**
+   * The configuration key by which all updates of a round must be of the same blocks, if there is
+   * one. What counts on an honest majority has none in a block with one trainer; the others compare
+   * updates, or have one factor for all blocks.
+   */
+  public Optional<String> needsWholeUpdates() {
+    return Stream.of(
+            Map.entry("aggregation.rule", !(aggregation.rule() instanceof SummingRule)),
+            Map.entry("aggregation.selection", aggregation.selection().isOn()),
+            Map.entry("cohort.sampling", cohort.sampling().firstInnovation() != null),
+            Map.entry("round.trigger", round.trigger().mixing() > 0),
+            Map.entry("round.staleness.normalized", round.staleness().normalized()),
+            Map.entry("training.adaptation", round.work().isAdaptive()))
+        .filter(Map.Entry::getValue)
+        .map(Map.Entry::getKey)
+        .findFirst();
+  }
+
   /** The configuration key that needs ND4J, if one does. */
   public Optional<String> needsNd4j() {
     if (aggregation.selection().isOn()) {
@@ -72,12 +114,17 @@ public record FederationPolicy(
 
   /**
    * The least that the job keeps of each parameter, in bytes: its value, what the server optimizer
-   * has and what changes left out; and its sums, if every round trains the whole model.
+   * has, what changes left out and its average; and its sums, if every round trains the whole
+   * model.
    */
   public int parameterBytes(ModelManifest manifest) {
     boolean trainsAll = schedule.stages(manifest).size() == 1;
     int sums = trainsAll && aggregation.rule() instanceof SummingRule rule ? rule.sums() : 0;
-    int arrays = 1 + aggregation.optimizer().arrays() + (downlink == null ? 0 : 1);
+    int arrays =
+        1
+            + aggregation.optimizer().arrays()
+            + (downlink == null ? 0 : 1)
+            + (average.isOn() ? 1 : 0);
     return Float.BYTES * arrays + Long.BYTES * sums;
   }
 

@@ -3,6 +3,7 @@ package anabranch.udf.round;
 
 import anabranch.protocol.codec.TransformCode;
 import anabranch.protocol.message.Plan;
+import anabranch.protocol.message.Span;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Segment;
 import anabranch.udf.round.trigger.RoundTrigger;
@@ -43,6 +44,7 @@ final class OpenRound {
   private final Set<String> unexpected = new HashSet<>();
 
   private final BitSet segments = new BitSet();
+  private final Set<BitSet> answers = new HashSet<>();
   private final long maxUpdateBytes;
   private int completed;
 
@@ -89,6 +91,14 @@ final class OpenRound {
       }
     }
     this.maxUpdateBytes = bytes;
+    answers.add(segments);
+    for (Span span : plan.assignment().spans()) {
+      BitSet ofSpan = new BitSet();
+      span.trainBlocks()
+          .forEach(
+              block -> manifest.segmentsOf(block).forEach(segment -> ofSpan.set(segment.index())));
+      answers.add(ofSpan);
+    }
   }
 
   /** What the parameters of its updates are coefficients of. */
@@ -157,6 +167,11 @@ final class OpenRound {
   /** Segments of the trained blocks. */
   BitSet segments() {
     return segments;
+  }
+
+  /** The segments that an update may have: those of the trained blocks, or of one span. */
+  Set<BitSet> answers() {
+    return answers;
   }
 
   /** Payload bytes that an update may have. */

@@ -164,8 +164,7 @@ final class RoundClosing {
     List<Integer> awaited = List.of();
     Contributions contributions =
         success
-            ? Contributions.of(
-                folded, plan.planId(), plan.training().batchSize(), policy.similarity())
+            ? Contributions.of(folded, plan, manifest, policy.similarity())
             : Contributions.NONE;
     if (success) {
       state.modelVersion++;
@@ -180,6 +179,7 @@ final class RoundClosing {
       state.work =
           similarity == null ? state.work : policy.round().work().next(state.work, similarity);
       awaited = publishVersions(round, mixing, now);
+      new Averaging(manifest, policy, state).add();
       state.traffic.payloadBytes += contributions.payloadBytes();
       state.traffic.denseBytes += contributions.denseBytes();
     } else {

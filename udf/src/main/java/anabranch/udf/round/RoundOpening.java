@@ -7,6 +7,7 @@ import anabranch.protocol.message.BlockGrid;
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.InnovationTerms;
 import anabranch.protocol.message.Plan;
+import anabranch.protocol.message.Span;
 import anabranch.protocol.message.TrainingSettings;
 import anabranch.protocol.model.Block;
 import anabranch.protocol.model.ModelManifest;
@@ -14,6 +15,7 @@ import anabranch.protocol.model.Stage;
 import anabranch.protocol.model.Tensor;
 import anabranch.udf.aggregation.FixedPointGrid;
 import anabranch.udf.message.RoundTerms;
+import anabranch.udf.stage.Spans;
 import anabranch.udf.stage.curriculum.Curriculum;
 import anabranch.udf.version.DownlinkPolicy;
 import java.util.List;
@@ -23,9 +25,12 @@ final class RoundOpening {
 
   private final ModelManifest manifest;
   private final FederationPolicy policy;
+  private final Spans spans;
   private final CoordinatorState state;
 
-  RoundOpening(ModelManifest manifest, FederationPolicy policy, CoordinatorState state) {
+  RoundOpening(
+      ModelManifest manifest, FederationPolicy policy, Spans spans, CoordinatorState state) {
+    this.spans = spans;
     this.manifest = manifest;
     this.policy = policy;
     this.state = state;
@@ -62,6 +67,10 @@ final class RoundOpening {
             .reduce(maxWeight(cohort), Math::max);
     long greatest = policy.aggregation().selection().greatestWeight(maxWeight);
     int contributions = cohort.size() + state.earlier.clients();
+    List<Span> divided =
+        spans.divide(
+            cohort.stream().mapToLong(id -> state.registry.get(id).memoryBytes()),
+            state.modelVersion);
     Plan plan =
         new Plan(
             PlanIds.next(
@@ -75,7 +84,8 @@ final class RoundOpening {
                 fit.stage(),
                 weights.lambda(),
                 weights.gamma(),
-                policy.cohort().requiredMemoryBytes(fit.stage())),
+                fit.requiredMemoryBytes(),
+                divided),
             seed,
             policy.round().deadline().toMillis(),
             training(),
@@ -100,8 +110,15 @@ final class RoundOpening {
         state.updates,
         eligible.size(),
         maxWeight,
-        Notes.join(fit.note(), clamped),
+        Notes.join(fit.note(), clamped, untrainable(divided)),
         manifest);
+  }
+
+  /** Tells of blocks that are too much for the richest client of the cohort. */
+  private String untrainable(List<Span> divided) {
+    List<Integer> beyond =
+        divided.isEmpty() ? List.of() : spans.beyond(divided.get(0).requiredMemoryBytes());
+    return beyond.isEmpty() ? "" : "nobody of the cohort has the memory for the blocks " + beyond;
   }
 
   private TrainingSettings training() {

@@ -2,6 +2,7 @@
 package anabranch.udf.round;
 
 import anabranch.protocol.message.MissingRecord;
+import anabranch.protocol.model.ModelManifest;
 import anabranch.udf.message.Fields;
 import anabranch.udf.message.RecordHeader;
 import anabranch.udf.message.RecordId;
@@ -10,7 +11,9 @@ import java.io.DataOutput;
 import java.io.IOException;
 import java.util.Arrays;
 import java.util.BitSet;
+import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.ToDoubleFunction;
 
@@ -110,8 +113,17 @@ final class Submission {
     return received.size() == parts;
   }
 
-  boolean covers(BitSet wanted) {
-    return segments.equals(wanted);
+  /** Whether it has all segments of one of these sets, and no others. */
+  boolean covers(Set<BitSet> wanted) {
+    return wanted.contains(segments);
+  }
+
+  /** Indices of the blocks of which it has segments, rising. */
+  List<Integer> blocks(ModelManifest manifest) {
+    return segments.stream()
+        .mapToObj(segment -> manifest.segments().get(segment).block())
+        .distinct()
+        .toList();
   }
 
   Iterable<Part> received() {

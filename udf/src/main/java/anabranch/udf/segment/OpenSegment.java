@@ -15,6 +15,7 @@ import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Segment;
 import anabranch.udf.aggregation.DownlinkEncoder;
 import anabranch.udf.aggregation.FixedPointGrid;
+import anabranch.udf.aggregation.RunningMean;
 import anabranch.udf.aggregation.rule.GatheringRule;
 import anabranch.udf.aggregation.rule.SummingRule;
 import anabranch.udf.message.Order;
@@ -28,6 +29,7 @@ import anabranch.udf.stage.freezing.Movement;
 import anabranch.udf.state.Places;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Optional;
 
 /**
  * The segment that orders are obeyed for. Whatever several orders in a row need is read from the
@@ -139,6 +141,12 @@ final class OpenSegment {
       forgetContributions();
     } else if (order instanceof Order.Publish publish) {
       publish(publish, manifest.segments().get(order.segment()));
+    } else if (order instanceof Order.Average average) {
+      store.average.put(RunningMean.next(store.average.get(), model.get(), average.share()));
+    } else if (order instanceof Order.PublishAverage publish) {
+      // A job that began without state has none, and must not replace the one that was published.
+      Optional.ofNullable(store.average.get())
+          .ifPresent(values -> out.publish(publisher.average(publish, values)));
     } else if (order instanceof Order.Load) {
       decoder.decodePublished(gathering.payload);
       DecodedSegment decoded = decoder.decoded();

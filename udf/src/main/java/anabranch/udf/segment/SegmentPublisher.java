@@ -9,10 +9,11 @@ import anabranch.protocol.message.ModelDelta;
 import anabranch.protocol.message.ModelSegment;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Segment;
+import anabranch.udf.message.Order;
 import anabranch.udf.message.OutputRecord;
 import java.nio.charset.StandardCharsets;
 
-/** Makes the records of the model topic and of the deltas topic. */
+/** Makes the records that carry values of the model. */
 final class SegmentPublisher {
 
   private final ModelManifest manifest;
@@ -46,5 +47,16 @@ final class SegmentPublisher {
         null,
         Records.encode(new ModelDelta(segment.block(), version, fromVersion, change)),
         timestamp);
+  }
+
+  OutputRecord average(Order.PublishAverage order, float[] values) {
+    int block = manifest.segments().get(order.segment()).block();
+    return new OutputRecord(
+        Topic.AVERAGE,
+        0,
+        (order.segment() + "/" + order.slot()).getBytes(StandardCharsets.UTF_8),
+        Records.encode(
+            new ModelSegment(block, order.segment(), order.modelVersion(), Bytes.ofFloats(values))),
+        order.timestamp());
   }
 }

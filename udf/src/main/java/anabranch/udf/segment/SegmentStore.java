@@ -23,6 +23,9 @@ public final class SegmentStore {
   /** What clients lack of the model, where versions travel as changes. */
   final Value<float[]> residual;
 
+  /** The running mean of its versions, if one is kept. */
+  final Value<float[]> average;
+
   /** What the server optimizer keeps; changed in place. */
   final Value<float[][]> moments;
 
@@ -43,6 +46,7 @@ public final class SegmentStore {
     model = places.value("model", float[].class);
     published = places.value("published", float[].class);
     residual = places.value("residual", float[].class);
+    average = places.value("average", float[].class);
     moments = places.value("moments", float[][].class);
     begin = places.value("begin", Order.class);
     sums = places.value("sums", long[][].class);

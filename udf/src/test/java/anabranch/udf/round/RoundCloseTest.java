@@ -92,8 +92,9 @@ class RoundCloseTest {
         .containsExactlyInAnyOrderEntriesOf(Map.of("loss", 1.75, "my own", 0.5));
     assertThat(report.contributions())
         .containsExactly(
-            new Contribution("a", null, 0, 10, 1, 1, 68, Map.of("loss", 1.0, "my own", 0.5)),
-            new Contribution("b", null, 0, 30, 1, 1, 68, Map.of("loss", 2.0)));
+            new Contribution(
+                "a", null, 0, 10, 1, 1, List.of(), 68, Map.of("loss", 1.0, "my own", 0.5)),
+            new Contribution("b", null, 0, 30, 1, 1, List.of(), 68, Map.of("loss", 2.0)));
     assertThat(report.traffic().payloadBytes()).isEqualTo(136);
     assertThat(report.traffic().denseBytes()).isEqualTo(136);
     assertThat(report.traffic().recordBytes()).isEqualTo(2 * 168);

@@ -27,10 +27,12 @@ import anabranch.udf.round.trigger.RoundTrigger;
 import anabranch.udf.round.trigger.Synchronous;
 import anabranch.udf.round.work.Fixed;
 import anabranch.udf.round.work.LocalWork;
+import anabranch.udf.stage.MemoryUse;
 import anabranch.udf.stage.StageSchedule;
 import anabranch.udf.stage.curriculum.Curriculum;
 import anabranch.udf.stage.curriculum.Curriculum.Range;
 import anabranch.udf.stage.curriculum.LinearCurriculum;
+import anabranch.udf.version.AveragePolicy;
 import anabranch.udf.version.DownlinkPolicy;
 import java.time.Duration;
 import java.util.List;
@@ -76,6 +78,8 @@ public final class PolicyBuilder {
   private boolean signed;
   private EncodingSettings encoding = EncodingSettings.DENSE_F32;
   private DownlinkPolicy downlink;
+  private MemoryUse memory = MemoryUse.AUTO;
+  private AveragePolicy average = new AveragePolicy(0, 10);
 
   public static PolicyBuilder policy() {
     return new PolicyBuilder();
@@ -252,6 +256,16 @@ public final class PolicyBuilder {
     return this;
   }
 
+  public PolicyBuilder memory(MemoryUse value) {
+    memory = value;
+    return this;
+  }
+
+  public PolicyBuilder average(double decay, int every) {
+    average = new AveragePolicy(decay, every);
+    return this;
+  }
+
   public FederationPolicy build() {
     // What a user would have set to come here is told by what comes of it.
     return build(build("").toString());
@@ -285,6 +299,8 @@ public final class PolicyBuilder {
         new MagnitudeBounds(16, 16),
         similarity,
         signed,
-        downlink);
+        downlink,
+        memory,
+        average);
   }
 }

@@ -1,0 +1,368 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.experiments.memory;
+
+import static anabranch.experiments.memory.MemorySettings.BATCH;
+import static anabranch.experiments.memory.MemorySettings.SAMPLE;
+import static anabranch.experiments.memory.MemoryWorkload.AVERAGED;
+import static anabranch.experiments.memory.MemoryWorkload.GRADIENT_NORM;
+
+import anabranch.experiments.Cell;
+import anabranch.experiments.Cost;
+import anabranch.experiments.CurvePlot;
+import anabranch.experiments.ExecutionMode;
+import anabranch.experiments.Experiment;
+import anabranch.experiments.Hyperparameters;
+import anabranch.experiments.Measurement;
+import anabranch.experiments.Page;
+import anabranch.experiments.Run;
+import anabranch.experiments.Runs;
+import anabranch.experiments.Scale;
+import anabranch.experiments.Tuning;
+import anabranch.experiments.Workload;
+import anabranch.experiments.compression.Preset;
+import anabranch.experiments.scalefl.Method;
+import anabranch.experiments.scalefl.ScaleflSettings;
+import anabranch.training.data.FederatedDataset;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.HashMap;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.function.ToDoubleFunction;
+import java.util.stream.Stream;
+
+/**
+ * Spans beside other ways to train with little memory, all with micro-batches, masked labels, the
+ * choice of server momentum and the averaged version.
+ */
+public final class Memory extends Experiment<MemorySettings> {
+
+  static final String UNLIMITED = "fedavg-unlimited";
+  static final String FEDAVG = "fedavg";
+  static final String SPANS = "spans";
+  private static final String STAGES = "stages-to-their-end";
+  private static final String HETEROFL = "heterofl";
+  static final String SCALEFL = "scalefl";
+
+  /** The norm of their gradient is plotted. */
+  static final List<String> WITH_GRADIENT = List.of(UNLIMITED, SPANS, SCALEFL);
+
+  /** Behind it stands an encoding, as the experiment on compression names it. */
+  private static final String ENCODED = SPANS + " with ";
+
+  private static final List<String> CORE = List.of(SPANS, FEDAVG, STAGES, HETEROFL, SCALEFL);
+  private static final List<String> OTHERS =
+      List.of("fedrolex", "depthfl", "sequential-freeze", "allsmall");
+  private static final List<String> COMPRESSED =
+      List.of(
+          ENCODED + "probabilistic(2, rotated)",
+          ENCODED + "group-stc(1/25) both ways",
+          ENCODED + "group-stc(1/8) both ways");
+
+  /** Behind a regime: the network and the epochs of the experiment on SCALEFL. */
+  private static final String FULL = "-full";
+
+  private static final List<Cost> BUDGETS = List.of(Cost.ROUNDS, Cost.UPLINK, Cost.COMPUTE);
+  private static final int STEPS = 8;
+  private static final double DECAY = 0.85;
+
+  /** Strength of the curriculum, as it was chosen in the experiment on SCALEFL. */
+  private static final double CURRICULUM = 2;
+
+  /** Of so many rounds in a run that counts, a run of tuning has one. */
+  private static final int FEWER_ROUNDS = 5;
+
+  public Memory() {
+    super(
+        "memory",
+        "Training within little memory",
+        "Trains where few clients have the memory for the whole model: by spans, by stages and by"
+            + " narrower networks. A run takes some minutes, one of full size half an hour.",
+        MemorySettings.class,
+        new Scale(150, Scale.ALL_SAMPLES),
+        new Scale(12, Scale.SHIPPED_SAMPLES),
+        // The knob of all methods is the server's momentum.
+        new Hyperparameters.Grid(
+            List.of(0.02, 0.05, 0.1), List.of(0.0, 0.5), new Hyperparameters(0.05, 0.5)));
+  }
+
+  @Override
+  public List<Cell> cells() {
+    List<Cell> cells = new ArrayList<>();
+    for (String size : List.of("", FULL)) {
+      for (long seed : Cell.CLAIM_SEEDS) {
+        cells.add(new Cell(UNLIMITED, SAMPLE + size, seed));
+        CORE.forEach(method -> cells.add(new Cell(method, SAMPLE + size, seed)));
+        CORE.forEach(method -> cells.add(new Cell(method, BATCH + size, seed)));
+      }
+      for (long seed : Cell.CLAIM_SEEDS.subList(0, 3)) {
+        Stream.concat(OTHERS.stream(), COMPRESSED.stream())
+            .forEach(method -> cells.add(new Cell(method, SAMPLE + size, seed)));
+      }
+    }
+    return cells;
+  }
+
+  @Override
+  public List<Cell> quickCells() {
+    return Stream.of(SPANS, HETEROFL, SCALEFL).map(method -> new Cell(method, SAMPLE, 1)).toList();
+  }
+
+  @Override
+  public String tunedAs(String method) {
+    return switch (method) {
+      case FEDAVG, "allsmall", "depthfl" -> UNLIMITED;
+      case "fedrolex" -> HETEROFL;
+      case "sequential-freeze" -> STAGES;
+      default -> method.startsWith(ENCODED) ? SPANS : method;
+    };
+  }
+
+  @Override
+  public Run<MemorySettings> judged(Run<MemorySettings> run) {
+    return run.by(AVERAGED);
+  }
+
+  @Override
+  public MemorySettings settings(
+      Cell cell, Hyperparameters knobs, Scale scale, ExecutionMode where) {
+    List<String> scenarios = List.of(SAMPLE, BATCH, SAMPLE + FULL, BATCH + FULL);
+    if (!scenarios.contains(cell.scenario())) {
+      throw new IllegalArgumentException(
+          "there is no scenario '%s', only %s".formatted(cell.scenario(), scenarios));
+    }
+    Method clients = clients(cell);
+    int rounds = cell.tunes() ? Math.max(1, scale.rounds() / FEWER_ROUNDS) : scale.rounds();
+    Map<String, String> network = new HashMap<>(clients.modelSettings());
+    List<String> keys =
+        new ArrayList<>(
+            clients.configuration(new Hyperparameters(knobs.learningRate(), CURRICULUM), rounds));
+    keys.removeIf(key -> key.startsWith("aggregation.server-learning-rate"));
+    keys.add("aggregation.optimizer=momentum(1, %s)".formatted(knobs.strength()));
+    keys.add("training.mask-absent-labels=true");
+    keys.add("average.decay=" + DECAY);
+    if (cell.method().equals(STAGES)) {
+      network.put("tail", "true");
+    }
+    if (cell.method().startsWith(SPANS)) {
+      keys.add("training.memory=auto");
+    }
+    if (cell.method().startsWith(ENCODED)) {
+      keys.addAll(new Preset(cell.method().substring(ENCODED.length())).configuration());
+    }
+    if (!cell.scenario().endsWith(FULL)) {
+      network.put("stem", "strided");
+      keys.add("training.steps=" + STEPS);
+    }
+    return new MemorySettings(
+        cell.method(),
+        cell.scenario(),
+        new ScaleflSettings(
+            clients.label(),
+            keys,
+            network,
+            "dirichlet(0.5)",
+            cell.seed(),
+            rounds,
+            100,
+            10,
+            scale.trainingSamples(),
+            // A tenth would leave clients with two batches.
+            cell.tunes() ? 0.5 : 1,
+            knobs.learningRate(),
+            0.9,
+            32,
+            1,
+            where));
+  }
+
+  /** The method of the experiment on SCALEFL whose network and clients a row has. */
+  private static Method clients(Cell cell) {
+    return switch (cell.method().startsWith(ENCODED) ? SPANS : cell.method()) {
+      case SPANS -> Method.FEDAVG_UNLIMITED;
+      case FEDAVG -> Method.EXCLUSIVEFL;
+      case STAGES -> Method.SEQUENTIAL_FREEZE;
+      // nHSIC needs the whole batch at once.
+      case SCALEFL ->
+          cell.scenario().startsWith(SAMPLE) ? Method.ABLATION_NO_MENTOR : Method.SCALEFL;
+      default -> Method.named(cell.method());
+    };
+  }
+
+  @Override
+  public void check(MemorySettings settings) {
+    Measurement.config(settings, settings.training().configuration(), ExecutionMode.NO_BROKER);
+  }
+
+  @Override
+  public Workload workload(MemorySettings settings, FederatedDataset data) {
+    return new MemoryWorkload(settings, data);
+  }
+
+  @Override
+  public List<String> columns() {
+    return List.of(
+        "method",
+        "regime",
+        "scenario",
+        "partition",
+        "seed",
+        "accuracy",
+        AVERAGED,
+        "peakMemoryBytes",
+        "uplinkBytes",
+        "clientComputeFlops",
+        "modelSha256");
+  }
+
+  @Override
+  public Map<String, CurvePlot> plots(Runs<MemorySettings> runs) {
+    Map<String, CurvePlot> plots = new LinkedHashMap<>();
+    List<String> methods = Stream.concat(Stream.of(UNLIMITED), CORE.stream()).toList();
+    BUDGETS.forEach(cost -> plots.put(cost.file(), runs.by(AVERAGED).plot(cost, methods, SAMPLE)));
+    CurvePlot gradient = new CurvePlot("Gradient of the whole model, seed 1", "round", "L2 norm");
+    for (String method : WITH_GRADIENT) {
+      // SCALEFL where it has its curriculum.
+      runs.of(new Cell(method, method.equals(SCALEFL) ? BATCH : SAMPLE, 1))
+          .ifPresent(
+              run ->
+                  gradient.add(
+                      method,
+                      run.points().stream().mapToDouble(Run.Point::round).toArray(),
+                      run.points().stream()
+                          .mapToDouble(point -> point.figures().get(GRADIENT_NORM))
+                          .toArray()));
+    }
+    plots.put("gradient", gradient);
+    return plots;
+  }
+
+  @Override
+  public Optional<String> conclusion(Runs<MemorySettings> single) {
+    Runs<MemorySettings> runs = single.by(AVERAGED);
+    ToDoubleFunction<String> accuracy =
+        method -> Runs.mean(runs.of(method, SAMPLE).values(), Run::accuracy);
+    if (runs.differences(SPANS, UNLIMITED, SAMPLE).size() < 2) {
+      return Optional.empty();
+    }
+    return runs.methods(SAMPLE).stream()
+        .filter(method -> !method.startsWith(SPANS) && !method.equals(UNLIMITED))
+        .max(Comparator.comparingDouble(accuracy))
+        .map(
+            best ->
+                Page.format(
+                    "Where 8 of 100 clients can train the whole model even with one sample at a time, spans"
+                        + " reach %.1f %%, the best other method (`%s`) %.1f %%, and FedAvg without any limit %.1f %%.",
+                    accuracy.applyAsDouble(SPANS),
+                    best,
+                    accuracy.applyAsDouble(best),
+                    accuracy.applyAsDouble(UNLIMITED)));
+  }
+
+  @Override
+  public void write(Page page, Runs<MemorySettings> runs, Map<String, CurvePlot> plots) {
+    page.line(
+        """
+        ```
+        ./anabranch experiment memory --scenario sample,batch
+        ```
+
+        Accuracy in percent of all 10,000 test images, mean over the last tenth of %d rounds, ± its standard
+        deviation over the seeds. Differences are of averaged versions, paired by seed; in parentheses stands what
+        their mean is above with 95 %% confidence. [The set-up, and what follows](README.md#training-within-little-memory).
+        """,
+        runs.scale().rounds());
+    for (String scenario : runs.scenarios()) {
+      if (!runs.methods(scenario).isEmpty()) {
+        page.line(
+            "## `%s`: %s%n",
+            scenario,
+            scenario.startsWith(SAMPLE)
+                ? "memory is short even for one sample"
+                : "memory is short for the batch");
+        table(page, runs, scenario);
+        comparisons(page, runs.by(AVERAGED), scenario);
+      }
+    }
+    page.line("## Curves of the averaged version in `%s`%n", SAMPLE);
+    page.images(plots);
+    page.line("%n## How it was run%n");
+    runs.tellTwins(page);
+    page.line(
+        """
+
+        Chosen on the seeds %s with half of the training images and a fifth of the rounds, by the averaged
+        version on the other images: the learning rate among %s, then the server's momentum among %s.
+        """,
+        Page.join(Cell.TUNING_SEEDS),
+        Page.join(grid().learningRates()),
+        Page.join(grid().strengths()));
+    page.header("method", "learning rate", "server's momentum", "accuracy there");
+    for (Tuning.Choice<MemorySettings> choice : runs.tuning().choices()) {
+      page.line(
+          "| `%s` | %s | %s | %.2f |",
+          choice.method(),
+          choice.knobs().learningRate(),
+          choice.knobs().strength(),
+          choice.accuracy());
+    }
+    page.space();
+    runs.tellDivergences(page);
+  }
+
+  private static void table(Page page, Runs<MemorySettings> runs, String scenario) {
+    Runs<MemorySettings> averaged = runs.by(AVERAGED);
+    var unlimited = averaged.of(UNLIMITED, scenario.replace(BATCH, SAMPLE));
+    page.header(
+        "method",
+        "seeds",
+        "single version",
+        "averaged version",
+        "beside no limits",
+        "clients, %",
+        "up, MB",
+        "down, MB",
+        "TFLOP");
+    for (String method : runs.methods(scenario)) {
+      var row = averaged.of(method, scenario);
+      page.line(
+          "| `%s` | %d | %s | %s | %s | %.0f | %.1f | %.0f | %.1f |",
+          method,
+          row.size(),
+          Page.plusMinus("%.2f", Runs.accuracies(runs.of(method, scenario))),
+          Page.plusMinus("%.2f", Runs.accuracies(row)),
+          method.equals(UNLIMITED)
+              ? Page.NOTHING
+              : Page.bounded(Runs.differences(row, unlimited, Cost.ROUNDS)),
+          100 * Runs.mean(row.values(), Run::participation),
+          Runs.mean(row.values(), Run::uplinkBytes) / Page.MEGABYTE,
+          Runs.downlinkBytes(row.values()) / Page.MEGABYTE,
+          Runs.mean(row.values(), Run::clientComputeFlops) / Page.TERA);
+    }
+    page.space();
+  }
+
+  private static void comparisons(Page page, Runs<MemorySettings> runs, String scenario) {
+    if (runs.of(SPANS, scenario).isEmpty()) {
+      return;
+    }
+    page.header(
+        Stream.concat(
+                Stream.of("`spans` are better than"),
+                BUDGETS.stream().map(cost -> "at equal " + cost.label()))
+            .toArray(String[]::new));
+    for (String other : runs.methods(scenario)) {
+      if (!other.startsWith(SPANS)) {
+        page.row(
+            Stream.concat(
+                    Stream.of("`" + other + "`"),
+                    BUDGETS.stream()
+                        .map(cost -> Page.bounded(runs.differences(SPANS, other, scenario, cost))))
+                .toList());
+      }
+    }
+    page.space();
+  }
+}

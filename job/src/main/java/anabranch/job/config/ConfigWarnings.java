@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.job.config;
+
+import anabranch.udf.stage.MemoryUse;
+import anabranch.udf.stage.StageSchedule;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Locale;
+
+/** What a sound configuration does otherwise than its author may think. */
+public final class ConfigWarnings {
+
+  /**
+   * Sixty turns cost nothing in the experiment on compression; three cost 7 points in SCALEFL's.
+   */
+  private static final int FEWEST_TURNS = 20;
+
+  private ConfigWarnings() {}
+
+  /**
+   * Each says what follows, and what to do.
+   *
+   * @param clients that take part, at least 1
+   * @param stages of the model, at least 1
+   */
+  public static List<String> of(FederationConfig config, int clients, int stages) {
+    List<String> warnings = new ArrayList<>();
+    boolean whole = config.schedule().order() == StageSchedule.Order.WHOLE;
+    double interval =
+        Math.max(1.0, (double) clients / config.cohort().size()) * (whole ? 1 : stages);
+    double turns = config.round().limit() / interval;
+    boolean starves =
+        config.round().limit() == 0
+            ? interval > FEWEST_TURNS
+            : interval > 1 && turns < FEWEST_TURNS;
+    if (config.encoding().errorFeedback() && starves) {
+      warnings.add(
+          String.format(
+              Locale.ROOT,
+              "encoding.preset: error feedback sends what an update leaves out at the client's next turn"
+                  + " at the same block, and each of %d clients has one in %.0f rounds%s. Take"
+                  + " 'probabilistic(2, rotated)', which keeps nothing back",
+              clients,
+              interval,
+              turns == 0 ? "" : ", some %d in all".formatted(Math.round(turns))));
+    }
+    if (whole && config.memory() == MemoryUse.AUTO) {
+      config
+          .policy()
+          .needsWholeUpdates()
+          .ifPresent(
+              key ->
+                  warnings.add(
+                      ("training.memory: with this %s only clients take part that can train the whole"
+                              + " model. Set it to 'whole' if that is meant")
+                          .formatted(key)));
+    }
+    return warnings;
+  }
+}
