@@ -5,6 +5,7 @@
 """
 import argparse
 import gzip
+import json
 import pathlib
 import time
 
@@ -80,6 +81,7 @@ def main():
     parser.add_argument("--log", help="file for the round and number of each epoch that begins")
     parser.add_argument("--pause", type=float, default=0, help="seconds that an epoch takes longer")
     parser.add_argument("--memory", help="that training may take, such as 40mb")
+    parser.add_argument("--floor", type=json.loads, default={}, help="fields of PrivacyFloor, as JSON")
     args = parser.parse_args()
     mine = np.random.default_rng(1).permutation(12_000)[:args.samples]
     x = ((idx("train-images-idx3-ubyte")[mine].reshape(-1, 784) / 255 - 0.2860) / 0.3530).astype(np.float32)
@@ -88,7 +90,7 @@ def main():
         key=pathlib.Path(args.key).read_text(encoding="utf-8") if args.key else None)
     fit = trainer(x, idx("train-labels-idx1-ubyte")[mine], args.log, args.pause)
     print(anabranch.join(invitation, network(args.hidden), fit, samples=args.samples, rounds=args.rounds,
-                         state=args.state, memory=args.memory))
+                         state=args.state, memory=args.memory, floor=anabranch.PrivacyFloor(**args.floor)))
 
 
 if __name__ == "__main__":

@@ -22,7 +22,7 @@ def announcement(sequence, plan=None, receipts=None, earlier=(), version=0, apar
     outcomes = [{"clientId": "anna", "outcome": receipts[1]}] if receipts and receipts[1] else []
     return {
         "sequence": sequence, "incarnation": 0, "manifest": DIGEST, "state": "RUNNING", "stateReason": "",
-        "blocks": [{"block": 0, "version": version, "digest": DIGEST, "publishedAt": 1}],
+        "blocks": [{"block": 0, "version": version, "digest": DIGEST, "publishedAt": 1}], "opening": [],
         "plan": plan and {"planId": plan, "round": plan, "cohort": ["anna"], "draw": None},
         "receipts": receipts and {
             "planId": receipts[0], "outcome": "COMPLETED", "apart": apart, "receipts": outcomes,

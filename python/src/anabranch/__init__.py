@@ -10,7 +10,8 @@ from anabranch.ask import Ask
 from anabranch.errors import AnabranchError
 from anabranch.invitation import Invitation
 from anabranch.join import Result, join
+from anabranch.privacy.floor import PrivacyFloor
 from anabranch.publish import publish
 from anabranch.simulate import simulate
 
-__all__ = ["AnabranchError", "Ask", "Invitation", "Result", "join", "publish", "simulate"]
+__all__ = ["AnabranchError", "Ask", "Invitation", "PrivacyFloor", "Result", "join", "publish", "simulate"]

@@ -42,6 +42,10 @@ class Ask:
     micro_batch_size: the most samples that fit through the model at once; below batch_size, add up the
         gradients of a batch's parts before each step
     mask_absent_labels: whether logits of labels that this client does not have are to count 0 in its loss
+    noise_multiplier, noise_clip: above 0 where the loop is to hide single records (DP-SGD): each of `steps`
+        steps draws every sample by the chance batch_size / samples, scales its gradient down to the norm
+        noise_clip, and adds noise of noise_multiplier * noise_clip to their sum; never by `seed`, which is
+        no secret. It then returns {"noisySteps": ask.steps}, or nothing is sent
     """
 
     round: int
@@ -62,6 +66,8 @@ class Ask:
     _tell: Callable[[int, int], None] = dataclasses.field(default=lambda done, of: None, repr=False)
     micro_batch_size: int = dataclasses.field(default=1, kw_only=True)
     mask_absent_labels: bool = dataclasses.field(default=False, kw_only=True)
+    noise_multiplier: float = dataclasses.field(default=0, kw_only=True)
+    noise_clip: float = dataclasses.field(default=0, kw_only=True)
 
     def each_epoch(self, *state: Any) -> Iterator[int]:
         """Counts the epochs from 0, and goes on behind the last whole one if the process was killed.

@@ -8,6 +8,8 @@ that its round report names, to the last bit. It takes what the topics still hol
 Where the job encodes changes of the model (downlink.preset), a change holds what was left out of all
 before it, so the updates of its round do not give it. Checked is then that the published changes lead
 to the announced versions.
+Sealed and masked updates take the job's key, which shows no masked one; encrypted ones take none.
+Noise that the job has added is secret, so such rounds cannot be checked.
 Exit code 1 when a version differs, 2 when there was no round to check.
 """
 from __future__ import annotations
@@ -21,16 +23,27 @@ from collections import defaultdict
 import numpy as np
 
 from anabranch.codec import PLAIN, Transform, changed, decode_segment
+from anabranch.codec.indices import decode_index
+from anabranch.errors import AnabranchError
 from anabranch.invitation import Invitation
+from anabranch.privacy import masks
+from anabranch.privacy.envelope import ExchangeKey
+from anabranch.privacy.floor import kind_of
+from anabranch.privacy.hidden import Numbers, unpack
+from anabranch.privacy.model_key import CIPHERS
 from anabranch.records import Fields
-from anabranch.topics import Topics, Vector
+from anabranch.topics import Topics, Vector, digest_of_parts
+
+OPENER = b"/opener"  # the record key of answers
 
 
 class Auditor:
     """Checks what a federation's topics hold."""
 
-    def __init__(self, topics: Topics, rule: str = "weighted-mean", rate: float = 1.0) -> None:
-        """Reads all of it."""
+    def __init__(self, topics: Topics, rule: str = "weighted-mean", rate: float = 1.0,
+                 key: ExchangeKey | None = None) -> None:
+        """Reads all of it; key: the job's."""
+        self.key = key
         self.rule, self.rate, self.decode = rule, rate, topics.records.decode
         announcements = [self.decode(r.value or b"") for r in topics.read("plans")]
         self.opened = {a["plan"]["planId"]: a for a in announcements if a["plan"]}
@@ -38,11 +51,14 @@ class Auditor:
         self.manifest = topics.manifest(announcements[-1]["manifest"])
         self.reports = [json.loads(r.value or b"") for r in topics.read("rounds")]
         segments = (self.decode(r.value or b"") for r in topics.read("model") if r.key != b"manifest")
+        stored = "u1" if self.manifest["encryption"] else "<f4"
         self.model: dict[tuple[int, int], Vector] = {
-            (s["segment"], s["version"]): np.frombuffer(s["values"], "<f4") for s in segments}
+            (s["segment"], s["version"]): np.frombuffer(s["values"], stored) for s in segments}
         self.changes: dict[tuple[int, int, int], Fields] = {}
         if any(block["snapshot"] for a in announcements for block in a["blocks"]):
             self.replay(topics)
+        self.samples: dict[tuple[int, str], int] = {}  # that each update names
+        self.mask_keys: dict[tuple[int, str], bytes] = {}
         self.updates = self.complete_updates(topics)
         # What clients said together that send innovations alone, by segment; None once a round is missing.
         self.recalled: dict[int, Vector] | None = {}
@@ -66,14 +82,26 @@ class Auditor:
         complete: dict[tuple[int, str], dict[int, Fields]] = {}
         for record in records:
             if (record.topic, record.partition, record.offset) not in refused:
-                part = self.decode(record.value or b"", branches=True)
-                update = part["planId"], part["clientId"]
+                part = self.unsealed(self.decode(record.value or b"", branches=True), topics.federation)
+                # An opener's answer counts for the sum that it was given for.
+                name = f"{part['clientId']}/{part['session']}" if record.key == OPENER else part["clientId"]
+                update = part["planId"], name
                 parts = began[update, part["session"]]
                 parts.setdefault(part["part"], part["segments"])  # what comes again is a duplicate
                 if len(parts) == part["parts"]:
                     segments = [s for sent in parts.values() for s in sent]
                     complete.setdefault(update, {s["segment"]: s for s in segments})
+                    self.samples.setdefault(update, part["samples"])
+                    self.mask_keys.setdefault(update, part.get("maskKey", b""))
         return complete
+
+    def unsealed(self, record: Fields, federation: str) -> Fields:
+        if "sealed" not in record:
+            return record
+        content = self.key.open(federation, record["sealed"]) if self.key else None
+        if content is None:
+            raise AnabranchError("updates are sealed: give the key that they are sealed to by --key")
+        return {**self.decode(content, branches=True), "maskKey": record["maskKey"]}
 
     def check_all(self) -> list[bool]:
         """Prints what became of every completed round; returns whether each that was checked agrees."""
@@ -92,6 +120,9 @@ class Auditor:
         plan = plan_id(report)
         if plan not in self.opened or plan not in self.closed:
             return "an announcement"
+        noise = self.opened[plan]["plan"]["training"]["noise"]
+        if noise and noise["by"] == "JOB":
+            return "the job's noise"
         for segment in self.trained(report):
             index, (old, new) = segment["index"], self.versions(report, segment)
             if (index, old) not in self.model:
@@ -129,6 +160,8 @@ class Auditor:
             if self.is_encoded(report, segment):
                 content = self.with_change(report, segment)
                 encoded.add(segment["block"])
+            elif self.manifest["encryption"]:
+                content = self.with_ciphertexts(report, segment)
             else:
                 content = self.with_mean(report, segment)
             digests[segment["block"]] += hashlib.sha256(content.tobytes()).digest()
@@ -136,12 +169,42 @@ class Auditor:
             announced = self.closed[plan_id(report)]["blocks"][block]
             if hashlib.sha256(each).digest() != announced["digest"]:
                 other += [f"block {block} version {announced['version']}"]
+        other += [f"the weight of {c['clientId']}" for c in report["contributions"]
+                  if not self.weighs_as_sent(report, c)]
         updates = len(report["contributions"])
         print(f"round {report['round']}: {len(digests)} blocks of {updates} updates, "
               + (f"NOT AS ANNOUNCED: {', '.join(other)}" if other else "as announced")
               + (f"; {len(encoded)} by their published changes, which the updates of one round do "
                  "not give: the job adds what it left out of earlier ones" if encoded else ""))
         return not other
+
+    def weighs_as_sent(self, report: Fields, contribution: Fields) -> bool:
+        """Hidden values have their weight in them, so the job has no say in it."""
+        plan = self.opened[plan_id(report)]["plan"]
+        samples = self.samples.get(answer(report, contribution))
+        return kind_of(plan) != "masked" or not samples or bool(
+            contribution["weight"] == min(samples, plan["maxSamples"]))
+
+    def with_ciphertexts(self, report: Fields, segment: Fields) -> Vector:
+        """The bytes of an encrypted segment's new version."""
+        encryption, index = self.manifest["encryption"], segment["index"]
+        total = self.model[index, self.versions(report, segment)[0]].tobytes()
+        for each in report["contributions"]:
+            sent = self.updates[answer(report, each)][index]["values"]
+            total = CIPHERS[encryption["cipher"]].add(encryption["publicKey"], total, sent, segment["length"])
+        return np.frombuffer(total, "u1")
+
+    def unmasked(self, report: Fields, sent: list[Fields]) -> Numbers:
+        """The sum of masked segments; nonsense unless openers have answered for just these."""
+        plan, one = plan_id(report), sent[0]
+        asked = self.opened[plan]["plan"]["protection"]
+        keys = (self.mask_keys[answer(report, each)] for each in report["contributions"])
+        session = int.from_bytes(digest_of_parts(keys)[:8], "big", signed=True) | 1
+        answers = {number: unpack(found[one["segment"]]["values"], one["count"], asked["bits"])
+                   for number in range(1, len(asked["openers"]["signers"]) + 1)
+                   if (found := self.updates.get((plan, f"opener-{number}/{session}")))}
+        total = np.sum([unpack(each["values"], one["count"], asked["bits"]) for each in sent], axis=0)
+        return masks.opened(total, answers, asked["bits"])
 
     def with_change(self, report: Fields, segment: Fields) -> Vector:
         """A segment's new version, by the change that was published."""
@@ -162,7 +225,12 @@ class Auditor:
         transform = Transform(one["transform"], self.manifest, segment)
         n = transform.coefficients
         acc, omega = np.zeros(n, np.int64), np.zeros(n, np.int64)
-        for weight, scale, update in sent:
+        hidden = kind_of(opened["plan"]) == "masked"
+        if hidden:
+            elements = decode_index(one["indexCode"], b"", one["count"], n)
+            acc[elements] = self.unmasked(report, [update for _, _, update in sent])
+            omega += sum(weight for weight, _, _ in sent)
+        for weight, scale, update in [] if hidden else sent:
             elements, x = decode_segment(update, n)
             units = np.ldexp(float(weight), -q) * scale * x.astype(np.float64)
             acc[elements] += np.rint(units).astype(np.int64)
@@ -206,10 +274,12 @@ def main() -> None:
                         help="aggregation.rule of the federation's configuration")
     parser.add_argument("--server-learning-rate", type=float, default=1.0, metavar="RATE",
                         help="the rate of sgd(RATE), if aggregation.optimizer has one")
+    parser.add_argument("--key", metavar="FILE", help="the job's, where updates are sealed or masked")
     args = parser.parse_args()
     invited = (Invitation.read(args.invitation) if args.invitation
                else Invitation(args.federation, args.brokers.split(",")))
-    auditor = Auditor(Topics(invited), args.rule, args.server_learning_rate)
+    key = args.key and ExchangeKey.read(args.key)
+    auditor = Auditor(Topics(invited), args.rule, args.server_learning_rate, key)
     agree = auditor.check_all()
     print(f"{sum(agree)} of {len(agree)} checked rounds are as announced")
     sys.exit(2 if not agree else 0 if all(agree) else 1)

@@ -10,6 +10,9 @@ from anabranch.codec import UpdateEncoder, draws
 from anabranch.errors import AnabranchError, Away, SitOut
 from anabranch.innovation import innovation, is_asked
 from anabranch.invitation import Invitation
+from anabranch.privacy.floor import PrivacyFloor
+from anabranch.privacy.protector import Protector
+from anabranch.privacy.update import ProtectedUpdate
 from anabranch.records import Fields
 from anabranch.schedule import Backoff, CheckIns
 from anabranch.spans import within
@@ -60,7 +63,8 @@ class Client:
     """Takes part. What fails for a while is taken up where it stood."""
 
     def __init__(self, invitation: Invitation, topics: Topics, state: State, trainer: Trainer,
-                 listener: Listener, memory: int = 0) -> None:
+                 listener: Listener, memory: int = 0, floor: PrivacyFloor = PrivacyFloor()) -> None:
+        self._protector = Protector(floor, state.folder)
         self.memory = memory  # bytes that it gives to training, 0 where it does not say
         self.me, self.topics, self.state = invitation.client, topics, state
         self.trainer, self.listener = trainer, listener
@@ -144,7 +148,7 @@ class Client:
         if self.state.pending:
             self._settle_by(announcement)
         if plan and self.is_drawn(plan):
-            self._open = None if self._is_done(plan) else announcement
+            self._open = None if self._is_done(plan) or announcement["opening"] else announcement
         elif self._open and not self._is_awaited(self._open["plan"]["planId"], receipts):
             self._open = None
             self.check_ins.missed()
@@ -255,6 +259,7 @@ class Client:
         if self._manifest is None or announcement["manifest"] != self._manifest_digest:
             self._manifest = self.topics.manifest(announcement["manifest"])
             self._manifest_digest = announcement["manifest"]
+            self.topics.model_key.require_fits(self._manifest)
             self.trainer.require_fit(self._manifest)
         return self._manifest
 
@@ -288,16 +293,20 @@ class Client:
         """Trains, and writes the update; none if the round is sat out."""
         plan, manifest = announcement["plan"], self.manifest(announcement)
         try:
+            self._protector.admit(plan, self.state.samples)
             plan = within(plan, manifest, self.memory)
             needed = plan["assignment"]["trainBlocks"] + plan["assignment"]["holdBlocks"]
             received = self.bring_up_to_date(announcement, needed)
             encoder = UpdateEncoder(self.me, plan, manifest)
             trained = self.trainer.train({**announcement, "plan": plan}, manifest, received, encoder)
+            self._prepare(announcement, plan, encoder, trained)
         except SitOut as reason:
             self._sat_out = plan["planId"]
             self.listener.say(f"round {plan['round']} is sat out: {reason}")
-            return
-        metrics, more = trained.metrics, []  # type: dict[str, float], list[int]
+
+    def _prepare(self, announcement: Fields, plan: Fields, encoder: UpdateEncoder, trained: Trained) -> None:
+        metrics = self._protector.release(plan, self.state.samples, trained.metrics)
+        more: list[int] = []
         if is_asked(plan):
             expected = self.state.expected(announcement, encoder.segments)
             coded, own, now = innovation(plan, encoder, trained.old, trained.new, expected)
@@ -309,7 +318,10 @@ class Client:
         samples = min(self.state.samples, max(1, int(metrics.pop("samples", self.state.samples))))
         update = {"clientId": self.me, "session": self.state.session, "planId": plan["planId"],
                   "round": plan["round"], "samples": samples, "metrics": metrics}
-        records = split(update, coded, lambda part: self.topics.records.encode("ClientUpdate", part))
+        protected = ProtectedUpdate(announcement, update, self.topics, self.uplink.signer)
+        records = [protected.sealed(record) for record in split(
+            update, protected.protect(coded, encoder, trained.old),
+            lambda part: self.topics.records.encode("ClientUpdate", part), MOST_BYTES - protected.overhead)]
         self.state.prepare(announcement, samples, metrics, records,
                            by_block(kept, encoder.segments, trained.new), more)
 
@@ -333,13 +345,14 @@ def by_block(left_out: Mapping[int, Vector], segments: list[Fields], like: Vecto
     return vectors
 
 
-def split(update: Fields, segments: list[Fields], encode: Callable[[Fields], bytes]) -> list[bytes]:
+def split(update: Fields, segments: list[Fields], encode: Callable[[Fields], bytes], most: int = MOST_BYTES
+          ) -> list[bytes]:
     """The records of an update: as few as hold the segments in this order."""
     head = {**update, "part": 0, "parts": len(segments), "segments": []}
     empty, parts, size = len(encode(head)) + 8, [[]], 0  # type: int, list[list[Fields]], int
     for segment in segments:
         more = len(encode({**head, "segments": [segment]})) - empty + 8
-        if parts[-1] and empty + size + more > MOST_BYTES:
+        if parts[-1] and empty + size + more > most:
             parts.append([])
             size = 0
         parts[-1].append(segment)

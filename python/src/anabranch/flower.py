@@ -27,6 +27,7 @@ from anabranch.join import Result
 from anabranch.join import join as take_part
 from anabranch.manifest import some
 from anabranch.model import Array
+from anabranch.privacy.floor import PrivacyFloor
 from anabranch.records import Fields
 from anabranch.schedule import Backoff
 from anabranch.state import default_folder
@@ -52,7 +53,8 @@ Settings = Mapping[str, "bool | int | float | str"]
 def join(invite: str | os.PathLike[str] | Invitation, app: Any, model: Any = None, *,
          node_config: Settings | None = None, run_config: Settings | None = None, test: Any = None,
          samples: int | None = None, alone: bool = True, rounds: int | None = None,
-         state: str | os.PathLike[str] | None = None, quiet: bool = False) -> Result:
+         state: str | os.PathLike[str] | None = None, quiet: bool = False,
+         floor: PrivacyFloor = PrivacyFloor()) -> Result:
     """Takes part in a federation with an app of Flower's, until the federation is finished.
 
     app: a ClientApp, or a NumPyClient
@@ -81,7 +83,7 @@ def join(invite: str | os.PathLike[str] | Invitation, app: Any, model: Any = Non
     if model is None:
         model = announced_model(invited, site.is_numpy, Console(quiet))
     return take_part(invited, model, site.fit, test=test, samples=samples, alone=alone, rounds=rounds,
-                     state=state, quiet=quiet)
+                     state=state, quiet=quiet, floor=floor)
 
 
 class Site:

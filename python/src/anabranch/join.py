@@ -12,6 +12,8 @@ from anabranch.console import Console
 from anabranch.errors import AnabranchError, Away
 from anabranch.invitation import Invitation, invitation
 from anabranch.model import Array, Model, model_of
+from anabranch.privacy.floor import PrivacyFloor
+from anabranch.privacy.model_key import ModelKey
 from anabranch.records import Fields
 from anabranch.schedule import Backoff
 from anabranch.score import Score, verdict
@@ -58,7 +60,7 @@ class Result:
 def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, data: Any = None,
          test: Any = None, samples: int | None = None, alone: bool = True, rounds: int | None = None,
          state: str | os.PathLike[str] | None = None, quiet: bool = False,
-         memory: int | str | None = None) -> Result:
+         memory: int | str | None = None, floor: PrivacyFloor = PrivacyFloor()) -> Result:
     """Takes part in a federation until it is finished.
 
         result = anabranch.join("hospital-1.invite", Readmission(), fit, test=(x_test, y_test))
@@ -81,6 +83,7 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
     memory: what training may take beside the copies of the weights that are sent and received, such as
         "200mb": only the blocks that fit get gradients, see `example` of publish. Nothing is trained alone
         then, since that would be the whole model
+    floor: the least protection that this client accepts; without one it does what the federation asks
 
     Ctrl-C leaves the federation in order, and returns. AnabranchError says what somebody has to mend.
     """
@@ -107,7 +110,8 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
             training.score()  # what does not work is to be seen now, and not by others who wait
         kept.samples = samples or kept.samples or count_samples(training, initial, kept)
         kept.save()
-        client = Client(invited, Topics(invited), kept, training, console, limit)
+        client = Client(invited, Topics(invited, ModelKey(floor.model_key)), kept, training, console, limit,
+                        floor)
         try:
             finished = take_part(client, training, console, rounds)
         finally:

@@ -58,7 +58,7 @@ def manifest_of(model: Model, local: Collection[str], ring: int, divided: bool =
         blocks.append({"index": len(blocks), "name": block, "tensors": tensors})
     blocks[-1]["tensors"] += [tensor(name, -1) for name in arrays if roles[name] == "LOCAL"]
     return {"architecture": type(model.module).__name__, "settings": {}, "ring": ring, "stages": [],
-            "spans": [], "blocks": blocks, "segments": segments}
+            "spans": [], "blocks": blocks, "segments": segments, "encryption": None}
 
 
 def cuts(tensors: list[Fields]) -> Iterator[tuple[int, int]]:

@@ -13,6 +13,7 @@ from anabranch.cluster import Cluster, Reader, Record, partition_of
 from anabranch.codec import changed, place
 from anabranch.errors import Away
 from anabranch.invitation import Invitation
+from anabranch.privacy.model_key import ModelKey
 from anabranch.records import Fields, Records
 
 Vector = npt.NDArray[np.float32]
@@ -24,8 +25,8 @@ PATIENCE = 30  # seconds for what an announcement names to become visible
 class Topics:
     """Reads a federation's topics."""
 
-    def __init__(self, invitation: Invitation) -> None:
-        self.federation = invitation.federation
+    def __init__(self, invitation: Invitation, model_key: ModelKey = ModelKey()) -> None:
+        self.federation, self.model_key = invitation.federation, model_key
         self.cluster = Cluster(invitation)
         self.records = Records()
 
@@ -72,7 +73,9 @@ class Topics:
         for block, each in blocks.items():
             begin = each["snapshot"] or each
             here = held.get(block)
-            if not (each["snapshot"] and here and begin["version"] <= here["version"] < each["version"]):
+            if self.model_key.secret:  # nobody without the key can have made changes
+                whole[block] = each
+            elif not (each["snapshot"] and here and begin["version"] <= here["version"] < each["version"]):
                 whole[block] = begin
         start = {**held, **self.whole(whole, manifest)}
         later = {block: each for block, each in blocks.items()
@@ -80,13 +83,16 @@ class Topics:
         found = {block: start[block]["vector"] for block in blocks}
         found.update(self.replayed(start, later, manifest))
         for block, each in blocks.items():
-            if digest_of(found[block], segments_of(manifest, block)) != each["digest"]:
+            # Ciphertext has been checked already.
+            if not self.model_key.secret and digest_of(
+                    found[block], segments_of(manifest, block)) != each["digest"]:
                 raise Away(f"version {each['version']} of block {block} has another digest than announced")
         return found
 
     def whole(self, wanted: Mapping[int, Fields], manifest: Fields) -> dict[int, Fields]:
         """Versions that lie whole on the model topic, by block, each with its "vector"."""
         found: dict[int, Fields] = {}
+        ciphertexts: dict[int, bytes] = {}
         for since in sorted({each["publishedAt"] for each in wanted.values()}):
             missing = {(s["index"], each["version"]): s for block, each in wanted.items()
                        if each["publishedAt"] == since for s in segments_of(manifest, block)}
@@ -98,13 +104,21 @@ class Topics:
                 if record.key != b"manifest" and Records.is_marked(record.value):
                     content = self.records.decode(record.value or b"")
                     segment = missing.pop((content["segment"], content["version"]), None)
-                    if segment:
+                    if segment and self.model_key.secret:
+                        ciphertexts[segment["index"]] = content["values"]
+                    elif segment:
                         vectors[segment["block"]][place(segment)] = np.frombuffer(content["values"], "<f4")
                 if not missing:
                     break
             if missing:
                 raise Away("a version of the model is announced and not there yet")
             found.update({block: {**wanted[block], "vector": vectors[block]} for block in vectors})
+        for block, each in found.items() if ciphertexts else ():
+            segments = segments_of(manifest, block)
+            if digest_of_parts(ciphertexts[s["index"]] for s in segments) != each["digest"]:
+                raise Away(f"version {each['version']} of block {block} has another digest than announced")
+            for s in segments:
+                each["vector"][place(s)] = self.model_key.load(manifest, s, ciphertexts[s["index"]])
         return found
 
     def replayed(self, held: Mapping[int, Fields], wanted: Mapping[int, Fields], manifest: Fields
@@ -196,8 +210,12 @@ def segments_of(manifest: Fields, block: int) -> list[Fields]:
 
 def digest_of(vector: Vector, segments: Iterable[Fields]) -> bytes:
     """Of a block's content, as announcements have it."""
-    return hashlib.sha256(b"".join(
-        hashlib.sha256(vector[place(s)].tobytes()).digest() for s in segments)).digest()
+    return digest_of_parts(vector[place(s)].tobytes() for s in segments)
+
+
+def digest_of_parts(parts: Iterable[bytes]) -> bytes:
+    """The SHA-256 of theirs."""
+    return hashlib.sha256(b"".join(hashlib.sha256(part).digest() for part in parts)).digest()
 
 
 def chain(deltas: Mapping[tuple[int, int], Fields], segment: int, start: int, end: int

@@ -115,12 +115,15 @@ class Training:
         what = f"round {round_}: training" if round_ else "training"
         of_epoch = math.ceil(max(1, self._state.samples) / asked["batchSize"])
         steps = asked.get("steps") or asked["epochs"] * of_epoch
+        noise = asked.get("noise")
+        inside = noise if round_ and noise and noise["by"] == "TRAINING" else {"multiplier": 0, "clip": 0}
         ask = Ask(round_, math.ceil(steps / of_epoch), asked["batchSize"], asked["learningRate"],
                   asked["momentum"], asked["proximal"], steps, trained, asked["stage"], asked["lambda"],
                   asked["gamma"], seed % 2**63, asked["extra"], folder, adjust,
                   lambda done, of: self._console.progress(what, done, of),
                   micro_batch_size=asked.get("microBatchSize") or asked["batchSize"],
-                  mask_absent_labels=asked.get("maskAbsentLabels", False))
+                  mask_absent_labels=asked.get("maskAbsentLabels", False),
+                  noise_multiplier=inside["multiplier"], noise_clip=inside["clip"])
         self._console.now(what)
         start = time.perf_counter()
         with self.model.training(trained, adjust):

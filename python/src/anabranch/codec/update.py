@@ -38,6 +38,13 @@ def shares(encoding: Fields, manifest: Fields) -> list[float]:
     return [min(1.0, encoding["fraction"] * sum(sizes) / (math.sqrt(size) * roots)) for size in sizes]
 
 
+def has_common_positions(plan: Fields) -> bool:
+    """Whether all clients must send the same elements: others would tell of their data."""
+    protection, noise = plan.get("protection"), plan.get("training", {}).get("noise")
+    return bool(protection and protection["kind"] in ("MASKED", "ENCRYPTED")
+                or noise and noise["by"] != "TRAINING")
+
+
 class UpdateEncoder:
     """Encodes one client's updates for one plan, to the bytes of the project's client in Java."""
 
@@ -50,6 +57,7 @@ class UpdateEncoder:
                          for s in manifest["segments"] if s["block"] == block]
         digest = hashlib.sha256(struct.pack(">q", plan["seed"]) + client_id.encode()).digest()
         self.seed, = struct.unpack(">q", digest[:8])
+        self._drawing = plan["seed"] if has_common_positions(plan) else self.seed
 
     def restrict(self, vectors: Vectors) -> dict[int, Floats]:
         """Flat vectors by block, with what an update can express of them alone."""
@@ -126,7 +134,7 @@ class UpdateEncoder:
 
     def seed_of(self, segment: Fields) -> int:
         """Of what this client draws in this round and segment, a signed number of 64 bits."""
-        return int((self.seed + segment["index"] + 2**63) % 2**64 - 2**63)
+        return int((self._drawing + segment["index"] + 2**63) % 2**64 - 2**63)
 
 
 def remainder(values: Floats, transform: Transform, encoded: Encoded) -> Floats:

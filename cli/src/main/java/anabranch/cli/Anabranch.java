@@ -25,6 +25,8 @@ import picocli.CommandLine.ScopeType;
       ClientCommand.class,
       ClientsCommand.class,
       InviteCommand.class,
+      KeysCommand.class,
+      OpenerCommand.class,
       RoundsCommand.class,
       SizeCommand.class,
       BenchCommand.class,

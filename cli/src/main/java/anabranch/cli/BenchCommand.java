@@ -11,6 +11,7 @@ import picocli.CommandLine.Command;
     subcommands = {
       BenchKernelsCommand.class,
       BenchEncodersCommand.class,
+      BenchProtectionsCommand.class,
       BenchFleetCommand.class,
       BenchPipelineCommand.class,
       BenchRoundCommand.class,

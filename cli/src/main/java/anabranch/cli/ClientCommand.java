@@ -3,9 +3,11 @@ package anabranch.cli;
 
 import anabranch.client.invitation.Invitation;
 import anabranch.client.link.Bandwidth;
+import anabranch.client.protection.PrivacyFloor;
 import anabranch.client.round.Participant;
 import anabranch.client.round.ParticipantSettings;
 import anabranch.job.config.FederationConfig;
+import anabranch.protocol.message.Protection;
 import anabranch.protocol.signature.ClientKey;
 import anabranch.training.data.DatasetCatalog;
 import anabranch.training.data.LocalData;
@@ -140,11 +142,14 @@ final class ClientCommand implements Callable<Integer> {
               + " operator enrols; needed with 'auth: signed'")
   private Path key;
 
+  @Mixin private FloorOptions floor;
+
   @Override
   public Integer call() throws Exception {
     requireWho();
     FederationConfig config = invitation == null ? options.load() : FederationOptions.defaults();
-    ParticipantSettings settings = settings(invitation == null ? configured(config) : invited());
+    ParticipantSettings settings =
+        settings(invitation == null ? configured(config) : invited()).withFloor(floor(config));
     LocalData samples = samples(config.seed());
     String servers = settings.connection().bootstrapServers();
     ClientLog log = new ClientLog(servers, spec.commandLine().getOut());
@@ -156,6 +161,22 @@ final class ClientCommand implements Callable<Integer> {
       Throwable cause = log.awaitStop();
       throw new IllegalStateException(
           "client %s gave up: %s".formatted(settings.clientId(), ClientLog.words(cause)), cause);
+    }
+  }
+
+  private PrivacyFloor floor(FederationConfig config) {
+    try {
+      PrivacyFloor least = floor.floor(config);
+      if (least.kind() == Protection.Kind.SEALED && least.jobKey() == null
+          || least.kind() == Protection.Kind.MASKED && least.openers() == null) {
+        spec.commandLine()
+            .getOut()
+            .println(
+                "whoever writes plans can name keys of its own: pin them by --job-key and --openers");
+      }
+      return least;
+    } catch (IllegalArgumentException e) {
+      throw new ParameterException(spec.commandLine(), e.getMessage(), e);
     }
   }
 

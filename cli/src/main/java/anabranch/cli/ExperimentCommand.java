@@ -6,6 +6,7 @@ import anabranch.experiments.asynchrony.Asynchrony;
 import anabranch.experiments.compression.Compression;
 import anabranch.experiments.memory.Devices;
 import anabranch.experiments.memory.Memory;
+import anabranch.experiments.privacy.Privacy;
 import anabranch.experiments.robust.Robust;
 import anabranch.experiments.sampling.Sampling;
 import anabranch.experiments.scalefl.Scalefl;
@@ -30,7 +31,8 @@ final class ExperimentCommand {
           new Devices(),
           new Robust(),
           new Asynchrony(),
-          new Sampling());
+          new Sampling(),
+          new Privacy());
 
   private ExperimentCommand() {}
 

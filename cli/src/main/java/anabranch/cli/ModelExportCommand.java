@@ -9,6 +9,7 @@ import anabranch.job.config.ConfigException;
 import anabranch.job.config.FederationConfig;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Tensor;
+import anabranch.protocol.privacy.ModelKey;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -42,6 +43,9 @@ final class ModelExportCommand implements Callable<Integer> {
           "where to write, such as model.safetensors or model.npz; a file that is there is replaced")
   private Path output;
 
+  @Option(names = "--model-key", paramLabel = "FILE", description = "of an encrypted federation")
+  private Path modelKey;
+
   /** Which model is written. */
   enum Version {
     NEWEST,
@@ -63,10 +67,11 @@ final class ModelExportCommand implements Callable<Integer> {
   private boolean help;
 
   @Override
-  public Integer call() throws ConfigException {
+  public Integer call() throws ConfigException, IOException {
+    ModelKey key = ModelKey.read(modelKey);
     FederationConfig config = options.load();
     try (GlobalModelReader reader =
-        GlobalModelReader.ofDeployedBlocks(FederationOptions.reach(config), config.topics())) {
+        GlobalModelReader.ofDeployedBlocks(FederationOptions.reach(config), config.topics(), key)) {
       GlobalModel model = read(reader, config);
       if (output.toString().endsWith(".npz")) {
         NpzFile.write(model, output);

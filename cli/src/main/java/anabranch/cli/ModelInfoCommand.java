@@ -53,6 +53,11 @@ final class ModelInfoCommand implements Callable<Integer> {
     out.printf("version       %d%n", model.version());
     out.printf(
         "architecture  %s, %s%n", model.manifest().architecture(), ModelSize.of(model.manifest()));
+    if (model.manifest().encryption() != null) {
+      out.printf(
+          "encrypted     by %s; its values were not read%n",
+          model.manifest().encryption().cipher());
+    }
     out.printf("announcement  %d%n", announcement.sequence());
     out.printf("incarnation   %d%n", announcement.incarnation());
     out.printf("state         %s %s%n%n", announcement.state(), announcement.stateReason());

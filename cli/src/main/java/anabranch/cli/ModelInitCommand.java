@@ -6,9 +6,11 @@ import anabranch.client.topic.ModelExistsException;
 import anabranch.client.topic.ModelInitializer;
 import anabranch.job.config.ConfigException;
 import anabranch.job.config.FederationConfig;
+import anabranch.protocol.message.Protection;
 import anabranch.protocol.model.Block;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Tensor;
+import anabranch.protocol.privacy.ModelKey;
 import anabranch.training.memory.SpanCosts;
 import anabranch.training.model.ModelDefinition;
 import java.io.IOException;
@@ -59,6 +61,9 @@ final class ModelInitCommand implements Callable<Integer> {
   @Option(names = "--if-absent", description = "succeed where there is a model already")
   private boolean ifAbsent;
 
+  @Option(names = "--model-key", paramLabel = "FILE", description = "of an encrypted federation")
+  private Path modelKey;
+
   /** What a federation begins with: a flat vector for each block of the manifest. */
   private record Beginning(ModelManifest manifest, List<float[]> weights) {}
 
@@ -70,14 +75,21 @@ final class ModelInitCommand implements Callable<Integer> {
     }
     ModelDefinition shipped = from == null || network.isChosen() ? define() : null;
     FederationConfig config = options.load();
+    if ((modelKey != null) != (config.privacy().kind() == Protection.Kind.ENCRYPTED)) {
+      throw new ParameterException(
+          spec.commandLine(),
+          "--model-key and 'protection.kind: encrypted' go together; './anabranch keys model' makes the key");
+    }
+    ModelKey key = ModelKey.read(modelKey);
     Beginning model = begin(shipped, config);
+    ModelManifest manifest = key.manifest(model.manifest, config.bounds().parameters());
     PrintWriter out = spec.commandLine().getOut();
     ModelInitializer initializer =
         new ModelInitializer(FederationOptions.reach(config), config.topics());
     try {
-      initializer.publish(model.manifest, model.weights);
+      initializer.publish(manifest, model.weights, key);
     } catch (ModelExistsException e) {
-      if (initializer.restoreManifest(model.manifest)) {
+      if (initializer.restoreManifest(manifest)) {
         out.printf(
             "%s has the manifest again that was deleted. Submit the job from its newest savepoint or"
                 + " checkpoint with --rollback: it publishes the model once more%n",

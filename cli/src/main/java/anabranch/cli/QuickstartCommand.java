@@ -2,6 +2,7 @@
 package anabranch.cli;
 
 import anabranch.client.link.Bandwidth;
+import anabranch.protocol.message.Protection;
 import anabranch.quickstart.Quickstart;
 import anabranch.quickstart.QuickstartSettings;
 import anabranch.quickstart.display.Display;
@@ -100,6 +101,22 @@ final class QuickstartCommand implements Callable<Integer> {
           "what clients give to training, in turn, such as 40mb,80mb,200mb: each trains all that"
               + " fits. On images it is mcmahan-cnn for 15 rounds then, unless you say otherwise")
   private List<MemorySize> memory;
+
+  @Option(
+      names = "--protection",
+      paramLabel = "KIND",
+      defaultValue = "plain",
+      description =
+          "who may see an update: plain, sealed, masked or encrypted; keys and openers come with it")
+  private Protection.Kind protection;
+
+  @Option(
+      names = "--epsilon",
+      defaultValue = "0",
+      description =
+          "train with so much noise that each record has this differential privacy, at a delta of"
+              + " 1e-5; the network is mlp then, unless you say otherwise")
+  private double epsilon;
 
   @Option(names = "--epochs", description = "local epochs a round (1)")
   private Integer epochs;
@@ -226,10 +243,14 @@ final class QuickstartCommand implements Callable<Integer> {
           partition == null ? usual.partition() : Partition.parse(partition),
           chosen,
           data,
-          larger ? Architecture.MCMAHAN_CNN.label() : model,
+          larger
+              ? Architecture.MCMAHAN_CNN.label()
+              : model == null && epsilon > 0 ? Architecture.MLP.label() : model,
           scalefl,
           asynchronous,
           memory == null ? List.of() : memory.stream().map(MemorySize::getBytes).toList(),
+          protection,
+          epsilon,
           orElse(epochs, usual.training().epochs()),
           orElse(learningRate, usual.training().learningRate()),
           encoding,

@@ -318,6 +318,7 @@ class FederationCommandsTest {
         Mixing.MEAN,
         0.5,
         null,
+        null,
         ledger,
         ledger);
   }

@@ -4,17 +4,22 @@ package anabranch.cluster;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import anabranch.bench.peers.PythonEnvironment;
+import anabranch.client.protection.OpenerService;
 import anabranch.client.round.Participant;
 import anabranch.client.round.ParticipantListener;
 import anabranch.client.round.ParticipantSettings;
+import anabranch.client.topic.AnnouncementReader;
 import anabranch.client.topic.KafkaConnection;
 import anabranch.client.topic.RoundReportReader;
 import anabranch.job.testkit.Await;
 import anabranch.kafka.broker.LocalBroker;
+import anabranch.local.LocalKeys;
 import anabranch.protocol.Topics;
 import anabranch.protocol.message.Ledger;
+import anabranch.protocol.message.Protection;
 import anabranch.protocol.message.RoundOutcome;
 import anabranch.protocol.message.RoundReport;
+import anabranch.protocol.privacy.Ciphers;
 import anabranch.training.fleet.SlowTrainer;
 import java.io.PrintStream;
 import java.nio.file.Files;
@@ -33,9 +38,9 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /**
- * Federations in which plans overlap, or the job keeps what it expects of clients, while the
- * TaskManager is killed (SIGKILL) again and again: no update counts twice or is lost, and who reads
- * the topics can compute every version from them.
+ * Federations in which plans overlap, sums are masked, or the job keeps what it expects of clients,
+ * while the TaskManager is killed (SIGKILL) again and again: no update counts twice or is lost, and
+ * who reads the topics can compute every version from them.
  */
 @Tag("endurance")
 class KilledAsynchronousRunITCase {
@@ -49,6 +54,8 @@ class KilledAsynchronousRunITCase {
   private static final List<Double> SECONDS = List.of(0.1, 0.2, 0.3, 0.5, 1.5, 4.0);
 
   @TempDir Path directory;
+
+  private LocalKeys keys = LocalKeys.NONE;
 
   @ParameterizedTest
   @CsvSource(
@@ -77,6 +84,23 @@ class KilledAsynchronousRunITCase {
         .hasSizeGreaterThanOrEqualTo(ROUNDS - 1);
   }
 
+  /** The two slowest clients miss most rounds, and the third opener never answers. */
+  @Test
+  @EnabledIfSystemProperty(named = "endurance", matches = "true")
+  void maskedSumsAreOpenedWithoutThoseWhoDropOut() throws Exception {
+    keys = LocalKeys.generate(Protection.Kind.MASKED, Ciphers.LWE, directory);
+    List<String> settings = new ArrayList<>(keys.settings());
+    settings.addAll(
+        List.of(
+            "round.quorum=3", "cohort.over-selection=1.5", "protection.opening-deadline=30min"));
+
+    assertThat(play("masked", settings.toArray(String[]::new)))
+        .allSatisfy(
+            report ->
+                assertThat(report.contributions())
+                    .hasSize(report.cohort().clientIds().size() * 2 / 3));
+  }
+
   /** Plays all rounds and checks them; returns their reports. */
   private List<RoundReport> play(String name, String... more) throws Exception {
     List<RoundReport> reports = new ArrayList<>();
@@ -89,11 +113,20 @@ class KilledAsynchronousRunITCase {
       PreparedFederation.keepAllThatIsPublished(broker.bootstrapServers(), topics);
       KafkaConnection connection = new KafkaConnection(broker.bootstrapServers());
       List<Participant> clients = clients(topics, connection);
+      List<Thread> openers =
+          keys.openers().stream()
+              .limit(2)
+              .map(opener -> new Thread(new OpenerService(opener, connection, topics, line -> {})))
+              .toList();
+      openers.forEach(Thread::start);
       try (RoundReportReader reader = new RoundReportReader(connection, topics)) {
         String jar = cluster.rest().upload(Repository.ROOT.resolve(Repository.JOB_JAR));
         String job = cluster.rest().run(jar, 1, PreparedFederation.arguments(settings));
         for (int kill = 1; kill <= KILLS; kill++) {
           await(reader, reports, kill * ROUNDS_BETWEEN_KILLS);
+          if (kill == 1 && !openers.isEmpty()) {
+            awaitUnmasking(connection, topics);
+          }
           cluster.killTaskManager();
           cluster.startTaskManager();
         }
@@ -102,6 +135,7 @@ class KilledAsynchronousRunITCase {
         assertThat(cluster.rest().attempts(job)).isGreaterThan(KILLS);
         assertEveryUpdateCountsOnce(reports);
       } finally {
+        openers.forEach(Thread::interrupt);
         clients.forEach(Participant::leave);
         clients.forEach(Participant::close);
       }
@@ -154,7 +188,18 @@ class KilledAsynchronousRunITCase {
         });
   }
 
-  private static void assertEveryUpdateCountsOnce(List<RoundReport> reports) {
+  private static void awaitUnmasking(KafkaConnection connection, Topics topics) throws Exception {
+    try (AnnouncementReader plans = new AnnouncementReader(connection, topics)) {
+      Await.until(
+          () -> "openers are asked",
+          PATIENCE,
+          () ->
+              plans.poll(Duration.ofSeconds(1)).stream()
+                  .anyMatch(news -> !news.opening().isEmpty()));
+    }
+  }
+
+  private void assertEveryUpdateCountsOnce(List<RoundReport> reports) {
     assertThat(reports)
         .hasSize(ROUNDS)
         .extracting(RoundReport::outcome)
@@ -172,7 +217,8 @@ class KilledAsynchronousRunITCase {
                                         c.planId() == null ? report.plan().planId() : c.planId())))
             .toList();
     Ledger total = reports.get(ROUNDS - 1).total();
-    assertThat(updates).doesNotHaveDuplicates().hasSize((int) total.folded());
+    int answers = keys.openerKeys().isEmpty() ? 0 : 2 * ROUNDS;
+    assertThat(updates).doesNotHaveDuplicates().hasSize((int) total.folded() - answers);
     assertThat(total.balances()).isTrue();
   }
 
@@ -196,6 +242,9 @@ class KilledAsynchronousRunITCase {
                 federation)
             .redirectErrorStream(true)
             .redirectOutput(said.toFile());
+    if (!keys.openerKeys().isEmpty()) {
+      audit.command().add("--key=" + directory.resolve("job.key"));
+    }
     // The package may have been installed from an earlier state of its sources.
     audit.environment().put("PYTHONPATH", sources.resolve("src").toString());
     audit.start().waitFor();

@@ -6,6 +6,7 @@ import anabranch.experiments.federation.CompletedRound;
 import anabranch.experiments.federation.InProcessFederation;
 import anabranch.experiments.federation.Pace;
 import anabranch.job.config.FederationConfig;
+import anabranch.local.LocalKeys;
 import anabranch.training.fleet.FleetClient;
 import anabranch.training.model.ModelDefinition;
 import com.fasterxml.jackson.annotation.JsonProperty;
@@ -34,6 +35,7 @@ public enum ExecutionMode {
    * @param model its network
    * @param weights of version 0, flat vectors by block index
    * @param pace how long they take; in the cluster they really do
+   * @param keys that the configuration names
    * @param completed is told of each round that made a version
    * @throws anabranch.experiments.federation.DivergedException if a client cannot train or a record
    *     is refused
@@ -45,12 +47,14 @@ public enum ExecutionMode {
       List<float[]> weights,
       List<FleetClient> clients,
       Pace pace,
+      LocalKeys keys,
       Consumer<CompletedRound> completed)
       throws Exception {
     switch (this) {
-      case CLUSTER -> new ClusterFederation(config, model, weights, clients, pace).run(completed);
+      case CLUSTER ->
+          new ClusterFederation(config, model, weights, clients, pace).with(keys).run(completed);
       case DRIVER ->
-          new InProcessFederation(config.apply(NO_BROKER), model, weights, clients, pace)
+          new InProcessFederation(config.apply(NO_BROKER), model, weights, clients, pace, keys)
               .run(completed);
     }
   }

@@ -4,6 +4,7 @@ package anabranch.experiments;
 import anabranch.experiments.federation.CompletedRound;
 import anabranch.experiments.federation.Pace;
 import anabranch.job.config.FederationConfig;
+import anabranch.local.LocalKeys;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.training.data.Dataset;
 import anabranch.training.fleet.FleetClient;
@@ -40,6 +41,11 @@ public interface Workload {
     return Pace.AT_ONCE;
   }
 
+  /** The keys that its configuration names. */
+  default LocalKeys keys() {
+    return LocalKeys.NONE;
+  }
+
   /** Runs the federation to its last round, as {@link ExecutionMode#run} says. */
   default void run(
       Settings settings,
@@ -49,7 +55,13 @@ public interface Workload {
     settings
         .where()
         .run(
-            config, model(), model().initialWeights(settings.seed()), clients(), pace(), completed);
+            config,
+            model(),
+            model().initialWeights(settings.seed()),
+            clients(),
+            pace(),
+            keys(),
+            completed);
   }
 
   /** Values of what is measured. */

@@ -26,6 +26,7 @@ import anabranch.udf.message.RecordId;
 import anabranch.udf.operator.ValidateUpdatesFunction;
 import anabranch.udf.payload.PayloadLog;
 import anabranch.udf.payload.SegmentPayload;
+import anabranch.udf.privacy.UpdateReader;
 import anabranch.udf.roster.SignatureCheck;
 import anabranch.udf.round.AggregationPolicy;
 import anabranch.udf.round.clipping.Unclipped;
@@ -84,7 +85,8 @@ final class Envelope {
             Transformation.NONE,
             true,
             () -> payloads,
-            SignatureCheck.NONE);
+            SignatureCheck.NONE,
+            UpdateReader.Source.PLAIN);
     validate.open(null);
     recorder = new Recorder(validate);
     sums =

@@ -22,6 +22,7 @@ import anabranch.protocol.model.Segmenter.TensorShape;
 import anabranch.udf.message.RecordId;
 import anabranch.udf.payload.PayloadLog;
 import anabranch.udf.payload.SegmentPayload;
+import anabranch.udf.privacy.UpdateReader;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
@@ -71,7 +72,8 @@ class PayloadLogITCase {
           new KafkaPayloadLog(
               federation.config().topics(),
               federation.config().kafka().clientProperties(),
-              MANIFEST);
+              MANIFEST,
+              UpdateReader.Source.PLAIN);
       try (PayloadLog.Access access = log.open()) {
         List<RecordId> shuffled = new ArrayList<>(ids);
         Collections.shuffle(shuffled, new Random(1));

@@ -64,7 +64,8 @@ public final class FederatedLearningJob {
     Properties client = config.kafka().clientProperties();
     FederationSources sources = new FederationSources(config.topics(), client);
     FederationPolicy policy = config.policy();
-    PayloadLog log = new KafkaPayloadLog(config.topics(), client, head.manifest());
+    PayloadLog log =
+        new KafkaPayloadLog(config.topics(), client, head.manifest(), policy.updates());
     SegmentPlacement placement = new SegmentPlacement(head.manifest().segments().size());
     SignatureCheck signatures =
         policy.signed() ? new SignatureCheck(config.federation()) : SignatureCheck.NONE;
@@ -79,7 +80,8 @@ public final class FederatedLearningJob {
                     policy.encoding().transformation(),
                     policy.similarity(),
                     log,
-                    signatures))
+                    signatures,
+                    policy.updates()))
             .returns(MessageType.HEADER)
             .uid("validate-updates")
             .name("validate updates");

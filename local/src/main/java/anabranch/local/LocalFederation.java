@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.local;
 
+import anabranch.client.protection.Opener;
+import anabranch.client.protection.OpenerService;
 import anabranch.client.topic.KafkaConnection;
 import anabranch.client.topic.ModelInitializer;
 import anabranch.job.Main;
@@ -69,6 +71,7 @@ public final class LocalFederation implements AutoCloseable {
   private FederationConfig config;
   private LocalFlink flink;
   private JobID job;
+  private final List<Thread> openers = new ArrayList<>();
 
   private LocalFederation(Builder how) {
     flinkSettings = how.flinkSettings;
@@ -108,6 +111,7 @@ public final class LocalFederation implements AutoCloseable {
     private final ConfigSource config;
     private IntFunction<ModelManifest> manifest;
     private List<float[]> weights;
+    private LocalKeys keys = LocalKeys.NONE;
     private boolean withoutModel;
     private LocalBrokerSettings brokerSettings = LocalBrokerSettings.temporary();
     private String givenBroker;
@@ -138,6 +142,12 @@ public final class LocalFederation implements AutoCloseable {
      */
     public Builder withoutModel() {
       withoutModel = true;
+      return this;
+    }
+
+    /** The keys that its configuration names: openers are started, the model is encrypted. */
+    public Builder keys(LocalKeys all) {
+      keys = all;
       return this;
     }
 
@@ -222,7 +232,21 @@ public final class LocalFederation implements AutoCloseable {
       listener.accept("the federation: topics and model");
       createTopics(config);
       new ModelInitializer(connection(), config.topics())
-          .publish(how.manifest.apply(config.modelRing()), how.weights);
+          .publish(
+              how.keys
+                  .modelKey()
+                  .manifest(how.manifest.apply(config.modelRing()), config.bounds().parameters()),
+              how.weights,
+              how.keys.modelKey());
+    }
+    for (Opener opener : how.keys.openers()) {
+      Thread thread =
+          new Thread(
+              new OpenerService(opener, connection(), config.topics(), LOG::info),
+              "opener-" + (openers.size() + 1));
+      thread.setDaemon(true);
+      thread.start();
+      openers.add(thread);
     }
   }
 
@@ -378,10 +402,14 @@ public final class LocalFederation implements AutoCloseable {
    */
   @Override
   public void close() {
+    openers.forEach(Thread::interrupt);
     boolean interrupted = Thread.interrupted();
     try {
       if (job != null) {
         cancel();
+      }
+      for (Thread opener : openers) {
+        opener.join(TimeUnit.SECONDS.toMillis(5));
       }
     } catch (ExecutionException | TimeoutException e) {
       LOG.debug("a job that does not end dies with its cluster", e);

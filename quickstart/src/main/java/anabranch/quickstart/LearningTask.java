@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.quickstart;
 
+import anabranch.local.LocalKeys;
+import anabranch.protocol.privacy.Ciphers;
+import anabranch.protocol.privacy.PrivacyLoss;
 import anabranch.quickstart.report.Score;
 import anabranch.training.data.FederatedDataset;
 import anabranch.training.data.LocalData;
@@ -9,6 +12,7 @@ import anabranch.training.model.ModelChoice;
 import anabranch.training.model.ModelDefinition;
 import anabranch.training.torch.TorchTrainer;
 import java.io.IOException;
+import java.util.ArrayList;
 import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
@@ -23,6 +27,7 @@ import java.util.stream.IntStream;
  * @param model the network, fitted to them
  * @param blockwise how the network is trained block by block, if it is
  * @param memoryBytes that each client gives to training; 0 where it does not say
+ * @param keys of all parties
  * @param shares of the training samples, one a client
  * @param seed of the model's first values
  */
@@ -31,6 +36,7 @@ record LearningTask(
     ModelDefinition model,
     Optional<BlockwiseTraining> blockwise,
     List<Long> memoryBytes,
+    LocalKeys keys,
     List<LocalData> shares,
     long seed) {
 
@@ -54,7 +60,14 @@ record LearningTask(
             .toList();
     List<Long> memory =
         blockwise.map(stages -> stages.budgets().bytes()).orElseGet(() -> memory(model, settings));
-    return new LearningTask(data, model, blockwise, memory, shares, settings.seed());
+    return new LearningTask(
+        data,
+        model,
+        blockwise,
+        memory,
+        LocalKeys.generate(settings.protection(), Ciphers.LWE, settings.directory()),
+        shares,
+        settings.seed());
   }
 
   private static List<Long> memory(ModelDefinition model, QuickstartSettings settings) {
@@ -90,6 +103,23 @@ record LearningTask(
     return IntStream.range(0, shares.size())
         .mapToObj(i -> new FleetClient(trainer.on(shares.get(i)), memoryBytes.get(i)))
         .toList();
+  }
+
+  /** Keys of the federation that follow from it, each {@code key=value}. */
+  List<String> configuration(QuickstartSettings settings) {
+    List<String> all = new ArrayList<>(keys.settings());
+    blockwise.ifPresent(stages -> all.addAll(stages.configuration()));
+    if (settings.epsilon() > 0) {
+      // As if every client were drawn in every round.
+      List<Integer> samples = shares.stream().map(share -> share.train().size()).toList();
+      all.add("noise.by=training");
+      all.add("noise.epsilon=" + settings.epsilon());
+      all.add(
+          "noise.multiplier="
+              + PrivacyLoss.multiplierOfTraining(
+                  settings.training(), samples, settings.rounds(), settings.epsilon()));
+    }
+    return all;
   }
 
   /** Values of version 0, flat vectors by block index. */

@@ -3,6 +3,9 @@ package anabranch.quickstart;
 
 import anabranch.client.file.SafetensorsFile;
 import anabranch.client.topic.GlobalModel;
+import anabranch.job.config.FederationConfig;
+import anabranch.protocol.message.Noise;
+import anabranch.protocol.message.Protection;
 import anabranch.quickstart.display.Display;
 import anabranch.quickstart.report.HtmlReport;
 import anabranch.quickstart.report.ReportedRound;
@@ -19,6 +22,7 @@ import java.security.MessageDigest;
 import java.security.NoSuchAlgorithmException;
 import java.util.HexFormat;
 import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.function.Consumer;
@@ -51,9 +55,10 @@ public final class Quickstart {
    * @throws IOException if the data cannot be read
    */
   public Quickstart(QuickstartSettings settings, Display display) throws IOException {
-    QuickstartConfig.requireSound(settings);
+    QuickstartConfig.requireSound(settings, List.of());
     this.settings = settings;
     this.workload = LearningTask.open(settings);
+    QuickstartConfig.requireSound(settings, workload.configuration(settings));
     this.display = display;
   }
 
@@ -77,11 +82,15 @@ public final class Quickstart {
       federation.start();
       RoundFollower follower =
           new RoundFollower(
-              federation.connection(), federation.config().topics(), workload.data().test());
+              federation.connection(),
+              federation.config().topics(),
+              workload.keys().modelKey(),
+              workload.data().test());
       try {
         if (workload.blockwise().isPresent()) {
           display.line("memory   " + memoryColumns());
         }
+        tellPrivacy(federation.config());
         if (!settings.memory().isEmpty()) {
           display.line("");
           new FleetDivision(workload.model(), settings.need(), workload.memoryBytes())
@@ -125,6 +134,27 @@ public final class Quickstart {
             : "which is here one JVM with everything in it (--processes: a JVM for each client)");
   }
 
+  private void tellPrivacy(FederationConfig config) {
+    switch (settings.protection()) {
+      case SEALED -> display.line("privacy  updates are sealed: the job alone can read them");
+      case MASKED ->
+          display.line("privacy  updates are masked: the job gets their sum, from 2 of 3 openers");
+      case ENCRYPTED ->
+          display.line(
+              "privacy  updates and model are encrypted: the job adds what it cannot read");
+      case PLAIN -> {}
+    }
+    Noise noise = config.training().noise();
+    if (noise != null) {
+      display.line(
+          String.format(
+              Locale.ROOT,
+              "noise    %.2f times the clip in every step: no record gets beyond epsilon %s",
+              noise.multiplier(),
+              noise.epsilon()));
+    }
+  }
+
   private void tell(ReportedRound round) {
     display.line(
         RoundLine.of(round, workload.score(), workload.blockwise(), settings.asynchronous()));
@@ -154,11 +184,14 @@ public final class Quickstart {
     boolean auc = workload.score() == Score.AUC;
     GlobalModel model = follower.newest();
     UplinkTraffic uplink =
-        UplinkTraffic.measure(
-            federation.connection(),
-            federation.config().topics(),
-            model.manifest(),
-            settings.encoding().equals("dense-f32"));
+        settings.protection() != Protection.Kind.PLAIN
+            ? UplinkTraffic.ofReports(
+                federation.connection(), federation.config().topics(), follower.rounds())
+            : UplinkTraffic.measure(
+                federation.connection(),
+                federation.config().topics(),
+                model.manifest(),
+                settings.encoding().equals("dense-f32"));
     SafetensorsFile file = SafetensorsFile.of(model);
     QuickstartResult result =
         new QuickstartResult(

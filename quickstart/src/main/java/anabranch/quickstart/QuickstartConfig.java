@@ -7,7 +7,6 @@ import anabranch.job.config.FederationConfigLoader;
 import anabranch.protocol.message.TrainingSettings;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Optional;
 
 /** The federation's configuration that follows from a quickstart's settings. */
 final class QuickstartConfig {
@@ -18,11 +17,11 @@ final class QuickstartConfig {
   private QuickstartConfig() {}
 
   /**
-   * @param blockwise where the network is trained block by block
+   * @param more keys, each {@code key=value}, that follow from what is trained
    * @throws ConfigException if a setting is not sound
    */
   static FederationConfig of(
-      QuickstartSettings settings, Optional<BlockwiseTraining> blockwise, String bootstrapServers)
+      QuickstartSettings settings, List<String> more, String bootstrapServers)
       throws ConfigException {
     TrainingSettings training = settings.training();
     List<String> keys =
@@ -45,17 +44,18 @@ final class QuickstartConfig {
                 "downlink.preset=" + settings.downlink()));
     if (settings.asynchronous()) {
       keys.add("round.trigger=fedbuff(%d)".formatted(settings.buffer()));
+      keys.add("round.quorum=" + (settings.protection().hides() ? settings.buffer() : 1));
     }
-    blockwise.ifPresent(stages -> keys.addAll(stages.configuration()));
+    keys.addAll(more);
     return FederationConfigLoader.load(null, keys);
   }
 
   /**
    * @throws IllegalArgumentException if a setting is not sound; the message says which
    */
-  static void requireSound(QuickstartSettings settings) {
+  static void requireSound(QuickstartSettings settings, List<String> more) {
     try {
-      of(settings, Optional.empty(), SOME_BROKER);
+      of(settings, more, SOME_BROKER);
     } catch (ConfigException e) {
       String problems =
           String.join(

@@ -3,6 +3,7 @@ package anabranch.quickstart;
 
 import anabranch.client.link.Bandwidth;
 import anabranch.job.encoding.EncodingPresets;
+import anabranch.protocol.message.Protection;
 import anabranch.protocol.message.TrainingSettings;
 import anabranch.training.data.DatasetCatalog;
 import anabranch.training.data.Partition;
@@ -25,6 +26,8 @@ import java.util.Map;
  * @param scalefl whether the network is trained block by block by clients of little memory
  * @param asynchronous whether devices have very different speeds and no round waits for them
  * @param memory bytes that clients give to training, in turn; empty if they do not say
+ * @param protection who may see an update
+ * @param epsilon of each record, by noise inside training; 0 for none
  * @param epochs passes over a client's samples in a round
  * @param learningRate of the clients
  * @param encoding name of the preset by which updates are encoded
@@ -51,6 +54,8 @@ public record QuickstartSettings(
     boolean scalefl,
     boolean asynchronous,
     List<Long> memory,
+    Protection.Kind protection,
+    double epsilon,
     int epochs,
     double learningRate,
     String encoding,
@@ -92,6 +97,12 @@ public record QuickstartSettings(
         !asynchronous || !scalefl && !processes,
         "--asynchronous goes neither with --scalefl nor with --processes: leave one out");
     memory = List.copyOf(memory);
+    require(
+        epsilon == 0 || epsilon >= 0.1 && epsilon <= 1_000,
+        "--epsilon must be from 0.1 to 1000, not " + epsilon);
+    require(
+        memory.isEmpty() || !protection.hides(),
+        "--memory gives clients other blocks, and hidden sums have all: leave one out");
     require(
         memory.isEmpty() || !scalefl,
         "--scalefl draws its clients' memory itself: leave out --memory");

@@ -9,6 +9,7 @@ import anabranch.protocol.Topics;
 import anabranch.protocol.message.Ledger;
 import anabranch.protocol.message.RoundOutcome;
 import anabranch.protocol.message.RoundReport;
+import anabranch.protocol.privacy.ModelKey;
 import anabranch.quickstart.report.ReportedRound;
 import anabranch.training.data.Dataset;
 import anabranch.training.evaluation.Evaluation;
@@ -29,6 +30,7 @@ final class RoundFollower {
 
   private final KafkaConnection connection;
   private final Topics topics;
+  private final ModelKey key;
   private final Dataset test;
   private final TorchEvaluator evaluator = new TorchEvaluator();
   private final List<ReportedRound> rounds = new ArrayList<>();
@@ -40,7 +42,8 @@ final class RoundFollower {
     void require() throws InterruptedException;
   }
 
-  RoundFollower(KafkaConnection connection, Topics topics, Dataset test) {
+  RoundFollower(KafkaConnection connection, Topics topics, ModelKey key, Dataset test) {
+    this.key = key;
     this.connection = connection;
     this.topics = topics;
     this.test = test;
@@ -54,7 +57,7 @@ final class RoundFollower {
   void follow(long wanted, Health health, Consumer<ReportedRound> each)
       throws InterruptedException {
     try (RoundReportReader reports = new RoundReportReader(connection, topics);
-        GlobalModelReader models = GlobalModelReader.ofDeployedBlocks(connection, topics)) {
+        GlobalModelReader models = GlobalModelReader.ofDeployedBlocks(connection, topics, key)) {
       follow(wanted, health, each, reports, models);
     }
   }

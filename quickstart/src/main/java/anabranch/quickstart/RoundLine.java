@@ -62,7 +62,11 @@ final class RoundLine {
         blockwise
             .map(stages -> ofStage(round, score, stages))
             .orElseGet(() -> asynchronous ? ofAged(round, score) : ofWhole(round, score));
-    return line + trainers(report) + (report.note().isEmpty() ? "" : "  " + report.note());
+    String spent =
+        report.epsilon() == null
+            ? ""
+            : String.format(Locale.ROOT, "  epsilon %.2f", report.epsilon());
+    return line + trainers(report) + spent + (report.note().isEmpty() ? "" : "  " + report.note());
   }
 
   /** How many have trained each block, where not all have trained all. */

@@ -74,7 +74,9 @@ final class RunningFederation implements AutoCloseable {
   private void startFederation() throws Exception {
     ModelDefinition model = workload.model();
     federation =
-        LocalFederation.of(broker -> QuickstartConfig.of(settings, workload.blockwise(), broker))
+        LocalFederation.of(
+                broker -> QuickstartConfig.of(settings, workload.configuration(settings), broker))
+            .keys(workload.keys())
             .model(ring -> SpanCosts.manifest(model, ring), model.initialWeights(settings.seed()))
             .broker(
                 LocalBrokerSettings.keptIn(settings.directory().resolve("broker"))
@@ -95,6 +97,7 @@ final class RunningFederation implements AutoCloseable {
     display.starting("the clients");
     FleetSettings fleet =
         FleetSettings.of(config().topics(), connection())
+            .withFloor(workload.keys().floor(config()))
             .withLine(settings.uplink(), Bandwidth.UNLIMITED);
     ParticipantListener troubles = new Troubles(display);
     clients =

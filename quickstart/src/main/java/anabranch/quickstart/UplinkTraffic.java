@@ -14,6 +14,7 @@ import anabranch.protocol.codec.MalformedUpdateException;
 import anabranch.protocol.codec.SegmentUpdate;
 import anabranch.protocol.message.ClientUpdate;
 import anabranch.protocol.model.ModelManifest;
+import anabranch.quickstart.report.ReportedRound;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -145,5 +146,14 @@ record UplinkTraffic(long bytes, long denseBytes) {
     properties.put(ConsumerConfig.ENABLE_AUTO_COMMIT_CONFIG, "false");
     return new KafkaConsumer<>(
         properties, new ByteArrayDeserializer(), new ByteArrayDeserializer());
+  }
+
+  /** Where records cannot be looked into: dense are the values that the rounds have folded. */
+  static UplinkTraffic ofReports(
+      KafkaConnection connection, Topics topics, List<ReportedRound> rounds)
+      throws ExecutionException, InterruptedException {
+    return new UplinkTraffic(
+        LogSizes.of(connection, Set.of(topics.clients(), topics.updates())),
+        rounds.stream().mapToLong(round -> round.report().traffic().denseBytes()).sum());
   }
 }

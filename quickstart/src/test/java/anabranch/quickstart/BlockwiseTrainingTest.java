@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import anabranch.client.link.Bandwidth;
+import anabranch.protocol.message.Protection;
 import anabranch.training.data.DatasetCatalog;
 import anabranch.training.data.IidPartition;
 import anabranch.training.fleet.MemoryBudgets;
@@ -65,6 +66,8 @@ class BlockwiseTrainingTest {
         true,
         false,
         List.of(),
+        Protection.Kind.PLAIN,
+        0,
         1,
         0.05,
         "dense-f32",

@@ -17,6 +17,7 @@ import anabranch.local.LocalFederation;
 import anabranch.protocol.Topics;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.BlockVersion;
+import anabranch.protocol.privacy.ModelKey;
 import anabranch.training.model.Architecture;
 import anabranch.training.model.ModelDefinition;
 import java.time.Duration;
@@ -55,7 +56,7 @@ class DownlinkITCase {
       try (Participant anna = participant(federation, "anna", 1);
           Participant bert = participant(federation, "bert", 2);
           GlobalModelReader steady = GlobalModelReader.ofAllBlocks(connection, topics);
-          ModelCache absent = new ModelCache(connection, topics, line)) {
+          ModelCache absent = new ModelCache(connection, topics, line, ModelKey.NONE)) {
         anna.start();
         bert.start();
         federation.submit(JobStart.PLAIN);

@@ -10,17 +10,22 @@ import anabranch.client.topic.AnnouncementReader;
 import anabranch.client.topic.RoundReportReader;
 import anabranch.kafka.broker.LocalBroker;
 import anabranch.local.LocalFederation;
+import anabranch.local.LocalKeys;
 import anabranch.protocol.avro.Records;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.ClientCheckIn;
+import anabranch.protocol.message.Protection;
 import anabranch.protocol.message.RoundOutcome;
 import anabranch.protocol.message.RoundReport;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Stage;
+import anabranch.protocol.privacy.Ciphers;
+import anabranch.protocol.privacy.ExchangeKey;
 import anabranch.quickstart.PythonEnvironment.Ended;
 import anabranch.training.memory.SpanCosts;
 import anabranch.training.model.Architecture;
 import anabranch.training.model.ModelDefinition;
+import com.fasterxml.jackson.databind.ObjectMapper;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
@@ -60,6 +65,11 @@ class PythonClientITCase {
 
   /** What the client in Python gives to training. */
   private String memory = "1gb";
+
+  private LocalKeys keys = LocalKeys.NONE;
+
+  /** Of the client in Python. */
+  private Map<String, String> floor = Map.of();
 
   /** Before each, since of a class that is skipped as a whole no report tells why. */
   @BeforeEach
@@ -214,6 +224,49 @@ class PythonClientITCase {
         .isEqualTo(0);
   }
 
+  @Test
+  void maskedSumIsTheAuditorsWhoCatchesAJobThatDropsAnUpdateOrChangesAWeight() throws Exception {
+    keys = LocalKeys.generate(Protection.Kind.MASKED, Ciphers.LWE, directory);
+    Path jobKey = directory.resolve("job.key");
+    floor =
+        Map.of(
+            "protection",
+            "masked",
+            "job_key",
+            ExchangeKey.read(jobKey).publicKey().toHex(),
+            "openers",
+            keys.openerKeys().get(0).openers().fingerprint());
+
+    List<RoundReport> reports = play("masked", Map.of(), "privacy.preset=safer", "round.quorum=3");
+
+    assertThat(reports).allSatisfy(PythonClientITCase::namesAnna);
+    assertThat(audit("masked", "--key", jobKey.toString()).output())
+        .contains("2 of 2 checked rounds");
+    assertThat(
+            python
+                .run(
+                    "tests/lying_reports.py",
+                    LocalBroker.shared().bootstrapServers(),
+                    "masked",
+                    jobKey.toString())
+                .output())
+        .containsPattern("round 1: .* NOT AS ANNOUNCED: block 0")
+        .containsPattern("round 2: .* NOT AS ANNOUNCED: the weight of anna");
+  }
+
+  @Test
+  void encryptedModelIsTrainedWithTheKeyAndAuditedWithout() throws Exception {
+    keys = LocalKeys.generate(Protection.Kind.ENCRYPTED, Ciphers.LWE, directory);
+    floor = Map.of("protection", "encrypted", "model_key", keys.modelKeyFile().toString());
+
+    List<RoundReport> reports = play("encrypted", Map.of(), "round.quorum=3");
+
+    assertThat(reports).allSatisfy(PythonClientITCase::namesAnna);
+    assertThat(reports.get(1).metrics().get("loss"))
+        .isLessThan(reports.get(0).metrics().get("loss"));
+    assertThat(audit("encrypted").output()).contains("2 of 2 checked rounds");
+  }
+
   /** All others leave as soon as the plan is there, so that nobody waits for them. */
   @Test
   void clientFindsOutThatALargeCohortHasItAndReadsItsOwnReceipt() throws Exception {
@@ -308,10 +361,12 @@ class PythonClientITCase {
                 "cohort.size=" + (JAVA_CLIENTS + 1),
                 "cohort.min-available=" + (JAVA_CLIENTS + 1)));
     config.addAll(List.of(more));
+    config.addAll(keys.settings());
     Path output = directory.resolve("anna.log");
     try (LocalFederation federation =
         LocalFederation.of(config.toArray(String[]::new))
             .model(manifest, model.initialWeights(1))
+            .keys(keys)
             .shared()
             .start()) {
       List<Participant> participants = participants(federation);
@@ -340,13 +395,14 @@ class PythonClientITCase {
     }
   }
 
-  private static List<Participant> participants(LocalFederation federation) {
+  private List<Participant> participants(LocalFederation federation) {
     return IntStream.range(0, JAVA_CLIENTS)
         .mapToObj(
             i ->
                 new Participant(
                     ParticipantSettings.of(
-                        federation.config().topics(), federation.connection(), "java-" + i),
+                            federation.config().topics(), federation.connection(), "java-" + i)
+                        .withFloor(keys.floor(federation.config())),
                     new NoisyTrainer(JAVA_SAMPLES, new SplittableRandom(i)),
                     ParticipantListener.NONE))
         .toList();
@@ -365,6 +421,8 @@ class PythonClientITCase {
         "anna",
         "--state",
         directory.resolve("state").toString(),
+        "--floor",
+        new ObjectMapper().writeValueAsString(floor),
         "--memory",
         memory,
         "--hidden",

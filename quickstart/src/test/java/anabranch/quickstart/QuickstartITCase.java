@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.within;
 
 import anabranch.client.link.Bandwidth;
 import anabranch.protocol.message.Ledger;
+import anabranch.protocol.message.Protection;
 import anabranch.quickstart.display.Display;
 import anabranch.training.data.DatasetCatalog;
 import anabranch.training.data.IidPartition;
@@ -213,6 +214,8 @@ class QuickstartITCase {
             scalefl,
             false,
             List.of(),
+            Protection.Kind.PLAIN,
+            0,
             1,
             0.05,
             encoding,

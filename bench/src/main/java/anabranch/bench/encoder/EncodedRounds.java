@@ -65,7 +65,8 @@ public record EncodedRounds(List<String> sha256, List<Double> milliseconds) {
             new UpdateEncoder(CLIENT, plan, manifest).encode(received, trained, methods);
         milliseconds.add((THREADS.getCurrentThreadCpuTime() - begin) / 1e6);
         List<ClientUpdate> parts = parts(plan, segments);
-        state.prepare(announcement, 1, Map.of(), parts, kept);
+        state.prepare(
+            announcement, 1, Map.of(), parts.stream().map(Records::encode).iterator(), kept);
         state.folded();
         digests.add(digest(parts));
       }

@@ -22,6 +22,7 @@ import anabranch.protocol.message.RoundReceipts;
 import anabranch.protocol.model.Digest;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Segment;
+import anabranch.protocol.privacy.ModelKey;
 import anabranch.udf.message.Order;
 import anabranch.udf.message.PendingAnnouncement;
 import anabranch.udf.message.RecordHeader;
@@ -87,7 +88,13 @@ final class Fleet implements Coordinator.Output {
     sessions = new long[clients];
     head =
         InitialModel.write(
-            config.topics(), 1, manifest, MODEL.initialWeights(), now(), record -> {});
+            config.topics(),
+            1,
+            manifest,
+            MODEL.initialWeights(),
+            ModelKey.NONE,
+            now(),
+            record -> {});
     newest = head;
     coordinator = coordinator(CoordinatorState.fresh(manifest, List.of(head), now()));
     for (Segment segment : manifest.segments()) {
@@ -207,7 +214,8 @@ final class Fleet implements Coordinator.Output {
                 new float[0],
                 0,
                 0,
-                Bytes.EMPTY));
+                Bytes.EMPTY,
+                null));
       }
     }
     return answers;

@@ -34,7 +34,7 @@ public enum Message {
   PUBLICATION(OutputRecord.class, new OutputRecord(Topic.MODEL, 0, new byte[8], large(), 4)),
   HEADER(RecordHeader.class, Samples.HEADER),
   ORDER(Order.class, new Order.Fold(7, 11, Samples.ID, 600, 1)),
-  SEALED(Sealed.class, new Sealed(3, 4, 5, Samples.DIGEST, 0.5, null)),
+  SEALED(Sealed.class, new Sealed(3, 4, 5, Samples.DIGEST, 0.5, null, false)),
   DRAFT(PendingAnnouncement.class, new PendingAnnouncement(Samples.ANNOUNCEMENT, null, List.of())),
   PROGRESS(SegmentProgress.class, SegmentProgress.START),
   RECORD_ID(RecordId.class, Samples.ID);
@@ -97,7 +97,8 @@ public enum Message {
             new float[0],
             0,
             0,
-            Bytes.of(new byte[64]));
+            Bytes.of(new byte[64]),
+            null);
 
     static final Announcement ANNOUNCEMENT =
         new Announcement(

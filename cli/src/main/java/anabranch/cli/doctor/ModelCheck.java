@@ -42,9 +42,14 @@ final class ModelCheck implements Check {
       GlobalModel model = newest.get();
       return Finding.ok(
           name(),
-          "version %d of %s, %,d parameters, as its digests say"
+          "version %d of %s, %,d parameters, %s"
               .formatted(
-                  model.version(), model.manifest().architecture(), model.manifest().size()));
+                  model.version(),
+                  model.manifest().architecture(),
+                  model.manifest().size(),
+                  model.manifest().encryption() == null
+                      ? "as its digests say"
+                      : "encrypted and not read"));
     } catch (ModelIncompleteException e) {
       return Finding.failed(
           name(),

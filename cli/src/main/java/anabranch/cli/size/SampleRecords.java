@@ -232,7 +232,8 @@ final class SampleRecords {
         trained.stream().map(b -> new BlockGrid(b, 16, -20)).toList(),
         config.round().maxSamples(),
         workload.isCohortNamed() ? null : new Draw(IDENTITY, Draw.Share.EQUAL, SAMPLES),
-        0);
+        0,
+        null);
   }
 
   /** The report of a completed round. */
@@ -276,6 +277,7 @@ final class SampleRecords {
                 config.schedule().freeze() == null
                     ? null
                     : new StageMovement(MEASURED, MEASURED, false),
+                null,
                 ledger,
                 ledger));
     return StoredRecord.bytes(ROUND_DIGITS, report.length);

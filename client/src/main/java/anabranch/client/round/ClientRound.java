@@ -3,6 +3,9 @@ package anabranch.client.round;
 
 import anabranch.client.method.ClientMethod;
 import anabranch.client.method.RoundMethods;
+import anabranch.client.protection.ProtectedUpdate;
+import anabranch.client.protection.Protector;
+import anabranch.client.protection.Refused;
 import anabranch.client.state.ClientState;
 import anabranch.client.state.EncodedSegments;
 import anabranch.client.state.PendingUpdate;
@@ -12,7 +15,6 @@ import anabranch.client.train.LocalTrainer;
 import anabranch.client.train.TrainingResult;
 import anabranch.client.train.TrainingTask;
 import anabranch.protocol.avro.Records;
-import anabranch.protocol.avro.UpdateParts;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.ClientReceipt;
@@ -48,6 +50,7 @@ public final class ClientRound {
   private final LocalTrainer trainer;
   private final List<ClientMethod> methods;
   private final MemoryLimit memoryLimit;
+  private final Protector protector;
   private final UpdateSender sender;
   private final ParticipantListener listener;
   private final CheckInSchedule checkIns = new CheckInSchedule();
@@ -78,6 +81,7 @@ public final class ClientRound {
    * @param methods that plans can ask for
    * @param memoryBytes memory that it gives to training, 0 where it does not say; plans that take
    *     more are sat out
+   * @param protector of what it sends; plans that protect too little are sat out
    * @param sender where updates go
    * @param listener is told what happens
    */
@@ -88,6 +92,7 @@ public final class ClientRound {
       LocalTrainer trainer,
       List<ClientMethod> methods,
       long memoryBytes,
+      Protector protector,
       UpdateSender sender,
       ParticipantListener listener) {
     this.clientId = clientId;
@@ -96,6 +101,7 @@ public final class ClientRound {
     this.trainer = trainer;
     this.methods = List.copyOf(methods);
     this.memoryLimit = new MemoryLimit(memoryBytes);
+    this.protector = protector;
     this.sender = sender;
     this.listener = listener;
   }
@@ -156,7 +162,7 @@ public final class ClientRound {
     Plan plan = announcement.plan();
     dispensing = plan == null || isDrawn(plan) || plan.restMillis() == 0 ? null : plan;
     if (plan != null && isDrawn(plan)) {
-      open = isDone(plan) ? null : announcement;
+      open = isDone(plan) || !announcement.opening().isEmpty() ? null : announcement;
     } else if (open != null && !isAwaited(open.plan().planId(), receipts)) {
       open = null;
       checkIns.missed(now());
@@ -309,9 +315,10 @@ public final class ClientRound {
   private Optional<PendingUpdate> train(Plan plan) throws InterruptedException {
     ModelManifest manifest = model.manifest(open);
     try {
+      protector.admit(plan, trainer.samples());
       memoryLimit.require(plan, () -> trainer.expectedMemory(manifest, plan));
       RoomForPlan.require(plan, manifest, state, Runtime.getRuntime().maxMemory());
-    } catch (MemoryLimit.Exceeded e) {
+    } catch (MemoryLimit.Exceeded | Refused e) {
       // Before anything is fetched: the blocks alone may be too much.
       LOG.info("{} sits out round {}: {}", clientId, plan.round(), e.getMessage());
       listener.satOut(plan, e);
@@ -342,16 +349,21 @@ public final class ClientRound {
                       state.progress(open, trainer.samples(), plan.assignment().trainBlocks()))
                   .withMemory(memoryLimit.bytes()),
               trainer);
-      TrainingResult result = reported(trained, memory);
+      TrainingResult result = protector.release(plan, trainer.samples(), reported(trained, memory));
       try (EncodedSegments segments = state.newUpdate(head(plan, result))) {
-        encoder.encode(received, result.blocks(), asked, segments::add);
+        ProtectedUpdate update = protector.begin(open, manifest, segments.head());
+        if (update.changesValues()) {
+          update.protect(
+              encoder.encode(received, result.blocks(), asked),
+              received,
+              ClientSeed.of(plan.seed(), clientId),
+              segments::add);
+        } else {
+          encoder.encode(received, result.blocks(), asked, segments::add);
+        }
         return Optional.of(
             state.prepare(
-                open,
-                result.samples(),
-                result.metrics(),
-                UpdateParts.split(segments.head(), segments),
-                asked.state()));
+                open, result.samples(), result.metrics(), update.records(segments), asked.state()));
       }
     } catch (StateException e) {
       throw e;

@@ -4,6 +4,7 @@ package anabranch.client.round;
 import anabranch.client.link.BandwidthLimiter;
 import anabranch.client.link.Traffic;
 import anabranch.client.method.ClientMethods;
+import anabranch.client.protection.Protector;
 import anabranch.client.state.ClientState;
 import anabranch.client.state.StateException;
 import anabranch.client.topic.AnnouncementReader;
@@ -52,6 +53,7 @@ public final class Participant implements AutoCloseable {
   private final LocalTrainer trainer;
   private final ParticipantListener listener;
   private final ClientState state;
+  private final Protector protector;
   private final BandwidthLimiter up;
   private final BandwidthLimiter down;
   private final Thread thread;
@@ -78,6 +80,12 @@ public final class Participant implements AutoCloseable {
         settings.state() == null
             ? ClientState.inMemory(federation, settings.clientId())
             : ClientState.open(settings.state(), federation, settings.clientId());
+    try {
+      this.protector = new Protector(settings.floor(), settings.key(), settings.state());
+    } catch (RuntimeException e) {
+      state.close();
+      throw e;
+    }
     this.up = new BandwidthLimiter(settings.uplink());
     this.down = new BandwidthLimiter(settings.downlink());
     this.thread = new Thread(this::run, "participant-" + settings.clientId());
@@ -145,7 +153,8 @@ public final class Participant implements AutoCloseable {
     int lookBack = state.pending().isPresent() ? Announcement.RING : 1;
     try (AnnouncementReader plans =
             new AnnouncementReader(settings.connection(), settings.topics(), down, lookBack);
-        ModelCache cache = new ModelCache(settings.connection(), settings.topics(), down);
+        ModelCache cache =
+            new ModelCache(settings.connection(), settings.topics(), down, protector.modelKey());
         Uplink uplink = new Uplink(settings, up);
         Membership membership = new Membership(settings, uplink, down, listener)) {
       ClientRound round =
@@ -156,6 +165,7 @@ public final class Participant implements AutoCloseable {
               trainer,
               ClientMethods.ALL,
               settings.memoryBytes(),
+              protector,
               uplink,
               listener);
       if (state.isResumed()) {

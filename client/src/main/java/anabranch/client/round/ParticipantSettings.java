@@ -2,6 +2,7 @@
 package anabranch.client.round;
 
 import anabranch.client.link.Bandwidth;
+import anabranch.client.protection.PrivacyFloor;
 import anabranch.client.topic.KafkaConnection;
 import anabranch.protocol.Topics;
 import anabranch.protocol.signature.ClientKey;
@@ -24,6 +25,7 @@ import java.util.regex.Pattern;
  *     null when it begins anew with every start
  * @param key with which it signs all that it writes; null when it does not
  * @param rests whether it leaves for a while when a plan lets it, and comes back by itself
+ * @param floor the least protection that it accepts
  */
 public record ParticipantSettings(
     Topics topics,
@@ -35,7 +37,8 @@ public record ParticipantSettings(
     Bandwidth downlink,
     Path state,
     ClientKey key,
-    boolean rests) {
+    boolean rests,
+    PrivacyFloor floor) {
 
   private static final Pattern CLIENT_ID = Pattern.compile("[A-Za-z0-9._-]{1,128}");
 
@@ -69,39 +72,96 @@ public record ParticipantSettings(
         Bandwidth.UNLIMITED,
         null,
         null,
-        false);
+        false,
+        PrivacyFloor.NONE);
   }
 
   public ParticipantSettings withMemory(long bytes) {
     return new ParticipantSettings(
-        topics, connection, clientId, bytes, agent, uplink, downlink, state, key, rests);
+        topics, connection, clientId, bytes, agent, uplink, downlink, state, key, rests, floor);
   }
 
   public ParticipantSettings withAgent(String name) {
     return new ParticipantSettings(
-        topics, connection, clientId, memoryBytes, name, uplink, downlink, state, key, rests);
+        topics,
+        connection,
+        clientId,
+        memoryBytes,
+        name,
+        uplink,
+        downlink,
+        state,
+        key,
+        rests,
+        floor);
   }
 
   public ParticipantSettings withLine(Bandwidth up, Bandwidth down) {
     return new ParticipantSettings(
-        topics, connection, clientId, memoryBytes, agent, up, down, state, key, rests);
+        topics, connection, clientId, memoryBytes, agent, up, down, state, key, rests, floor);
   }
 
   /** The same participant, remembering what it must in a directory. */
   public ParticipantSettings withState(Path directory) {
     return new ParticipantSettings(
-        topics, connection, clientId, memoryBytes, agent, uplink, downlink, directory, key, rests);
+        topics,
+        connection,
+        clientId,
+        memoryBytes,
+        agent,
+        uplink,
+        downlink,
+        directory,
+        key,
+        rests,
+        floor);
   }
 
   /** The same participant, signing all that it writes. */
   public ParticipantSettings withKey(ClientKey own) {
     return new ParticipantSettings(
-        topics, connection, clientId, memoryBytes, agent, uplink, downlink, state, own, rests);
+        topics,
+        connection,
+        clientId,
+        memoryBytes,
+        agent,
+        uplink,
+        downlink,
+        state,
+        own,
+        rests,
+        floor);
   }
 
   /** The same participant, there only while it may be needed. */
   public ParticipantSettings resting(boolean wanted) {
     return new ParticipantSettings(
-        topics, connection, clientId, memoryBytes, agent, uplink, downlink, state, key, wanted);
+        topics,
+        connection,
+        clientId,
+        memoryBytes,
+        agent,
+        uplink,
+        downlink,
+        state,
+        key,
+        wanted,
+        floor);
+  }
+
+  /** The same with a floor of its own. */
+  public ParticipantSettings withFloor(PrivacyFloor least) {
+    return new ParticipantSettings(
+        topics,
+        connection,
+        clientId,
+        memoryBytes,
+        agent,
+        uplink,
+        downlink,
+        state,
+        key,
+        rests,
+        least);
   }
 }

@@ -49,7 +49,8 @@ public final class UpdateEncoder {
     this.plan = plan;
     this.manifest = manifest;
     this.transform = plan.encoding().transformation().code(plan.seed());
-    this.seed = ClientSeed.of(plan.seed(), clientId);
+    boolean common = plan.protectionOrPlain().needsCommonPositions(plan.training().noise());
+    this.seed = common ? plan.seed() : ClientSeed.of(plan.seed(), clientId);
   }
 
   /**

@@ -8,7 +8,6 @@ import anabranch.client.state.StoredState.StoredUpdate;
 import anabranch.client.state.StoredState.StoredVector;
 import anabranch.client.state.StoredState.StoredVectors;
 import anabranch.client.train.TrainingProgress;
-import anabranch.protocol.avro.Records;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.BlockVersion;
 import anabranch.protocol.message.ClientUpdate;
@@ -23,7 +22,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
-import java.util.stream.StreamSupport;
 
 /**
  * What one client must remember to be counted once: its session, the plan that it answered last,
@@ -210,14 +208,14 @@ public final class ClientState implements AutoCloseable {
    * Keeps an update before it is sent; from now on its plan is answered.
    *
    * @param announcement with its plan
-   * @param parts gone through once, and encoded one at a time
+   * @param records gone through once, and encoded one at a time
    * @param methods from which they were trained and encoded
    */
   public PendingUpdate prepare(
       Announcement announcement,
       long samples,
       Map<String, Double> metrics,
-      Iterable<ClientUpdate> parts,
+      Iterator<byte[]> records,
       MethodState methods) {
     Plan plan = announcement.plan();
     // The job's own clock, a moment before the plan at the latest.
@@ -225,8 +223,7 @@ public final class ClientState implements AutoCloseable {
         plan.draw() == null
             ? 0
             : announcement.blocks().stream().mapToLong(BlockVersion::publishedAt).max().orElse(0);
-    Iterator<byte[]> records =
-        StreamSupport.stream(parts.spliterator(), false).map(Records::encode).iterator();
+
     EncodedParts encoded;
     Written written;
     if (directory == null) {

@@ -8,6 +8,8 @@ import anabranch.protocol.message.ModelSegment;
 import anabranch.protocol.model.Digest;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Segment;
+import anabranch.protocol.privacy.Ciphers;
+import anabranch.protocol.privacy.ModelKey;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.Arrays;
@@ -37,6 +39,7 @@ final class BlockReader {
   private final KafkaConsumer<byte[], byte[]> consumer;
   private final String topic;
   private final BandwidthLimiter downlink;
+  private final ModelKey key;
 
   /** Null when everything that was asked for has come. */
   private Download unfinished;
@@ -45,7 +48,12 @@ final class BlockReader {
    * @param consumer of committed records, whose assignment is changed
    * @param topic of the model
    */
-  BlockReader(KafkaConsumer<byte[], byte[]> consumer, String topic, BandwidthLimiter downlink) {
+  BlockReader(
+      KafkaConsumer<byte[], byte[]> consumer,
+      String topic,
+      BandwidthLimiter downlink,
+      ModelKey key) {
+    this.key = key;
     this.consumer = consumer;
     this.downlink = downlink;
     this.topic = topic;
@@ -193,7 +201,7 @@ final class BlockReader {
   private record Download(PendingBlocks blocks, Map<TopicPartition, Long> positions) {}
 
   /** The blocks of one reading, as their segments come in, each to its place. */
-  private static final class PendingBlocks {
+  private final class PendingBlocks {
 
     private final ModelManifest manifest;
     private final Map<Integer, BlockVersion> versions;
@@ -236,14 +244,13 @@ final class BlockReader {
               && segment.segment() >= 0
               && segment.segment() < manifest.segments().size()
               && manifest.segments().get(segment.segment()).block() == segment.block()
-              && segment.values().length()
-                  == Float.BYTES * manifest.segments().get(segment.segment()).length();
+              && segment.values().length() == Ciphers.storedBytes(manifest, segment.segment());
       if (belongs) {
         Segment place = manifest.segments().get(segment.segment());
         float[] vector =
             vectors.computeIfAbsent(
                 place.block(), block -> new float[manifest.blocks().get(block).size()]);
-        segment.values().floats().get(vector, place.offset(), place.length());
+        key.load(manifest, place, segment.values(), vector);
         digests.put(segment.segment(), digest(segment));
       }
       return belongs;

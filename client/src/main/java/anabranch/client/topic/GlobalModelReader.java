@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.client.topic;
 
+import anabranch.client.link.Bandwidth;
+import anabranch.client.link.BandwidthLimiter;
 import anabranch.protocol.Topics;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.model.Block;
 import anabranch.protocol.model.ModelManifest;
+import anabranch.protocol.privacy.ModelKey;
 import java.time.Duration;
 import java.util.List;
 import java.util.NavigableMap;
@@ -27,23 +30,45 @@ public final class GlobalModelReader implements AutoCloseable {
   private Announcement newest;
 
   private GlobalModelReader(
-      KafkaConnection connection, Topics topics, Function<ModelManifest, List<Integer>> wanted) {
+      KafkaConnection connection,
+      Topics topics,
+      ModelKey key,
+      Function<ModelManifest, List<Integer>> wanted) {
     this.announcements = new AnnouncementReader(connection, topics);
-    this.cache = new ModelCache(connection, topics);
+    this.cache = new ModelCache(connection, topics, new BandwidthLimiter(Bandwidth.UNLIMITED), key);
     this.wanted = wanted;
     this.connection = connection;
     this.topics = topics;
   }
 
-  /** Reads all blocks. */
+  /** Reads all blocks; of an encrypted model none. */
   public static GlobalModelReader ofAllBlocks(KafkaConnection connection, Topics topics) {
     return new GlobalModelReader(
-        connection, topics, manifest -> manifest.blocks().stream().map(Block::index).toList());
+        connection,
+        topics,
+        ModelKey.NONE,
+        manifest -> manifest.encryption() == null ? allBlocks(manifest) : List.of());
+  }
+
+  /** The same of a model that may be encrypted. */
+  public static GlobalModelReader ofAllBlocks(
+      KafkaConnection connection, Topics topics, ModelKey key) {
+    return new GlobalModelReader(connection, topics, key, GlobalModelReader::allBlocks);
+  }
+
+  private static List<Integer> allBlocks(ModelManifest manifest) {
+    return manifest.blocks().stream().map(Block::index).toList();
   }
 
   /** Reads the {@linkplain ModelManifest#deployedBlocks deployed blocks} and no others. */
   public static GlobalModelReader ofDeployedBlocks(KafkaConnection connection, Topics topics) {
-    return new GlobalModelReader(connection, topics, ModelManifest::deployedBlocks);
+    return ofDeployedBlocks(connection, topics, ModelKey.NONE);
+  }
+
+  /** The same of a model that may be encrypted. */
+  public static GlobalModelReader ofDeployedBlocks(
+      KafkaConnection connection, Topics topics, ModelKey key) {
+    return new GlobalModelReader(connection, topics, key, ModelManifest::deployedBlocks);
   }
 
   /**

@@ -11,6 +11,7 @@ import anabranch.protocol.model.Block;
 import anabranch.protocol.model.Digest;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Segment;
+import anabranch.protocol.privacy.ModelKey;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.List;
@@ -38,6 +39,7 @@ public final class InitialModel {
       int partitions,
       ModelManifest manifest,
       List<float[]> weights,
+      ModelKey key,
       long now,
       Consumer<ProducerRecord<byte[], byte[]>> log) {
     requireSound(manifest, weights);
@@ -47,7 +49,7 @@ public final class InitialModel {
     for (int block = 0; block < weights.size(); block++) {
       List<Digest> digests = new ArrayList<>();
       for (Segment segment : manifest.segmentsOf(block)) {
-        Bytes values = Bytes.ofFloats(weights.get(block), segment.offset(), segment.length());
+        Bytes values = key.store(manifest, segment, weights.get(block));
         digests.add(Digest.ofContent(values.array(), 0, values.length()));
         log.accept(
             new ProducerRecord<>(

@@ -6,6 +6,7 @@ import anabranch.protocol.Topics;
 import anabranch.protocol.message.BlockVersion;
 import anabranch.protocol.model.Digest;
 import anabranch.protocol.model.ModelManifest;
+import anabranch.protocol.privacy.ModelKey;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
@@ -23,6 +24,7 @@ final class KafkaModelLog implements ModelLog {
   private final KafkaConnection connection;
   private final Topics topics;
   private final BandwidthLimiter downlink;
+  private final ModelKey key;
   private KafkaConsumer<byte[], byte[]> sparing;
   private KafkaConsumer<byte[], byte[]> ample;
 
@@ -33,7 +35,9 @@ final class KafkaModelLog implements ModelLog {
   /**
    * @param downlink over which everything is read
    */
-  KafkaModelLog(KafkaConnection connection, Topics topics, BandwidthLimiter downlink) {
+  KafkaModelLog(
+      KafkaConnection connection, Topics topics, BandwidthLimiter downlink, ModelKey key) {
+    this.key = key;
     this.connection = connection;
     this.topics = topics;
     this.downlink = downlink;
@@ -55,14 +59,14 @@ final class KafkaModelLog implements ModelLog {
 
   private BlockReader littleOfModel() {
     if (littleOfModel == null) {
-      littleOfModel = new BlockReader(sparing(), topics.model(), downlink);
+      littleOfModel = new BlockReader(sparing(), topics.model(), downlink, key);
     }
     return littleOfModel;
   }
 
   private BlockReader muchOfModel() {
     if (muchOfModel == null) {
-      muchOfModel = new BlockReader(ample(), topics.model(), downlink);
+      muchOfModel = new BlockReader(ample(), topics.model(), downlink, key);
     }
     return muchOfModel;
   }

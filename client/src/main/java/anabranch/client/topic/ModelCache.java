@@ -10,6 +10,7 @@ import anabranch.protocol.message.BlockSnapshot;
 import anabranch.protocol.message.BlockVersion;
 import anabranch.protocol.model.Digest;
 import anabranch.protocol.model.ModelManifest;
+import anabranch.protocol.privacy.ModelKey;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
@@ -35,14 +36,15 @@ public final class ModelCache implements ModelSource, AutoCloseable {
 
   /** A cache that is read over a line that is not narrowed. */
   public ModelCache(KafkaConnection connection, Topics topics) {
-    this(connection, topics, new BandwidthLimiter(Bandwidth.UNLIMITED));
+    this(connection, topics, new BandwidthLimiter(Bandwidth.UNLIMITED), ModelKey.NONE);
   }
 
   /**
    * @param downlink over which the model is read
    */
-  public ModelCache(KafkaConnection connection, Topics topics, BandwidthLimiter downlink) {
-    this(new KafkaModelLog(connection, topics, downlink));
+  public ModelCache(
+      KafkaConnection connection, Topics topics, BandwidthLimiter downlink, ModelKey key) {
+    this(new KafkaModelLog(connection, topics, downlink, key));
   }
 
   /**

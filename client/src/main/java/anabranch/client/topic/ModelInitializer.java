@@ -5,6 +5,7 @@ import anabranch.protocol.Topics;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.model.Digest;
 import anabranch.protocol.model.ModelManifest;
+import anabranch.protocol.privacy.ModelKey;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -53,13 +54,22 @@ public final class ModelInitializer {
    *     unless it is the look whether readers can see it that fails
    */
   public Announcement publish(ModelManifest manifest, List<float[]> weights) {
+    return publish(manifest, weights, ModelKey.NONE);
+  }
+
+  /** The same under a key, of which the manifest {@linkplain ModelKey#manifest knows}. */
+  public Announcement publish(ModelManifest manifest, List<float[]> weights, ModelKey key) {
     InitialModel.requireSound(manifest, weights);
     Map<String, String> transactional =
         Map.of(
             ProducerConfig.TRANSACTIONAL_ID_CONFIG,
             topics.initialTransaction(),
             ProducerConfig.TRANSACTION_TIMEOUT_CONFIG,
-            Long.toString(1_000 * transactionSeconds(weights)));
+            Long.toString(
+                1_000
+                    * (key == ModelKey.NONE
+                        ? transactionSeconds(weights)
+                        : LONGEST_TRANSACTION_SECONDS)));
     try (KafkaProducer<byte[], byte[]> producer = connection.openProducer(transactional)) {
       // Fences whoever does the same at the same time, so looking first is safe.
       producer.initTransactions();
@@ -75,10 +85,11 @@ public final class ModelInitializer {
                 partitions,
                 manifest,
                 weights,
+                key,
                 System.currentTimeMillis(),
                 record -> send(record, producer, last));
         producer.commitTransaction();
-      } catch (KafkaException e) {
+      } catch (KafkaException | IllegalArgumentException e) {
         producer.abortTransaction();
         throw e;
       }

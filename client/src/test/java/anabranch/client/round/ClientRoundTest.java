@@ -3,6 +3,8 @@ package anabranch.client.round;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import anabranch.client.protection.PrivacyFloor;
+import anabranch.client.protection.Protector;
 import anabranch.client.state.ClientState;
 import anabranch.client.testkit.SteeredTrainer;
 import anabranch.client.testkit.TestModel;
@@ -56,6 +58,7 @@ class ClientRoundTest {
                   }),
               List.of(),
               0,
+              new Protector(PrivacyFloor.NONE, null, null),
               parts -> {
                 sent.incrementAndGet();
                 return false;

@@ -11,6 +11,7 @@ import anabranch.client.testkit.SentRecords;
 import anabranch.client.testkit.SteeredTrainer;
 import anabranch.client.testkit.TestModel;
 import anabranch.client.train.LocalTrainer;
+import anabranch.protocol.avro.Records;
 import anabranch.protocol.codec.DecodedSegment;
 import anabranch.protocol.codec.EncodingSettings;
 import anabranch.protocol.codec.SegmentDecoder;
@@ -141,7 +142,8 @@ class ResumedParticipantTest {
       ClientUpdate update =
           new ClientUpdate(
               "ann", state.session(), plan.planId(), plan.round(), 0, 1, 3, Map.of(), segments);
-      state.prepare(opened, 3, Map.of(), List.of(update), methods.state());
+      state.prepare(
+          opened, 3, Map.of(), List.of(Records.encode(update)).iterator(), methods.state());
       if (acknowledged) {
         state.acknowledged();
       }

@@ -247,6 +247,10 @@ class ClientStateTest {
       ClientState state, Map<String, Double> metrics, List<ClientUpdate> parts) {
     Announcement opening = TestRound.opening(PLAN, "model", 1, 0);
     return state.prepare(
-        opening, 100, metrics, parts, state.methodState(opening, TestModel.TINY.manifest()));
+        opening,
+        100,
+        metrics,
+        parts.stream().map(Records::encode).iterator(),
+        state.methodState(opening, TestModel.TINY.manifest()));
   }
 }

@@ -20,6 +20,7 @@ import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Arrays;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.function.Consumer;
@@ -177,7 +178,7 @@ class ResidualFilesTest {
   }
 
   private void prepare(long round, MethodState residuals) {
-    state.prepare(opening(round), 1, Map.of(), List.of(), residuals);
+    state.prepare(opening(round), 1, Map.of(), Collections.emptyIterator(), residuals);
   }
 
   private static MethodState residuals(ClientState state, long round) {

@@ -114,7 +114,8 @@ public final class ScriptedFederation implements AutoCloseable {
         named.grids(),
         named.maxSamples(),
         draw,
-        named.restMillis());
+        named.restMillis(),
+        null);
   }
 
   /** The same plan, with time off for those whom it does not draw. */
@@ -132,7 +133,8 @@ public final class ScriptedFederation implements AutoCloseable {
         plan.grids(),
         plan.maxSamples(),
         plan.draw(),
-        restMillis);
+        restMillis,
+        null);
   }
 
   /** Gives a client its receipt apart from the announcements. */

@@ -4,6 +4,8 @@ package anabranch.client.testkit;
 import anabranch.client.method.ClientMethod;
 import anabranch.client.method.ClientMethods;
 import anabranch.client.method.ErrorFeedback;
+import anabranch.client.protection.PrivacyFloor;
+import anabranch.client.protection.Protector;
 import anabranch.client.round.ClientRound;
 import anabranch.client.round.ParticipantListener;
 import anabranch.client.state.ClientState;
@@ -64,6 +66,7 @@ public final class SteeredClient {
             SteeredTrainer.of(1, training == null ? task -> trained : training),
             methods,
             0,
+            new Protector(PrivacyFloor.NONE, null, null),
             parts -> {
               sent = parts;
               return true;

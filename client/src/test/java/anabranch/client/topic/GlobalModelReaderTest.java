@@ -13,6 +13,7 @@ import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.BlockVersion;
 import anabranch.protocol.model.Block;
 import anabranch.protocol.model.Segment;
+import anabranch.protocol.privacy.ModelKey;
 import java.lang.management.ManagementFactory;
 import java.time.Duration;
 import java.util.Arrays;
@@ -149,7 +150,8 @@ class GlobalModelReaderTest {
   void blocksThatDidNotChangeCostNoDownload() {
     BandwidthLimiter line = new BandwidthLimiter(Bandwidth.UNLIMITED);
     try (ScriptedFederation federation = federation("downlink", TestModel.SMALL);
-        ModelCache cache = new ModelCache(federation.connection, federation.topics, line)) {
+        ModelCache cache =
+            new ModelCache(federation.connection, federation.topics, line, ModelKey.NONE)) {
       List<Integer> all = List.of(0, 1, 2, 3);
       cache.bringUpToDate(federation.last(), all);
       long whole = line.bytes();
@@ -177,7 +179,8 @@ class GlobalModelReaderTest {
           new ModelCache(
               federation.connection,
               federation.topics,
-              new BandwidthLimiter(Bandwidth.UNLIMITED))) {
+              new BandwidthLimiter(Bandwidth.UNLIMITED),
+              ModelKey.NONE)) {
         cache.bringUpToDate(announced, List.of(3));
 
         // The block takes 2.6 kB; 520 kB lie behind it.

@@ -21,6 +21,7 @@ import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.BlockSnapshot;
 import anabranch.protocol.message.BlockVersion;
 import anabranch.protocol.model.Segment;
+import anabranch.protocol.privacy.ModelKey;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -281,6 +282,6 @@ class ModelCacheTest {
   }
 
   private ModelCache cache(BandwidthLimiter line) {
-    return new ModelCache(federation.connection, federation.topics, line);
+    return new ModelCache(federation.connection, federation.topics, line, ModelKey.NONE);
   }
 }

@@ -11,6 +11,7 @@ import anabranch.client.topic.RoundReportReader;
 import anabranch.job.config.FederationConfig;
 import anabranch.local.JobStart;
 import anabranch.local.LocalFederation;
+import anabranch.local.LocalKeys;
 import anabranch.protocol.Topics;
 import anabranch.protocol.message.RoundOutcome;
 import anabranch.protocol.message.RoundReport;
@@ -47,6 +48,7 @@ public final class ClusterFederation {
   private final List<float[]> weights;
   private final FleetStart members;
   private final boolean allAnswer;
+  private LocalKeys keys = LocalKeys.NONE;
 
   /** A federation whose clients answer as soon as they can. */
   public ClusterFederation(
@@ -96,6 +98,12 @@ public final class ClusterFederation {
     this.allAnswer = allAnswer;
   }
 
+  /** Gives it the keys that its configuration names. */
+  public ClusterFederation with(LocalKeys all) {
+    keys = all;
+    return this;
+  }
+
   /**
    * Runs all rounds.
    *
@@ -107,18 +115,20 @@ public final class ClusterFederation {
     try (LocalFederation federation =
         LocalFederation.of(config::apply)
             .model(ring -> SpanCosts.manifest(definition, ring), weights)
+            .keys(keys)
             .prepare()) {
       federation.submit(JobStart.PLAIN.at(PARALLELISM));
       KafkaConnection connection = federation.connection();
       Topics topics = federation.config().topics();
       try (RoundReportReader reports = new RoundReportReader(connection, topics);
-          GlobalModelReader models = GlobalModelReader.ofAllBlocks(connection, topics)) {
+          GlobalModelReader models =
+              GlobalModelReader.ofAllBlocks(connection, topics, keys.modelKey())) {
         // It sees what is announced from its first reading on.
         models.newest(ANNOUNCED);
         Map<String, ClientTraffic> traffic = new HashMap<>();
         Fleet fleet =
             members.start(
-                FleetSettings.of(topics, connection),
+                FleetSettings.of(topics, connection).withFloor(keys.floor(federation.config())),
                 client -> traffic.computeIfAbsent(client, c -> new ClientTraffic()));
         try {
           new Watch(federation, List.copyOf(traffic.values()), allAnswer)

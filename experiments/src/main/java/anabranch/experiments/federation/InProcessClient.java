@@ -3,6 +3,7 @@ package anabranch.experiments.federation;
 
 import anabranch.client.link.StoredRecord;
 import anabranch.client.method.ClientMethods;
+import anabranch.client.protection.Protector;
 import anabranch.client.round.ClientRound;
 import anabranch.client.round.ParticipantListener;
 import anabranch.client.round.UpdateSender;
@@ -51,7 +52,12 @@ final class InProcessClient {
    * @param begun is told that it trains: the update arrives with {@link #send}
    */
   InProcessClient(
-      String federation, String id, FleetClient client, PublishedModel published, Runnable begun) {
+      String federation,
+      String id,
+      FleetClient client,
+      PublishedModel published,
+      Protector protector,
+      Runnable begun) {
     this.id = id;
     this.key = id.getBytes(StandardCharsets.UTF_8);
     this.state = ClientState.inMemory(federation, id);
@@ -71,6 +77,7 @@ final class InProcessClient {
             client.trainer(),
             ClientMethods.ALL,
             client.memoryBytes(),
+            protector,
             sender,
             new NobodySitsOut());
   }

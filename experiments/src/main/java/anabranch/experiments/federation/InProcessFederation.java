@@ -2,9 +2,12 @@
 package anabranch.experiments.federation;
 
 import anabranch.client.link.StoredRecord;
+import anabranch.client.protection.Opener;
+import anabranch.client.protection.Protector;
 import anabranch.client.topic.InitialModel;
 import anabranch.client.topic.ModelCache;
 import anabranch.job.config.FederationConfig;
+import anabranch.local.LocalKeys;
 import anabranch.protocol.avro.Records;
 import anabranch.protocol.json.JsonRecords;
 import anabranch.protocol.message.Announcement;
@@ -12,11 +15,13 @@ import anabranch.protocol.message.BlockVersion;
 import anabranch.protocol.message.RoundOutcome;
 import anabranch.protocol.message.RoundReport;
 import anabranch.protocol.model.ModelManifest;
+import anabranch.protocol.privacy.OpenerKey;
 import anabranch.training.fleet.FleetClient;
 import anabranch.training.fleet.FleetSettings;
 import anabranch.training.memory.SpanCosts;
 import anabranch.training.model.ModelDefinition;
 import anabranch.udf.message.OutputRecord;
+import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
@@ -52,8 +57,9 @@ public final class InProcessFederation {
   private final ModelManifest manifest;
   private final Pace pace;
   private final List<InProcessClient> clients = new ArrayList<>();
-  private final PublishedModel model = new PublishedModel();
-  private final ModelCache newest = new ModelCache(model.new Reader());
+  private final PublishedModel model;
+  private final ModelCache newest;
+  private final List<Opener> openers;
   private final Queue<Event> events =
       new PriorityQueue<>(Comparator.comparingLong(Event::time).thenComparing(Event::number));
 
@@ -75,7 +81,7 @@ public final class InProcessFederation {
       ModelDefinition definition,
       List<float[]> weights,
       List<FleetClient> members) {
-    this(config, definition, weights, members, Pace.AT_ONCE);
+    this(config, definition, weights, members, Pace.AT_ONCE, LocalKeys.NONE);
   }
 
   /**
@@ -84,20 +90,29 @@ public final class InProcessFederation {
    * @param weights of version 0, flat vectors by block index
    * @param members the clients
    * @param pace how long they take
+   * @param keys that the configuration names
    */
   public InProcessFederation(
       FederationConfig config,
       ModelDefinition definition,
       List<float[]> weights,
       List<FleetClient> members,
-      Pace pace) {
+      Pace pace,
+      LocalKeys keys) {
+    this.model = new PublishedModel(keys.modelKey());
+    this.newest = new ModelCache(model.new Reader());
+    this.openers = keys.openers();
     this.config = config;
     this.pace = pace;
-    this.manifest = SpanCosts.manifest(definition, config.modelRing());
+    this.manifest =
+        keys.modelKey()
+            .manifest(
+                SpanCosts.manifest(definition, config.modelRing()), config.bounds().parameters());
     int partitions = config.kafka().partitions().model();
     List<ProducerRecord<byte[], byte[]>> written = new ArrayList<>();
     Announcement head =
-        InitialModel.write(config.topics(), partitions, manifest, weights, START, written::add);
+        InitialModel.write(
+            config.topics(), partitions, manifest, weights, keys.modelKey(), START, written::add);
     job = new InProcessJob(manifest, config.policy(), partitions, head, START);
     for (ProducerRecord<byte[], byte[]> record : written) {
       if (record.topic().equals(config.topics().model())) {
@@ -113,6 +128,7 @@ public final class InProcessFederation {
               FleetSettings.clientId(number),
               client,
               model,
+              new Protector(keys.floor(config), null, null),
               () -> after(pace.answerMillis(number), () -> arrive(clients.get(number)))));
     }
   }
@@ -181,6 +197,10 @@ public final class InProcessFederation {
     }
     for (InProcessClient client : clients) {
       client.advance();
+    }
+    byte[] key = OpenerKey.RECORD_KEY.getBytes(StandardCharsets.US_ASCII);
+    for (Opener opener : announcement.opening().isEmpty() ? List.<Opener>of() : openers) {
+      opener.answer(announcement, manifest).forEach(part -> publish(job.update(key, part)));
     }
   }
 

@@ -79,7 +79,8 @@ final class InProcessJob {
             policy.encoding().transformation(),
             policy.similarity(),
             () -> log,
-            SignatureCheck.NONE);
+            SignatureCheck.NONE,
+            policy.updates());
     validateModel = new ValidateModelFunction(manifest, () -> log);
     aggregator =
         new SegmentAggregator(

@@ -11,6 +11,7 @@ import anabranch.protocol.message.ModelSegment;
 import anabranch.protocol.model.Digest;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Segment;
+import anabranch.protocol.privacy.ModelKey;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -34,7 +35,12 @@ final class PublishedModel {
 
   private final Map<String, byte[]> whole = new HashMap<>();
   private final Map<Integer, List<Change>> changes = new HashMap<>();
+  private final ModelKey modelKey;
   private long nextOffset;
+
+  PublishedModel(ModelKey modelKey) {
+    this.modelKey = modelKey;
+  }
 
   /** Takes a record of the model topic. */
   void put(byte[] key, byte[] value) {
@@ -80,7 +86,7 @@ final class PublishedModel {
         byte[] array = read.values().array();
         int length = read.values().length();
         digests.add(Digest.ofContent(array, read.values().offset(), length));
-        read.values().floats().get(vector, segment.offset(), segment.length());
+        modelKey.load(manifest, segment, read.values(), vector);
       }
       if (version.digest() != null && !Digest.ofBlock(digests).equals(version.digest())) {
         throw new IllegalStateException(

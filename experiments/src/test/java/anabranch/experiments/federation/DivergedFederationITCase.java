@@ -10,6 +10,7 @@ import anabranch.experiments.ExecutionMode;
 import anabranch.job.config.ConfigException;
 import anabranch.job.config.FederationConfig;
 import anabranch.job.config.FederationConfigLoader;
+import anabranch.local.LocalKeys;
 import anabranch.training.fleet.FleetClient;
 import anabranch.training.model.Architecture;
 import anabranch.training.model.ModelDefinition;
@@ -96,6 +97,7 @@ class DivergedFederationITCase {
         MODEL.initialWeights(1),
         List.of(client, client),
         Pace.AT_ONCE,
+        LocalKeys.NONE,
         round -> {});
   }
 

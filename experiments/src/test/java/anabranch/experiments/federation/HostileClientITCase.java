@@ -10,6 +10,7 @@ import anabranch.experiments.ExecutionMode;
 import anabranch.job.config.ConfigException;
 import anabranch.job.config.FederationConfig;
 import anabranch.job.config.FederationConfigLoader;
+import anabranch.local.LocalKeys;
 import anabranch.protocol.codec.SplitMix64;
 import anabranch.training.fleet.FleetClient;
 import anabranch.training.model.Architecture;
@@ -79,6 +80,7 @@ class HostileClientITCase {
         MODEL.initialWeights(1),
         clients,
         Pace.AT_ONCE,
+        LocalKeys.NONE,
         round -> {
           blocks.clear();
           new TreeMap<>(round.weights()).values().forEach(blocks::add);

@@ -8,6 +8,7 @@ import anabranch.experiments.ModelHash;
 import anabranch.job.config.ConfigException;
 import anabranch.job.config.FederationConfig;
 import anabranch.job.config.FederationConfigLoader;
+import anabranch.local.LocalKeys;
 import anabranch.training.model.ModelDefinition;
 import java.util.ArrayList;
 import java.util.List;
@@ -44,6 +45,7 @@ class SelectionITCase {
         model.initialWeights(1),
         VersionHashesTest.clients(CLIENTS),
         Pace.AT_ONCE,
+        LocalKeys.NONE,
         round -> hashes.add(ModelHash.of(round.weights())));
     return hashes;
   }

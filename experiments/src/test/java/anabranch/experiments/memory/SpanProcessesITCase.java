@@ -31,6 +31,7 @@ import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.junit.jupiter.api.condition.EnabledOnOs;
 import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
+import org.slf4j.LoggerFactory;
 
 /**
  * ResNet-18 on images of 32 × 32 in ten processes, from one that can train the classifier to one
@@ -71,9 +72,12 @@ class SpanProcessesITCase {
 
     ModelManifest manifest = SpanCosts.manifest(model, 2);
     for (int i = 0; i < LIMITS.size(); i++) {
-      System.out.printf(
-          "%d MiB: blocks %s, %.0f MiB%n",
-          LIMITS.get(i) / MIB, trained.get(i).trainedBlocks(), (peak(trained.get(i)) - idle) / MIB);
+      LoggerFactory.getLogger(SpanProcessesITCase.class)
+          .warn(
+              "{} MiB: blocks {}, {} MiB",
+              LIMITS.get(i) / MIB,
+              trained.get(i).trainedBlocks(),
+              Math.round((peak(trained.get(i)) - idle) / MIB));
     }
     assertThat(trained.get(0).trainedBlocks()).containsExactly(4);
     assertThat(trained.get(9).trainedBlocks()).as("all").isEmpty();

@@ -71,7 +71,8 @@ final class ConfigAssembly {
         values.get(OperationKeys.REPORT_SIMILARITY),
         values.get(FederationKeys.AUTH) == FederationKeys.Auth.SIGNED,
         values.get(ClientKeys.TRAINING_MEMORY),
-        new AveragePolicy(values.get(RoundKeys.AVERAGE_DECAY), whole(RoundKeys.AVERAGE_EVERY)));
+        new AveragePolicy(values.get(RoundKeys.AVERAGE_DECAY), whole(RoundKeys.AVERAGE_EVERY)),
+        PrivacyKeys.policy(values));
   }
 
   /** Where the job runs, and how often it saves its state, changes no round. */
@@ -145,7 +146,8 @@ final class ConfigAssembly {
         values.get(ClientKeys.TRAINING_PROXIMAL),
         values.get(ClientKeys.TRAINING_EXTRA),
         whole(ClientKeys.TRAINING_STEPS),
-        values.get(ClientKeys.TRAINING_MASK_ABSENT_LABELS));
+        values.get(ClientKeys.TRAINING_MASK_ABSENT_LABELS),
+        PrivacyKeys.noise(values));
   }
 
   private StageSchedule schedule() {

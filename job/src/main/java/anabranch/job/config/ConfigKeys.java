@@ -15,6 +15,7 @@ final class ConfigKeys {
               EncodingKeys.TABLE,
               DownlinkKeys.TABLE,
               ScheduleKeys.TABLE,
+              PrivacyKeys.TABLE,
               OperationKeys.TABLE)
           .<ConfigKey<?>>flatMap(table -> table.keys().stream())
           .toList();

@@ -82,7 +82,7 @@ final class ConfigValidation {
   private static final List<ConfigKey<?>> OF_THE_ADAPTIVE =
       List.of(CURRICULUM_ADAPTIVE_TOLERANCE, CURRICULUM_ADAPTIVE_STEP, CURRICULUM_ADAPTIVE_MEMORY);
 
-  private static final List<ConfigKey<Double>> OF_THE_WEIGHTS =
+  static final List<ConfigKey<Double>> OF_THE_WEIGHTS =
       List.of(
           CURRICULUM_LAMBDA_FROM, CURRICULUM_LAMBDA_TO, CURRICULUM_GAMMA_FROM, CURRICULUM_GAMMA_TO);
 
@@ -109,6 +109,7 @@ final class ConfigValidation {
     contradictions.curriculum();
     contradictions.batchOfCurriculum();
     new EncodingValidation(values, contradictions::report).find();
+    PrivacyValidation.find(values, contradictions::report);
   }
 
   private void kafka() {

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.job.config;
 
+import anabranch.protocol.message.Protection;
+import anabranch.protocol.privacy.Masks;
 import anabranch.udf.stage.MemoryUse;
 import anabranch.udf.stage.StageSchedule;
 import java.util.ArrayList;
@@ -54,6 +56,17 @@ public final class ConfigWarnings {
                       ("training.memory: with this %s only clients take part that can train the whole"
                               + " model. Set it to 'whole' if that is meant")
                           .formatted(key)));
+    }
+    if (config.privacy().kind() == Protection.Kind.MASKED) {
+      double bound = Math.scalb(1.0, config.bounds().parameters());
+      long numbers = new Masks(config.privacy().protection().bits()).bound(config.cohort().size());
+      warnings.add(
+          String.format(
+              Locale.ROOT,
+              "protection.bits: clients cut a change off at ±%s (model.max-exponent.parameters), and round it"
+                  + " to steps of about %.1e",
+              bound,
+              bound / numbers));
     }
     return warnings;
   }

@@ -5,6 +5,7 @@ import anabranch.protocol.Topics;
 import anabranch.protocol.codec.EncodingSettings;
 import anabranch.protocol.message.TrainingSettings;
 import anabranch.udf.aggregation.MagnitudeBounds;
+import anabranch.udf.privacy.PrivacyPolicy;
 import anabranch.udf.round.AggregationPolicy;
 import anabranch.udf.round.CohortPolicy;
 import anabranch.udf.round.FederationPolicy;
@@ -37,6 +38,7 @@ import anabranch.udf.version.AveragePolicy;
  * @param signed whether clients have to sign what they write
  * @param memory what is made of the memory that clients declare
  * @param average whether a running mean of versions is kept, and when it is published
+ * @param privacy who may see updates
  */
 public record FederationConfig(
     String settings,
@@ -57,7 +59,8 @@ public record FederationConfig(
     boolean reportSimilarity,
     boolean signed,
     MemoryUse memory,
-    AveragePolicy average) {
+    AveragePolicy average,
+    PrivacyPolicy privacy) {
 
   /** The names of the federation's topics. */
   public Topics topics() {
@@ -82,6 +85,7 @@ public record FederationConfig(
         signed,
         downlink.policy(),
         memory,
-        average);
+        average,
+        privacy);
   }
 }

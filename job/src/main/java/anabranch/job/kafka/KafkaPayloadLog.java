@@ -8,6 +8,7 @@ import anabranch.udf.message.RecordId;
 import anabranch.udf.payload.PayloadLog;
 import anabranch.udf.payload.RecentPayloads;
 import anabranch.udf.payload.SegmentPayload;
+import anabranch.udf.privacy.UpdateReader;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -32,12 +33,19 @@ public final class KafkaPayloadLog implements PayloadLog {
   private final String federation;
   private final Properties clientProperties;
   private final ModelManifest manifest;
+  private final UpdateReader.Source updates;
 
   /**
    * @param clientProperties what any Kafka client needs to connect
    * @param manifest of the model
+   * @param updates how they are protected
    */
-  public KafkaPayloadLog(Topics topics, Properties clientProperties, ModelManifest manifest) {
+  public KafkaPayloadLog(
+      Topics topics,
+      Properties clientProperties,
+      ModelManifest manifest,
+      UpdateReader.Source updates) {
+    this.updates = updates;
     this.federation = topics.federation();
     this.clientProperties = clientProperties;
     this.manifest = manifest;
@@ -45,7 +53,7 @@ public final class KafkaPayloadLog implements PayloadLog {
 
   @Override
   public Access open() {
-    List<Object> key = List.of(federation, clientProperties, manifest);
+    List<Object> key = List.of(federation, clientProperties, manifest, updates);
     synchronized (SHARED) {
       Shared shared = SHARED.computeIfAbsent(key, absent -> new Shared());
       shared.users++;
@@ -57,7 +65,7 @@ public final class KafkaPayloadLog implements PayloadLog {
     private final RecentPayloads recent =
         new RecentPayloads((long) (HEAP_SHARE * Runtime.getRuntime().maxMemory()));
     private final LogReader reader =
-        new LogReader(new Topics(federation), clientProperties, manifest, recent);
+        new LogReader(new Topics(federation), clientProperties, updates.open(manifest), recent);
     private int users;
   }
 

@@ -3,11 +3,11 @@ package anabranch.job.kafka;
 
 import anabranch.protocol.Topics;
 import anabranch.protocol.codec.SegmentUpdate;
-import anabranch.protocol.model.ModelManifest;
 import anabranch.udf.message.RecordId;
 import anabranch.udf.payload.PayloadRecords;
 import anabranch.udf.payload.RecentPayloads;
 import anabranch.udf.payload.SegmentPayload;
+import anabranch.udf.privacy.UpdateReader;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -42,7 +42,7 @@ final class LogReader implements AutoCloseable {
 
   private final Topics topics;
   private final Properties clientProperties;
-  private final ModelManifest manifest;
+  private final UpdateReader updates;
   private final RecentPayloads recent;
   private final Map<TopicPartition, TreeMap<Long, List<Wish>>> wishes = new HashMap<>();
   private KafkaConsumer<byte[], byte[]> consumer;
@@ -54,10 +54,10 @@ final class LogReader implements AutoCloseable {
    * @param recent where records that are read again are remembered, for their other segments
    */
   LogReader(
-      Topics topics, Properties clientProperties, ModelManifest manifest, RecentPayloads recent) {
+      Topics topics, Properties clientProperties, UpdateReader updates, RecentPayloads recent) {
     this.topics = topics;
     this.clientProperties = clientProperties;
-    this.manifest = manifest;
+    this.updates = updates;
     this.recent = recent;
   }
 
@@ -223,7 +223,7 @@ final class LogReader implements AutoCloseable {
   /** Nothing of a record that is another than the one that was checked. */
   private List<SegmentUpdate> segmentsIfSame(RecordId id, byte[] value, List<Wish> wanted) {
     boolean same = wanted.stream().anyMatch(wish -> wish.id().equals(id));
-    return same ? PayloadRecords.decode(id, value, manifest) : List.of();
+    return same ? PayloadRecords.decode(id, value, updates) : List.of();
   }
 
   /** Removes what is wanted of a partition between two offsets, the second exclusive. */

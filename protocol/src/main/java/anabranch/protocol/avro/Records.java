@@ -8,6 +8,7 @@ import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.ClientReceipt;
 import anabranch.protocol.message.ClientUpdate;
 import anabranch.protocol.message.ControlRecord;
+import anabranch.protocol.message.Envelope;
 import anabranch.protocol.message.ModelDelta;
 import anabranch.protocol.message.ModelSegment;
 import anabranch.protocol.model.ModelManifest;
@@ -42,6 +43,7 @@ public final class Records {
   static final RecordFormat<ModelDelta> DELTA = format(ModelDelta.class);
   static final RecordFormat<ControlRecord> CONTROL = format(ControlRecord.class);
   static final RecordFormat<ClientReceipt> RECEIPT = format(ClientReceipt.class);
+  static final RecordFormat<Envelope> ENVELOPE = format(Envelope.class);
 
   private Records() {}
 
@@ -119,6 +121,10 @@ public final class Records {
 
   public static byte[] encode(ClientReceipt record) {
     return RECEIPT.encode(record);
+  }
+
+  public static byte[] encode(Envelope record) {
+    return ENVELOPE.encode(record);
   }
 
   /**
@@ -227,5 +233,17 @@ public final class Records {
    */
   public static ClientReceipt decodeClientReceipt(byte[] bytes) {
     return RECEIPT.decode(bytes);
+  }
+
+  /**
+   * @throws MalformedUpdateException if the bytes are something else, such as a plain update
+   */
+  public static Envelope decodeEnvelope(byte[] bytes) throws MalformedUpdateException {
+    try {
+      return ENVELOPE.decode(bytes);
+    } catch (UnreadableRecordException e) {
+      throw new MalformedUpdateException(
+          Reason.WRONG_PROTECTION, "this federation takes sealed updates alone: " + e.getMessage());
+    }
   }
 }

@@ -54,7 +54,8 @@ public final class UpdateParts {
     return split(head, segments, Records.MAX_BYTES);
   }
 
-  private static Iterable<ClientUpdate> split(
+  /** The same into records of at most so many bytes. */
+  public static Iterable<ClientUpdate> split(
       ClientUpdate head, Collection<SegmentUpdate> segments, int limit) {
     List<Integer> runs = runs(head, segments, limit);
     if (runs.size() <= 2) {

@@ -40,7 +40,13 @@ public final class MalformedUpdateException extends Exception {
     /** The reference does not fit the segment's role. */
     REFERENCE,
     /** The transform does not fit the segment's role, or differs within the record. */
-    TRANSFORM
+    TRANSFORM,
+    /** The record is protected otherwise than the federation asks for, or not at all. */
+    WRONG_PROTECTION,
+    /** The envelope is for another key than the job's, or was changed. */
+    NOT_OPENABLE,
+    /** Other elements than those that the plan draws for everybody. */
+    WRONG_POSITIONS
   }
 
   private final Reason reason;

@@ -9,7 +9,7 @@ import anabranch.protocol.Bytes;
  * <p>A code is a record: what travels of it are its components, and its bytes are written and read
  * in its own file. It travels as the branch of its name of the schemas' {@code valueCode}.
  */
-public sealed interface ValueCode permits F32, F16, BF16, Affine {
+public sealed interface ValueCode permits F32, F16, BF16, Affine, Hidden {
 
   /** Exact number of bytes of {@code count} values. */
   long size(int count);

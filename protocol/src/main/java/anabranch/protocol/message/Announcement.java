@@ -21,6 +21,8 @@ import java.util.stream.IntStream;
  * @param stateReason for people, empty while rounds go on
  * @param plan the open plan, or null when there is none
  * @param receipts of the round closed with this announcement, or null
+ * @param opening the updates, by client id, whose sum openers are asked to unmask; the plan takes
+ *     no others then. Else empty
  */
 public record Announcement(
     String federation,
@@ -32,7 +34,8 @@ public record Announcement(
     State state,
     String stateReason,
     Plan plan,
-    RoundReceipts receipts) {
+    RoundReceipts receipts,
+    List<Ticket> opening) {
 
   /** Announcements lie under {@code announcement/<sequence mod RING>}. */
   public static final int RING = 8;
@@ -53,7 +56,34 @@ public record Announcement(
     FINISHED
   }
 
+  /** One that asks nothing of openers. */
+  public Announcement(
+      String federation,
+      int incarnation,
+      long sequence,
+      long modelVersion,
+      Digest manifest,
+      List<BlockVersion> blocks,
+      State state,
+      String stateReason,
+      Plan plan,
+      RoundReceipts receipts) {
+    this(
+        federation,
+        incarnation,
+        sequence,
+        modelVersion,
+        manifest,
+        blocks,
+        state,
+        stateReason,
+        plan,
+        receipts,
+        List.of());
+  }
+
   public Announcement {
+    opening = List.copyOf(opening);
     blocks = List.copyOf(blocks);
   }
 
@@ -78,7 +108,8 @@ public record Announcement(
         state,
         stateReason,
         plan,
-        receipts);
+        receipts,
+        opening);
   }
 
   /** The same announcement with other receipts, or none. */
@@ -93,6 +124,7 @@ public record Announcement(
         state,
         stateReason,
         plan,
-        newReceipts);
+        newReceipts,
+        opening);
   }
 }

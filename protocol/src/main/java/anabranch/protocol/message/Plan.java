@@ -22,6 +22,7 @@ import java.util.List;
  * @param draw who may answer, or null where {@code cohort} names them
  * @param restMillis how long a client that is not drawn may be away, give or take a half; 0 if it
  *     had better stay
+ * @param protection who may see an update; null for everybody who reads its topic
  */
 public record Plan(
     long planId,
@@ -36,7 +37,8 @@ public record Plan(
     List<BlockGrid> grids,
     long maxSamples,
     Draw draw,
-    long restMillis) {
+    long restMillis,
+    Protection protection) {
 
   public Plan {
     cohort = List.copyOf(cohort);
@@ -69,7 +71,8 @@ public record Plan(
         grids,
         maxSamples,
         null,
-        0);
+        0,
+        null);
   }
 
   /**
@@ -100,6 +103,12 @@ public record Plan(
         grids,
         maxSamples,
         draw,
-        restMillis);
+        restMillis,
+        protection);
+  }
+
+  /** Its protection, also where it has none. */
+  public Protection protectionOrPlain() {
+    return protection == null ? Protection.PLAIN : protection;
   }
 }

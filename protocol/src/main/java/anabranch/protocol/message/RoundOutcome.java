@@ -15,5 +15,7 @@ public enum RoundOutcome {
    * The job started without state, or from a state with another configuration, while this round was
    * open; the model does not change.
    */
-  ABANDONED
+  ABANDONED,
+  /** Too few openers answered in time for the sum of masked updates; the model does not change. */
+  NOT_OPENED
 }

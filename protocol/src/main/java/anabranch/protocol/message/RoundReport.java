@@ -30,6 +30,8 @@ import java.util.OptionalDouble;
  * @param mixing how far they moved the model; null when it did not change
  * @param deltaNorm Euclidean norm of the model's change; null when it did not change
  * @param movement of the stage, where a stage ends when its blocks have settled; else null
+ * @param epsilon that the most used client has spent so far, at {@code noise.delta}; null without
+ *     noise
  * @param ledger records that came since the report before
  * @param total records that came since the incarnation began
  */
@@ -50,6 +52,7 @@ public record RoundReport(
     Mixing mixing,
     Double deltaNorm,
     StageMovement movement,
+    Double epsilon,
     Ledger ledger,
     Ledger total) {
 
@@ -165,7 +168,7 @@ public record RoundReport(
   }
 
   /** The same report, with what is known once the new version is out. */
-  public RoundReport announced(Instant at, Double deltaNorm, StageMovement movement) {
+  public RoundReport announced(Instant at, Double deltaNorm, StageMovement movement, String note) {
     Timing complete =
         new Timing(timing.openedAt, timing.visibleAt, timing.firstUpdateAt, timing.closedAt, at);
     return new RoundReport(
@@ -185,6 +188,7 @@ public record RoundReport(
         mixing,
         deltaNorm,
         movement,
+        epsilon,
         ledger,
         total);
   }

@@ -18,6 +18,7 @@ import java.util.TreeMap;
  * @param steps in place of the epochs; 0 for whole epochs
  * @param maskAbsentLabels whether logits of labels that a client does not have count 0 in its loss,
  *     so that what others know of them is not pushed away (arXiv:2010.01264, section 3)
+ * @param noise for differential privacy; null for none
  */
 public record TrainingSettings(
     int epochs,
@@ -27,7 +28,8 @@ public record TrainingSettings(
     double proximal,
     Map<String, String> extra,
     int steps,
-    boolean maskAbsentLabels)
+    boolean maskAbsentLabels,
+    Noise noise)
     implements Serializable {
 
   /**
@@ -44,7 +46,7 @@ public record TrainingSettings(
       double momentum,
       double proximal,
       Map<String, String> extra) {
-    this(epochs, batchSize, learningRate, momentum, proximal, extra, 0, false);
+    this(epochs, batchSize, learningRate, momentum, proximal, extra, 0, false, null);
   }
 
   public TrainingSettings {
@@ -52,10 +54,16 @@ public record TrainingSettings(
     extra = Collections.unmodifiableMap(new TreeMap<>(extra));
   }
 
+  /** The same with other noise, or none. */
+  public TrainingSettings withNoise(Noise other) {
+    return new TrainingSettings(
+        epochs, batchSize, learningRate, momentum, proximal, extra, steps, maskAbsentLabels, other);
+  }
+
   /** The same with other extras. */
   public TrainingSettings withExtra(Map<String, String> other) {
     return new TrainingSettings(
-        epochs, batchSize, learningRate, momentum, proximal, other, steps, maskAbsentLabels);
+        epochs, batchSize, learningRate, momentum, proximal, other, steps, maskAbsentLabels, noise);
   }
 
   /**
@@ -72,7 +80,8 @@ public record TrainingSettings(
         proximal,
         extra,
         steps == 0 ? 0 : (int) Math.max(1, Math.round(share * steps)),
-        maskAbsentLabels);
+        maskAbsentLabels,
+        noise);
   }
 
   /**

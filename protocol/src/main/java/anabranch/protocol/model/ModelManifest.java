@@ -18,6 +18,7 @@ import java.util.Map;
  * @param stages of block-wise training, in order; the network of the last is the deployed model.
  *     Empty when the architecture declares none
  * @param spans what it takes to train the deployed model, and parts of it; empty where nobody knows
+ * @param encryption of the values on the model topic; null where they are float32
  */
 public record ModelManifest(
     String architecture,
@@ -26,7 +27,8 @@ public record ModelManifest(
     List<Block> blocks,
     List<Segment> segments,
     List<Stage> stages,
-    List<SpanCost> spans)
+    List<SpanCost> spans,
+    Encryption encryption)
     implements Serializable {
 
   /** The manifest's record key on the model topic. */
@@ -53,7 +55,7 @@ public record ModelManifest(
       List<Block> blocks,
       List<Segment> segments,
       List<Stage> stages) {
-    this(architecture, settings, ring, blocks, segments, stages, List.of());
+    this(architecture, settings, ring, blocks, segments, stages, List.of(), null);
   }
 
   public ModelManifest {
@@ -72,7 +74,8 @@ public record ModelManifest(
 
   /** The same model with what it takes to train its spans. */
   public ModelManifest withSpans(List<SpanCost> costs) {
-    return new ModelManifest(architecture, settings, ring, blocks, segments, stages, costs);
+    return new ModelManifest(
+        architecture, settings, ring, blocks, segments, stages, costs, encryption);
   }
 
   private static void requireSpans(List<SpanCost> spans, List<Integer> deployed) {

@@ -132,7 +132,7 @@ class RecordsTest {
         SampleRecords.update(0, 1, Map.of("loss", 0.5), List.of(SampleRecords.RICE));
     assertThat(HexFormat.of().formatHex(Records.encode(update)))
         .isEqualTo(
-            "c301166ff572472c6804" // mark and fingerprint
+            "c3012d5229e754bb0934" // mark and fingerprint
                 + "08616e6e61" // anna
                 + "0109020002b009" // session, plan, round, part, parts, samples
                 + "02086c6f7373000000000000e03f00" // metrics

@@ -54,6 +54,7 @@ class JsonRecordsTest {
           new Mixing(1.25, 0, 0),
           1.5,
           new StageMovement(0.5, null, true),
+          null,
           new Ledger(9, 1, 2, 1, 1, 1, 4, -1),
           new Ledger(28, 1, 2, 3, 4, 5, 6, 7));
 
@@ -78,7 +79,7 @@ class JsonRecordsTest {
             "contributions":[{"clientId":"anna","planId":"-8123456789012345676","staleness":3,"weight":600,"scale":0.5,"bufferScale":1.0,"trainedBlocks":[],"payloadBytes":500,"metrics":{"loss":0.5}}],\
             "mixing":{"reach":1.25,"kept":0.0,"recalled":0.0},\
             "deltaNorm":1.5,\
-            "movement":{"effectiveMovement":0.5,"change":null,"settled":true},\
+            "movement":{"effectiveMovement":0.5,"change":null,"settled":true},"epsilon":null,\
             "ledger":{"received":9,"folded":1,"late":2,"surplus":1,"duplicate":1,"rejected":1,\
             "expired":4,"open":-1},\
             "total":{"received":28,"folded":1,"late":2,"surplus":3,"duplicate":4,"rejected":5,\
@@ -181,6 +182,7 @@ class JsonRecordsTest {
         REPORT.mixing(),
         REPORT.deltaNorm(),
         REPORT.movement(),
+        null,
         REPORT.ledger(),
         REPORT.total());
   }

@@ -164,6 +164,7 @@ class HtmlReportTest {
             Mixing.MEAN,
             0.1,
             null,
+            null,
             Ledger.EMPTY,
             Ledger.EMPTY),
         evaluation);

@@ -11,6 +11,7 @@ import anabranch.protocol.model.Tensor;
 import anabranch.training.data.Dataset;
 import anabranch.training.model.BlockDefinition;
 import anabranch.training.model.Exit;
+import anabranch.training.model.Layer;
 import anabranch.training.model.ModelDefinition;
 import java.util.HashMap;
 import java.util.List;
@@ -111,6 +112,13 @@ final class Network {
   List<Tensor> trainedTensorsOf(int block) {
     return manifest.blocks().get(block).tensors().stream()
         .filter(tensor -> array(tensor.name()).hasGradient())
+        .toList();
+  }
+
+  /** In the order of the forward pass. */
+  List<Layer> layers() {
+    return Exit.blocks(exits).stream()
+        .flatMap(block -> definition.blocks().get(block).layers().stream())
         .toList();
   }
 

@@ -9,6 +9,7 @@ import anabranch.client.train.LocalTrainer;
 import anabranch.client.train.TrainingResult;
 import anabranch.client.train.TrainingTask;
 import anabranch.protocol.message.Assignment;
+import anabranch.protocol.message.Noise;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.TrainingSettings;
 import anabranch.protocol.model.ModelManifest;
@@ -255,6 +256,10 @@ public final class TorchTrainer {
     network.requireFits(data);
     SgdOptimizer optimizer = optimizer(task, network, soFar.orElse(null), manager);
     GradientProjection projection = GradientProjection.of(task, network, manager);
+    NoisyGradient noisy =
+        settings.noise() == null || settings.noise().protectsClients()
+            ? null
+            : new NoisyGradient(task, network, manager);
     Staging staging = new Staging();
     NDArray mask = settings.maskAbsentLabels() ? manager.create(presentLabels(data)) : null;
     Objective objective = new Objective(terms, distillation, mask);
@@ -280,7 +285,10 @@ public final class TorchTrainer {
           throw new InterruptedException("training was broken off in epoch " + i);
         }
         int to = Math.min(order.length, from + settings.batchSize());
-        for (int begin = from; begin < to; begin += atOnce) {
+        if (noisy != null) {
+          noisy.compute(data, settings.batchSize(), manager);
+        }
+        for (int begin = from; noisy == null && begin < to; begin += atOnce) {
           Batch part = Batch.of(data, order, begin, Math.min(to, begin + atOnce));
           double share = (double) part.size() / (to - from);
           addGradients(network, objective, part, share, staging, manager, epoch);
@@ -296,7 +304,10 @@ public final class TorchTrainer {
 
     Map<Integer, float[]> blocks = new HashMap<>();
     task.trainBlocks().forEach(block -> blocks.put(block, network.vectorOf(block)));
-    Map<String, Double> metrics = epoch.metrics();
+    Map<String, Double> metrics =
+        noisy == null
+            ? epoch.metrics()
+            : new HashMap<>(Map.of(Noise.STEPS, (double) settings.stepsOf(order.length)));
     metrics.put("seconds", (System.nanoTime() - start) / 1e9);
     return new TrainingResult(blocks, data.size(), metrics);
   }

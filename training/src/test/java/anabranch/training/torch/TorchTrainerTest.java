@@ -362,7 +362,8 @@ class TorchTrainerTest {
             0,
             Map.of(),
             0,
-            true),
+            true,
+            null),
         1);
   }
 }

@@ -40,6 +40,18 @@ public record FixedPointGrid(int unitExponent) {
             + Math.max(0, contributionBits - FREE_CONTRIBUTION_BITS));
   }
 
+  /**
+   * The coarser grid of sums that have few bits: q = E + F − log2 T.
+   *
+   * @param bound T, a power of two that no product may exceed
+   */
+  public static FixedPointGrid bounded(int maxExponent, long maxWeight, long bound) {
+    return new FixedPointGrid(
+        of(maxExponent, maxWeight, 1).unitExponent
+            + PRODUCT_BITS
+            - Long.numberOfTrailingZeros(bound));
+  }
+
   /** A weight in units: what a value is multiplied with before it is rounded. */
   public double scaledWeight(long weight) {
     return Math.scalb((double) weight, -unitExponent);

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.message;
 
+import anabranch.protocol.Bytes;
 import anabranch.protocol.message.Mixing;
+import anabranch.protocol.privacy.Positions;
 import java.util.List;
 
 /**
@@ -27,9 +29,10 @@ public sealed interface Order {
   /**
    * Let the payload take part in the round.
    *
-   * @param weight ω, not 0. A payload that was folded and comes again with −ω is taken back, to the
-   *     last bit
-   * @param scale what its values are multiplied with, 0 to 1
+   * @param weight ω; 0 for the answer of an opener. A payload that was folded and comes again with
+   *     −ω is taken back, to the last bit
+   * @param scale what its values are multiplied with, 0 to 1; those of an opener with a whole
+   *     number
    */
   record Fold(int segment, long number, RecordId payload, long weight, double scale)
       implements Order {
@@ -74,8 +77,23 @@ public sealed interface Order {
    * nothing was.
    *
    * @param mixing how far what was folded moves them
+   * @param noise that is added to its sum first, or null
    */
-  record Step(int segment, long number, Mixing mixing) implements Order {}
+  record Step(int segment, long number, Mixing mixing, Perturbation noise) implements Order {}
+
+  /**
+   * Gaussian noise on a sum.
+   *
+   * @param key from which it is drawn, a secret
+   * @param deviation of each value
+   * @param positions that get any
+   */
+  record Perturbation(Bytes key, double deviation, Positions positions) {
+    @Override
+    public String toString() {
+      return "noise of deviation " + deviation;
+    }
+  }
 
   /** Forget what was, or was to be, folded since the last step: the round failed. */
   record Discard(int segment, long number) implements Order {}

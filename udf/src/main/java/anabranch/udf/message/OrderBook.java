@@ -14,6 +14,7 @@ import java.io.DataOutput;
 import java.io.IOException;
 import java.util.List;
 import java.util.function.Consumer;
+import java.util.function.Function;
 
 /** Writes orders and numbers them, segment by segment, without a gap. */
 public final class OrderBook {
@@ -52,7 +53,8 @@ public final class OrderBook {
                 buffer ? new TransformCode.Plain() : terms.transform(),
                 terms.unitExponent(),
                 terms.downlink(),
-                segment.role() == Role.PARAMETER ? terms.probe() : null)));
+                segment.role() == Role.PARAMETER ? terms.probe() : null,
+                terms.maskBits())));
   }
 
   /**
@@ -76,13 +78,19 @@ public final class OrderBook {
    * @param next the block with its next number
    * @param fromVersion number of the version before
    * @param mixing how far what was folded moves the block
+   * @param noise of a segment, null for none
    * @param sequence of the announcement that waits for it
    */
   public void close(
-      List<Segment> segments, BlockVersion next, long fromVersion, Mixing mixing, long sequence) {
+      List<Segment> segments,
+      BlockVersion next,
+      long fromVersion,
+      Mixing mixing,
+      Function<Segment, Order.Perturbation> noise,
+      long sequence) {
     for (Segment segment : segments) {
       Mixing own = segment.role() == Role.BUFFER ? mixing.ofBuffers() : mixing;
-      output.accept(new Order.Step(segment.index(), next(segment), own));
+      output.accept(new Order.Step(segment.index(), next(segment), own, noise.apply(segment)));
       publish(segment, next, fromVersion, next.isWhole(), sequence);
     }
   }

@@ -11,6 +11,7 @@ import anabranch.protocol.message.Enrolment;
 import anabranch.protocol.message.GramMatrix;
 import anabranch.protocol.message.MissingRecord;
 import anabranch.protocol.message.StageDecision;
+import anabranch.protocol.message.Ticket;
 import anabranch.protocol.model.Digest;
 import java.util.Map;
 
@@ -74,6 +75,7 @@ public sealed interface RecordHeader {
    * @param squaredNorm Σx² over what it says of parameters; 0 when nobody asked for it
    * @param squaredBufferNorm the same over its buffers
    * @param prefix the record's first bytes, for the rejected topic
+   * @param ticket of a masked update; else null
    */
   record Update(
       RecordId id,
@@ -94,7 +96,8 @@ public sealed interface RecordHeader {
       float[] sketch,
       double squaredNorm,
       double squaredBufferNorm,
-      Bytes prefix)
+      Bytes prefix,
+      Ticket ticket)
       implements FromClient {}
 
   /**
@@ -124,6 +127,18 @@ public sealed interface RecordHeader {
     public static Unusable of(ConsumedRecord record, Reason reason, String detail) {
       return new Unusable(
           record.id(), record.size(), reason.name(), detail, null, 0, 0, Bytes.EMPTY);
+    }
+  }
+
+  /**
+   * A part of what an opener answers, signed by it.
+   *
+   * @param opener its number, from 1
+   */
+  record Answer(int opener, Update update) implements RecordHeader {
+    @Override
+    public RecordId id() {
+      return update.id();
     }
   }
 

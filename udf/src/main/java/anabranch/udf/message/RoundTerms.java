@@ -18,6 +18,7 @@ import anabranch.udf.aggregation.rule.AggregationRule;
  * @param downlink how the change between versions is encoded, or null if versions are published
  *     whole alone
  * @param probe how the movement is measured, or null to leave it
+ * @param maskBits of contributions that are masked; else 0
  */
 public record RoundTerms(
     AggregationRule rule,
@@ -26,7 +27,8 @@ public record RoundTerms(
     TransformCode transform,
     int unitExponent,
     EncodingSettings downlink,
-    Probe probe) {
+    Probe probe,
+    int maskBits) {
 
   /**
    * That the movement of a segment is measured.

@@ -13,6 +13,7 @@ import anabranch.udf.stage.freezing.Movement;
  * @param digest of the new values
  * @param squaredChange Σ(new − old)² over the segment, in index order
  * @param movement of its sample over the newest versions, or null if it was not measured
+ * @param spoiled whether it stayed as it was since the sum of its round could not be had
  */
 public record Sealed(
     int segment,
@@ -20,4 +21,5 @@ public record Sealed(
     long version,
     Digest digest,
     double squaredChange,
-    Movement movement) {}
+    Movement movement,
+    boolean spoiled) {}

@@ -10,7 +10,8 @@ package anabranch.udf.message;
  */
 public record SegmentProgress(long nextOrder, Tally tally) {
 
-  public static final SegmentProgress START = new SegmentProgress(0, new Tally(0, 0, false, false));
+  public static final SegmentProgress START =
+      new SegmentProgress(0, new Tally(0, 0, false, false, false));
 
   /**
    * What a segment counts.
@@ -19,6 +20,8 @@ public record SegmentProgress(long nextOrder, Tally tally) {
    * @param steps that its server optimizer has taken
    * @param unpublished whether there was a step since the segment was published
    * @param lost whether a contribution since the last step is gone from the log
+   * @param spoiled whether the last step was left out for that, or for a wrong mask
    */
-  public record Tally(long weight, long steps, boolean unpublished, boolean lost) {}
+  public record Tally(
+      long weight, long steps, boolean unpublished, boolean lost, boolean spoiled) {}
 }

@@ -9,6 +9,7 @@ import anabranch.protocol.message.ModelSegment;
 import anabranch.protocol.model.Digest;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Segment;
+import anabranch.protocol.privacy.Ciphers;
 import anabranch.udf.message.ConsumedRecord;
 import anabranch.udf.message.RecordHeader;
 import anabranch.udf.payload.PayloadLog;
@@ -90,6 +91,6 @@ public final class ValidateModelFunction extends ProcessFunction<ConsumedRecord,
     List<Segment> segments = manifest.segments();
     return segment >= 0
         && segment < segments.size()
-        && bytes == Float.BYTES * segments.get(segment).length();
+        && bytes == Ciphers.storedBytes(manifest, segment);
   }
 }

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.operator;
 
-import anabranch.protocol.avro.Records;
 import anabranch.protocol.codec.DecodedSegment;
 import anabranch.protocol.codec.Dense;
 import anabranch.protocol.codec.MalformedUpdateException;
@@ -14,6 +13,7 @@ import anabranch.protocol.codec.SegmentUpdate;
 import anabranch.protocol.codec.TransformCode;
 import anabranch.protocol.codec.Transformation;
 import anabranch.protocol.message.ClientUpdate;
+import anabranch.protocol.message.Ticket;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Role;
 import anabranch.protocol.model.Segment;
@@ -22,6 +22,7 @@ import anabranch.udf.message.ConsumedRecord;
 import anabranch.udf.message.RecordHeader;
 import anabranch.udf.message.RecordHeader.FromClient;
 import anabranch.udf.payload.PayloadLog;
+import anabranch.udf.privacy.UpdateReader;
 import anabranch.udf.roster.SignatureCheck;
 import anabranch.udf.round.AggregationPolicy;
 import anabranch.udf.similarity.UpdateSketch;
@@ -45,7 +46,9 @@ public final class ValidateUpdatesFunction extends ProcessFunction<ConsumedRecor
   private final boolean sketching;
   private final PayloadLog log;
   private final SignatureCheck signatures;
+  private final UpdateReader.Source source;
 
+  private transient UpdateReader reader;
   private transient DecodedSegment decoded;
   private transient RandomFactors factors;
   private transient Variances variances;
@@ -58,6 +61,7 @@ public final class ValidateUpdatesFunction extends ProcessFunction<ConsumedRecor
    * @param sketching whether headers carry a sketch of the values, for the similarity report
    * @param log in which the records lie
    * @param signatures what clients have to sign
+   * @param source how updates are protected
    */
   public ValidateUpdatesFunction(
       ModelManifest manifest,
@@ -66,7 +70,9 @@ public final class ValidateUpdatesFunction extends ProcessFunction<ConsumedRecor
       Transformation transformation,
       boolean sketching,
       PayloadLog log,
-      SignatureCheck signatures) {
+      SignatureCheck signatures,
+      UpdateReader.Source source) {
+    this.source = source;
     this.manifest = manifest;
     this.bounds = bounds;
     this.aggregation = aggregation;
@@ -78,6 +84,7 @@ public final class ValidateUpdatesFunction extends ProcessFunction<ConsumedRecor
 
   @Override
   public void open(OpenContext context) {
+    reader = source.open(manifest);
     decoded = new DecodedSegment();
     factors = new RandomFactors();
     variances = new Variances(manifest);
@@ -93,7 +100,13 @@ public final class ValidateUpdatesFunction extends ProcessFunction<ConsumedRecor
 
   @Override
   public void processElement(ConsumedRecord record, Context context, Collector<RecordHeader> out) {
-    out.collect(signatures.check(record, this::validate));
+    int opener = reader.opener(record.key(), record.value());
+    // Openers are on no roster: the configuration has their keys.
+    RecordHeader header = opener == 0 ? signatures.check(record, this::validate) : validate(record);
+    out.collect(
+        opener > 0 && header instanceof RecordHeader.Update update
+            ? new RecordHeader.Answer(opener, update)
+            : header);
   }
 
   private FromClient validate(ConsumedRecord record) {
@@ -102,8 +115,9 @@ public final class ValidateUpdatesFunction extends ProcessFunction<ConsumedRecor
       if (record.value() == null) {
         throw new MalformedUpdateException(Reason.UNREADABLE, "the record has no value");
       }
-      update = Records.decodeClientUpdate(record.value(), manifest);
-      RecordHeader.Update header = check(record, update);
+      UpdateReader.Opened opened = reader.read(record.value());
+      update = opened.update();
+      RecordHeader.Update header = check(record, update, reader.ticket(opened));
       payloads.remember(record.id(), record.size(), update.segments());
       return header;
     } catch (MalformedUpdateException e) {
@@ -119,7 +133,7 @@ public final class ValidateUpdatesFunction extends ProcessFunction<ConsumedRecor
     }
   }
 
-  private RecordHeader.Update check(ConsumedRecord record, ClientUpdate update)
+  private RecordHeader.Update check(ConsumedRecord record, ClientUpdate update, Ticket ticket)
       throws MalformedUpdateException {
     boolean measuring = aggregation.clipping().isOn();
     BitSet seen = new BitSet();
@@ -144,6 +158,12 @@ public final class ValidateUpdatesFunction extends ProcessFunction<ConsumedRecor
         requireTransform(part, transform);
       }
       requireAllWeights(part);
+      reader.check(part, segment, update.round());
+      payloadBytes += (long) part.index().length() + part.values().length();
+      denseBytes += (long) Float.BYTES * segment.length();
+      if (reader.hides()) {
+        continue;
+      }
       boolean buffer = segment.role() == Role.BUFFER;
       // What the plan does not ask for is refused later, and may be made to take gigabytes here.
       boolean measured = measuring && (buffer || transformation.describes(part.transform()));
@@ -157,8 +177,6 @@ public final class ValidateUpdatesFunction extends ProcessFunction<ConsumedRecor
           UpdateSketch.add(sketch, segment.index(), decoded);
         }
       }
-      payloadBytes += (long) part.index().length() + part.values().length();
-      denseBytes += (long) Float.BYTES * segment.length();
     }
     return new RecordHeader.Update(
         record.id(),
@@ -179,7 +197,8 @@ public final class ValidateUpdatesFunction extends ProcessFunction<ConsumedRecor
         sketch,
         squaredNorm,
         squaredBufferNorm,
-        record.prefix());
+        record.prefix(),
+        ticket);
   }
 
   private Segment segment(SegmentUpdate part, BitSet seen) throws MalformedUpdateException {

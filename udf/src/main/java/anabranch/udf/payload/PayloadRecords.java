@@ -9,8 +9,8 @@ import anabranch.protocol.codec.MalformedUpdateException;
 import anabranch.protocol.codec.Reference;
 import anabranch.protocol.codec.SegmentUpdate;
 import anabranch.protocol.message.ModelSegment;
-import anabranch.protocol.model.ModelManifest;
 import anabranch.udf.message.RecordId;
+import anabranch.udf.privacy.UpdateReader;
 import java.util.List;
 
 /** Takes the payloads out of the records in which they lie. */
@@ -22,19 +22,20 @@ public final class PayloadRecords {
    * The payloads of a record that was read before and is the same still.
    *
    * @param value of the record
-   * @throws IllegalStateException if the record does not decode, or its topic carries no payloads
+   * @return none of an update that cannot be read any more
+   * @throws IllegalStateException if its topic carries no payloads
    */
-  public static List<SegmentUpdate> decode(RecordId id, byte[] value, ModelManifest manifest) {
+  public static List<SegmentUpdate> decode(RecordId id, byte[] value, UpdateReader updates) {
     try {
       return switch (id.topic()) {
-        case UPDATES -> Records.decodeClientUpdate(value, manifest).segments();
+        case UPDATES -> updates.read(value).update().segments();
         case MODEL -> List.of(whole(Records.decodeModelSegment(value)));
         case DELTAS -> List.of(Records.decodeModelDelta(value).change());
         default -> throw new IllegalStateException("no payloads lie on " + id.topic());
       };
     } catch (MalformedUpdateException e) {
-      throw new IllegalStateException(
-          "record %s decoded when it was read first and does not now".formatted(id), e);
+      // The job was restored with another key or protection: to it the record is gone.
+      return List.of();
     }
   }
 

@@ -8,6 +8,8 @@ import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.ClientReceipt;
 import anabranch.protocol.message.MissingRecord;
 import anabranch.protocol.message.Outcome;
+import anabranch.protocol.message.Plan;
+import anabranch.protocol.message.Protection;
 import anabranch.protocol.message.RejectedRecord;
 import anabranch.protocol.message.RoundReceipts;
 import anabranch.protocol.model.ModelManifest;
@@ -16,6 +18,7 @@ import anabranch.udf.message.RecordHeader;
 import anabranch.udf.message.RecordId;
 import anabranch.udf.round.CoordinatorState.Phase;
 import anabranch.udf.round.RoundPolicy.DiscardReporting;
+import anabranch.udf.round.clipping.ByNorm;
 import anabranch.udf.round.clipping.Clipping;
 import java.util.BitSet;
 import java.util.List;
@@ -93,6 +96,16 @@ final class Admission {
       state.ledger.open();
     } else {
       judge(update, now);
+    }
+  }
+
+  /** Takes a part of an opener's answer if it is wanted; more answer than are needed. */
+  void receive(RecordHeader.Answer answer) {
+    state.traffic.recordBytes += answer.update().size();
+    if (state.unmasking != null && state.unmasking.take(answer)) {
+      state.ledger.open();
+    } else {
+      state.ledger.end(Outcome.SURPLUS);
     }
   }
 
@@ -190,6 +203,16 @@ final class Admission {
     if (!round.inCohort(update.clientId())) {
       tellNotDrawn(update, round);
       reject(update, Rejection.NOT_IN_COHORT, "plan %x did not draw it", update.planId());
+    } else if (policy.updates().common() != null && update.round() != round.plan().round()) {
+      // Its positions were checked against those of the round that it names.
+      reject(
+          update,
+          Rejection.UNKNOWN_PLAN,
+          "plan %x is not that of round %d",
+          update.planId(),
+          update.round());
+    } else if (policy.privacy().kind() == Protection.Kind.MASKED && update.ticket() == null) {
+      reject(update, Rejection.WRONG_TICKET, "its envelope has no key of its masks");
     } else if (update.parts() > manifest.segments().size()) {
       reject(
           update,
@@ -298,7 +321,7 @@ final class Admission {
     round.updateCompleted(answered == round);
     boolean waits = policy.aggregation().selection().isOn() || aged.waitForTheLast();
     if (!submission.foldedByPart() && !waits) {
-      scale(submission, NormLimits.early(policy.aggregation().clipping()));
+      scale(submission, NormLimits.early(clipping()));
       fold(submission);
     }
   }
@@ -396,7 +419,7 @@ final class Admission {
    * @return how many are too large
    */
   int settle(List<Submission> updates) {
-    Clipping clipping = policy.aggregation().clipping();
+    Clipping clipping = clipping();
     NormLimits limits = NormLimits.of(clipping, updates, state.pulls);
     int tooLarge = 0;
     for (Submission update : updates) {
@@ -416,6 +439,14 @@ final class Admission {
       state.pulls.add(updates);
     }
     return tooLarge;
+  }
+
+  /** The job's noise is made for the clip of the open plan. */
+  private Clipping clipping() {
+    Plan plan = state.open.plan();
+    return JobNoise.isAskedForBy(plan)
+        ? new ByNorm(plan.training().noise().clip())
+        : policy.aggregation().clipping();
   }
 
   private void scale(Submission submission, NormLimits limits) {

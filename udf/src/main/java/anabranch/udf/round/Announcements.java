@@ -6,6 +6,7 @@ import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.RoundReceipts;
 import anabranch.protocol.model.Digest;
 import java.time.Instant;
+import java.util.List;
 
 /** Makes announcements from the coordinator's state. */
 final class Announcements {
@@ -29,7 +30,10 @@ final class Announcements {
               ("%d rounds failed in a row; the next begins at %s, or when a client checks in with a"
                       + " new session")
                   .formatted(state.failuresInRow, Instant.ofEpochMilli(state.backoffUntil));
-          case FINISHED -> "the configured number of rounds is done";
+          case FINISHED ->
+              state.exhausted.isEmpty()
+                  ? "the configured number of rounds is done"
+                  : state.exhausted;
           case WAITING ->
               state.round > 0
                   ? ""
@@ -47,7 +51,8 @@ final class Announcements {
         shown,
         reason,
         state.open == null ? null : state.open.plan(),
-        receipts);
+        receipts,
+        state.unmasking == null ? List.of() : state.unmasking.tickets());
   }
 
   /** The numbers of a state in the form of an announcement, to be kept in a snapshot. */

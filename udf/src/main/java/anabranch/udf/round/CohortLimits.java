@@ -35,6 +35,8 @@ public final class CohortLimits {
    */
   public static boolean isNamed(FederationPolicy policy, int cohort) {
     return cohort <= MOST_NAMED
+        || policy.training().noise() != null
+        || policy.privacy().kind().hides()
         || policy.round().trigger().mostStaleness() > 0
         || policy.aggregation().selection().isOn();
   }

@@ -117,6 +117,11 @@ public final class Coordinator {
         state.open.heardOf(update.clientId(), state.registry);
         closeIfDue(now);
       }
+    } else if (header instanceof RecordHeader.Answer answer) {
+      admission.receive(answer);
+      if (state.phase == Phase.UNMASKING && state.unmasking.isComplete()) {
+        end(now);
+      }
     } else if (header instanceof RecordHeader.Unusable unusable) {
       admission.refuse(unusable);
     } else if (header instanceof RecordHeader.CheckIn checkIn) {
@@ -196,6 +201,8 @@ public final class Coordinator {
       // Clients cannot answer a plan that they cannot see: until then, look again later.
       case OPEN -> (state.open.visibleAt() == 0 ? now : state.open.visibleAt()) + deadline();
       case SELECTING -> state.comparison.answeredAt(now) + COMPARISON_TIMEOUT_MILLIS;
+      case UNMASKING ->
+          state.unmasking.askedAt(now) + policy.privacy().openingDeadline().toMillis();
       // Behind the backoff only a check-in can bring the clients that are missing.
       case PAUSED -> state.backoffUntil > now ? state.backoffUntil : Long.MAX_VALUE;
       case FINISHED -> Long.MAX_VALUE;
@@ -251,6 +258,11 @@ public final class Coordinator {
           closing.compare(now);
         }
       }
+      case UNMASKING -> {
+        if (now >= phaseWakesAt(now)) {
+          end(now);
+        }
+      }
       case PAUSED -> openIfPossible(now);
       case FINISHED -> {}
     }
@@ -284,7 +296,9 @@ public final class Coordinator {
 
   /** All that was announced can be read, the open plan too. */
   public void visible(long now) {
-    if (state.phase == Phase.OPEN) {
+    if (state.phase == Phase.UNMASKING) {
+      state.unmasking.visible(now);
+    } else if (state.phase == Phase.OPEN) {
       state.open.visible(now);
       closeIfDue(now);
     }
@@ -319,12 +333,11 @@ public final class Coordinator {
     }
     if (state.phase == Phase.OPEN) {
       state.open.delay(outage);
-      state.open.visible(now);
-      closeIfDue(now);
     } else if (state.phase == Phase.FINISHED) {
       // The limit may have been raised since.
       backoff.begin(now);
     }
+    visible(now);
   }
 
   /**
@@ -493,11 +506,17 @@ public final class Coordinator {
     }
   }
 
-  /** Opens a plan if nothing stands against it. */
+  /** Opens a plan if nothing stands against it; returns whether there is something to announce. */
   private boolean open(long now) {
     boolean between = state.phase == Phase.WAITING || state.phase == Phase.PAUSED;
     if (!between || retiring || state.backoffUntil > now) {
       return false;
+    }
+    state.exhausted = eligibility.whyFinished(manifest);
+    if (!state.exhausted.isEmpty()) {
+      state.phase = Phase.FINISHED;
+      new Averaging(manifest, policy, state).publish();
+      return true;
     }
     Eligibility.Fit fit = eligibility.next();
     if (fit == null) {
@@ -521,6 +540,9 @@ public final class Coordinator {
     if (closing.beginSelection(now)) {
       state.phase = Phase.SELECTING;
       endIfSelected(now);
+    } else if (closing.beginUnmasking()) {
+      state.phase = Phase.UNMASKING;
+      announcer.announce(null);
     } else {
       end(now);
     }

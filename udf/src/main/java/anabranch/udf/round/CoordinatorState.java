@@ -38,7 +38,7 @@ import java.util.TreeMap;
  */
 public final class CoordinatorState {
 
-  private static final int FORMAT = 2;
+  private static final int FORMAT = 3;
 
   /** What the coordinator is doing. */
   enum Phase {
@@ -50,6 +50,8 @@ public final class CoordinatorState {
     OPEN,
     /** The plan is closed, and its updates are compared with each other. */
     SELECTING,
+    /** The plan is closed, and openers are asked for the masks of its sum. */
+    UNMASKING,
     /**
      * Too many failures in a row: the next round opens after the longest backoff, as soon as enough
      * clients are there, or at once when one comes with a new session.
@@ -83,6 +85,17 @@ public final class CoordinatorState {
 
   /** Of the updates of the open round, while they are compared; else null. */
   UpdateComparison comparison;
+
+  /** Of the open round, while openers are asked; else null. */
+  Unmasking unmasking;
+
+  Releases releases = new Releases();
+  JobNoise noise = new JobNoise();
+
+  /**
+   * Why no round can follow though the limit of rounds is not reached, or empty; for show alone.
+   */
+  String exhausted = "";
 
   EarlierRounds earlier = new EarlierRounds();
   EarlyUpdates early = new EarlyUpdates();
@@ -178,6 +191,7 @@ public final class CoordinatorState {
         endPlan(announcement.plan().planId(), announcement.plan().round());
       }
     }
+    releases.inherit(round);
     if (head.plan() != null) {
       lastPlanId = head.plan().planId();
       abandoned = head;
@@ -326,6 +340,12 @@ public final class CoordinatorState {
     if (innovation != null) {
       Layout.of(InnovationTerms.class).write(innovation, out);
     }
+    releases.write(out);
+    noise.write(out);
+    out.writeBoolean(unmasking != null);
+    if (unmasking != null) {
+      unmasking.write(out);
+    }
     return bytes.toByteArray();
   }
 
@@ -388,6 +408,9 @@ public final class CoordinatorState {
     state.pulls = RecentPulls.read(in);
     state.work = in.readDouble();
     state.innovation = in.readBoolean() ? Layout.of(InnovationTerms.class).read(in) : null;
+    state.releases = Releases.read(in);
+    state.noise = JobNoise.read(in);
+    state.unmasking = in.readBoolean() ? Unmasking.read(state.open, in) : null;
     return state;
   }
 }

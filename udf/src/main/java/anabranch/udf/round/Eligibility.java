@@ -2,6 +2,8 @@
 package anabranch.udf.round;
 
 import anabranch.protocol.message.ClientCheckIn;
+import anabranch.protocol.model.ModelManifest;
+import anabranch.protocol.privacy.Ciphers;
 import anabranch.udf.stage.StagePosition;
 import anabranch.udf.stage.StageProgress;
 import anabranch.udf.stage.StageSchedule;
@@ -127,12 +129,49 @@ final class Eligibility {
 
   /** Clients that can train a stage, with those that still answer an earlier plan. */
   private int count(int stage) {
-    return state.registry.countEligible(cohort.requiredMemoryBytes(stage));
+    return hasBudget()
+        ? able(stage).size()
+        : state.registry.countEligible(cohort.requiredMemoryBytes(stage));
+  }
+
+  private boolean hasBudget() {
+    return policy.training().noise() != null && policy.training().noise().epsilon() > 0;
+  }
+
+  /** Who has the memory for a stage, and the privacy to spend. */
+  private List<ClientCheckIn> able(int stage) {
+    List<ClientCheckIn> able = state.registry.eligible(cohort.requiredMemoryBytes(stage));
+    return hasBudget()
+        ? able.stream().filter(client -> state.releases.allows(client, policy.training())).toList()
+        : able;
+  }
+
+  /** Why no round can follow though enough clients are there; else empty. */
+  String whyFinished(ModelManifest manifest) {
+    if (hasBudget() && !isFit(stages.current()) && everAble() >= policy.leastClients()) {
+      return "fewer clients than round.quorum have room for another round within noise.epsilon";
+    }
+    boolean worn =
+        manifest.encryption() != null
+            && Math.max(state.updates, state.modelVersion * policy.updatesOfVersion())
+                >= Ciphers.of(manifest.encryption()).mostAdditions();
+    return worn
+        ? "the cipher takes no more additions: export the model, and begin a federation with it"
+        : "";
+  }
+
+  /** A newcomer for whom a single round costs too much must not end the federation. */
+  private long everAble() {
+    return state.registry.eligible(cohort.requiredMemoryBytes(stages.current())).stream()
+        .filter(
+            client ->
+                state.releases.hasSpent(client) || state.releases.allows(client, policy.training()))
+        .count();
   }
 
   /** Without those that still answer an earlier plan, as long as enough others are there. */
   private List<ClientCheckIn> of(int stage) {
-    List<ClientCheckIn> able = state.registry.eligible(cohort.requiredMemoryBytes(stage));
+    List<ClientCheckIn> able = able(stage);
     if (state.earlier.clients() == 0) {
       return able;
     }

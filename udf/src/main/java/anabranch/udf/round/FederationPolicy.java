@@ -2,11 +2,16 @@
 package anabranch.udf.round;
 
 import anabranch.protocol.codec.EncodingSettings;
+import anabranch.protocol.message.Protection;
 import anabranch.protocol.message.Span;
 import anabranch.protocol.message.TrainingSettings;
 import anabranch.protocol.model.ModelManifest;
+import anabranch.protocol.model.Role;
 import anabranch.udf.aggregation.MagnitudeBounds;
 import anabranch.udf.aggregation.rule.SummingRule;
+import anabranch.udf.privacy.PrivacyPolicy;
+import anabranch.udf.privacy.UpdateReader;
+import anabranch.udf.round.trigger.RoundTrigger;
 import anabranch.udf.stage.MemoryUse;
 import anabranch.udf.stage.Spans;
 import anabranch.udf.stage.StageSchedule;
@@ -17,6 +22,7 @@ import java.io.Serializable;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
 /**
@@ -39,6 +45,7 @@ import java.util.stream.Stream;
  * @param downlink how new versions travel as changes, or null to publish each whole
  * @param memory what is made of the memory that clients declare
  * @param average whether a running mean of versions is kept, and when it is published
+ * @param privacy who may see updates
  */
 public record FederationPolicy(
     String settings,
@@ -56,7 +63,8 @@ public record FederationPolicy(
     boolean signed,
     DownlinkPolicy downlink,
     MemoryUse memory,
-    AveragePolicy average)
+    AveragePolicy average,
+    PrivacyPolicy privacy)
     implements Serializable {
 
   /** Clients that must have checked in before a round opens. */
@@ -70,7 +78,32 @@ public record FederationPolicy(
    * @param samples that its client trained on, as far as they are believed
    */
   long weight(long samples) {
-    return round.trigger().mixing() > 0 ? 1 : cohort.sampling().weight(samples);
+    return round.trigger().mixing() > 0 || noisesClients() ? 1 : cohort.sampling().weight(samples);
+  }
+
+  private boolean noisesClients() {
+    return training.noise() != null && training.noise().protectsClients();
+  }
+
+  /** How the records of updates are read. */
+  public UpdateReader.Source updates() {
+    return new UpdateReader.Source(
+        federation,
+        privacy,
+        privacy.protection().needsCommonPositions(training.noise()) ? encoding : null,
+        seed);
+  }
+
+  /** Updates that go into a version when all clients answer. */
+  int updatesOfVersion() {
+    return IntStream.range(round.quorum(), cohort.size())
+        .filter(
+            count ->
+                round
+                    .trigger()
+                    .isDue(new RoundTrigger.Progress(count, cohort.size(), round.quorum())))
+        .findFirst()
+        .orElse(cohort.size());
   }
 
   /** What clients may be given of a model, by their memory. */
@@ -93,6 +126,8 @@ public record FederationPolicy(
    */
   public Optional<String> needsWholeUpdates() {
     return Stream.of(
+            Map.entry("protection.kind", privacy.kind().hides()),
+            Map.entry("noise.by", noisesClients()),
             Map.entry("aggregation.rule", !(aggregation.rule() instanceof SummingRule)),
             Map.entry("aggregation.selection", aggregation.selection().isOn()),
             Map.entry("cohort.sampling", cohort.sampling().firstInnovation() != null),
@@ -130,9 +165,23 @@ public record FederationPolicy(
 
   /**
    * @throws IllegalArgumentException if what is given for each stage is not given for the stages of
-   *     this model
+   *     this model, or the model cannot be protected as the configuration says
    */
   public void requireFits(ModelManifest manifest) {
+    if ((manifest.encryption() != null) != (privacy.kind() == Protection.Kind.ENCRYPTED)) {
+      throw new IllegalArgumentException(
+          ("protection.kind is %s and the model is %s: that is settled by './anabranch model init',"
+                  + " with or without --model-key")
+              .formatted(
+                  privacy.kind().keyword(),
+                  manifest.encryption() == null ? "not encrypted" : "encrypted"));
+    }
+    if (training.noise() != null
+        && manifest.segments().stream().anyMatch(segment -> segment.role() == Role.BUFFER)) {
+      throw new IllegalArgumentException(
+          "noise.by does not cover the model's buffers, which tell statistics of the data as they"
+              + " are: take group normalisation in place of batch normalisation");
+    }
     int stages = schedule.stages(manifest).size();
     int sizes = cohort.requiredMemoryBytes().size();
     if (sizes != 1 && sizes != stages) {

@@ -90,7 +90,8 @@ final class OpenRound {
         bytes += UpdateSize.most(manifest, segment, plan.encoding());
       }
     }
-    this.maxUpdateBytes = bytes;
+    // Hidden values have one length, which was checked with their record.
+    this.maxUpdateBytes = plan.protectionOrPlain().kind().hides() ? Long.MAX_VALUE : bytes;
     answers.add(segments);
     for (Span span : plan.assignment().spans()) {
       BitSet ofSpan = new BitSet();

@@ -27,6 +27,8 @@ enum Rejection {
   WRONG_REFERENCE,
   /** Coefficients of another transform than the plan's, or of its transform under another seed. */
   WRONG_TRANSFORM,
+  /** A masked update without a ticket that openers would take. */
+  WRONG_TICKET,
   /** More payload bytes than the plan's encoding can take. */
   OVERSIZE,
   /** It was admitted, and is gone from the log before all its values were folded. */

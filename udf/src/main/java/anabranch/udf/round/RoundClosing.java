@@ -7,6 +7,7 @@ import anabranch.protocol.message.Ledger;
 import anabranch.protocol.message.Mixing;
 import anabranch.protocol.message.Outcome;
 import anabranch.protocol.message.Plan;
+import anabranch.protocol.message.Protection;
 import anabranch.protocol.message.Receipt;
 import anabranch.protocol.message.RoundOutcome;
 import anabranch.protocol.message.RoundReceipts;
@@ -16,6 +17,8 @@ import anabranch.protocol.message.RoundReport.PlanSummary;
 import anabranch.protocol.message.RoundReport.Timing;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Role;
+import anabranch.protocol.model.Segment;
+import anabranch.udf.message.Order;
 import anabranch.udf.version.DownlinkPolicy;
 import anabranch.udf.version.Versions;
 import java.time.Instant;
@@ -25,6 +28,7 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.function.Function;
 
 /** Ends the open round: orders, receipts, versions and the report. */
 final class RoundClosing {
@@ -79,6 +83,33 @@ final class RoundClosing {
     return true;
   }
 
+  /**
+   * Settles whose updates are in a masked sum. Nothing more is admitted.
+   *
+   * @return whether openers are to be asked; {@link #close} follows when they have answered
+   */
+  boolean beginUnmasking() {
+    OpenRound round = state.open;
+    if (policy.privacy().kind() != Protection.Kind.MASKED
+        || round.completed() < policy.round().quorum()) {
+      return false;
+    }
+    state.closed.add(round.plan().planId(), round.plan().round(), state.isRoundDue(policy));
+    state.unmasking = new Unmasking(round);
+    return true;
+  }
+
+  /** Returns why the masks stay on, if there are any that do; else empty. */
+  private String endUnmasking() {
+    Unmasking unmasking = state.unmasking;
+    if (unmasking == null) {
+      return "";
+    }
+    state.unmasking = null;
+    unmasking.end(state.orders, state.ledger);
+    return unmasking.isComplete() ? "" : unmasking.note();
+  }
+
   /** Asks the segments of whose part of the comparison nothing was heard. */
   void compare(long now) {
     OpenRound round = state.open;
@@ -116,7 +147,8 @@ final class RoundClosing {
     Plan plan = round.plan();
     int completed = round.completed();
     boolean byQuota = state.isRoundDue(policy);
-    RoundOutcome outcome = outcome(round, completed);
+    String unopened = endUnmasking();
+    RoundOutcome outcome = unopened.isEmpty() ? outcome(round, completed) : RoundOutcome.NOT_OPENED;
     boolean success = outcome == RoundOutcome.COMPLETED;
     Mixing mixing = success ? mix(round) : null;
     int tooLarge = success ? admission.settle(round.complete()) : 0;
@@ -169,6 +201,7 @@ final class RoundClosing {
     if (success) {
       state.modelVersion++;
       state.updates += completed;
+      state.releases.folded(plan, folded.keySet());
       state.stages.roundCompleted(
           state.modelVersion,
           plan.assignment().stage(),
@@ -203,7 +236,8 @@ final class RoundClosing {
             ? ""
             : "%d of %d updates scaled down by aggregation.clipping: too large beside the others"
                 .formatted(tooLarge, completed);
-    RoundReport report = report(round, outcome, clipped, contributions, mixing, now);
+    RoundReport report =
+        report(round, outcome, Notes.join(clipped, unopened), contributions, mixing, now);
     return new Closed(
         new RoundReceipts(
             plan.planId(), plan.round(), outcome, receipts, earlier, plan.draw() != null),
@@ -234,7 +268,10 @@ final class RoundClosing {
     int cohort = round.cohort().size();
     // Where nobody answers, clients may be cut off. When they are back, not all need to train.
     boolean cutOff = round.completed() == 0 && cohort >= CohortLimits.MOST_NAMED;
-    if (cohort >= round.eligible() || cutOff || state.doublings >= MOST_DOUBLINGS) {
+    if (cohort >= round.eligible()
+        || round.completed() >= policy.round().quorum()
+        || cutOff
+        || state.doublings >= MOST_DOUBLINGS) {
       return 0;
     }
     return 2 * round.completed() < policy.round().quorum() ? 2 : 1;
@@ -290,6 +327,7 @@ final class RoundClosing {
 
   /** Ends the open round without a trace in the model. */
   void expireAll(long now) {
+    endUnmasking();
     admission.judgeAllEarly(now);
     state.open.submissions().values().forEach(submission -> end(submission, false));
     state.open.segments().stream().forEach(state.orders::discard);
@@ -333,6 +371,8 @@ final class RoundClosing {
     Plan plan = round.plan();
     DownlinkPolicy downlink = policy.downlink();
     boolean last = policy.round().endsWith(state.modelVersion);
+    Function<Segment, Order.Perturbation> noise =
+        state.noise.close(round, manifest, policy.privacy().adaptiveClip());
     TreeSet<Integer> published = new TreeSet<>(plan.assignment().trainBlocks());
     List<BlockVersion> versions = new ArrayList<>(state.blocks);
     for (int block : plan.assignment().trainBlocks()) {
@@ -340,7 +380,7 @@ final class RoundClosing {
       BlockVersion next = Versions.next(old, manifest.ring(), downlink, last, now);
       versions.set(block, next);
       state.orders.close(
-          manifest.segmentsOf(block), next, old.version(), mixing, state.sequence + 1);
+          manifest.segmentsOf(block), next, old.version(), mixing, noise, state.sequence + 1);
     }
     if (last) {
       // What was not trained is left whole as well: nobody will be there to do it later.
@@ -443,6 +483,7 @@ final class RoundClosing {
         mixing,
         null,
         null,
+        state.releases.epsilon(policy.training()),
         takeLedger(),
         state.reported);
   }

@@ -7,18 +7,23 @@ import anabranch.protocol.message.BlockGrid;
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.InnovationTerms;
 import anabranch.protocol.message.Plan;
+import anabranch.protocol.message.Protection;
 import anabranch.protocol.message.Span;
 import anabranch.protocol.message.TrainingSettings;
 import anabranch.protocol.model.Block;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Stage;
 import anabranch.protocol.model.Tensor;
+import anabranch.protocol.privacy.Masks;
 import anabranch.udf.aggregation.FixedPointGrid;
 import anabranch.udf.message.RoundTerms;
+import anabranch.udf.privacy.PrivacyPolicy;
 import anabranch.udf.stage.Spans;
 import anabranch.udf.stage.curriculum.Curriculum;
 import anabranch.udf.version.DownlinkPolicy;
 import java.util.List;
+import java.util.Objects;
+import java.util.stream.Stream;
 
 /** Makes the plan of a new round: who, what, with which weights, on which grid. */
 final class RoundOpening {
@@ -88,20 +93,23 @@ final class RoundOpening {
                 divided),
             seed,
             policy.round().deadline().toMillis(),
-            training(),
+            state.noise.begin(training(), policy.privacy().adaptiveClip()),
             policy.encoding(),
             trained.stream()
                 .map(b -> grid(manifest.blocks().get(b), greatest, contributions))
                 .toList(),
-            policy.round().maxSamples(),
+            // Who hides an update weighs it, and has to come to the weight that it has here.
+            policy.privacy().kind().hides() ? maxWeight : policy.round().maxSamples(),
             drawn.draw(),
-            policy.cohort().restMillis(eligible.size(), state.lastRoundMillis));
+            policy.cohort().restMillis(eligible.size(), state.lastRoundMillis),
+            policy.privacy().forPlan(totalWeight(cohort, maxWeight)));
     String clamped =
         affordable < wanted
             ? "cohort clamped from %d to %d: the heap, where updates are compared, or the size of an announcement"
                 .formatted(wanted, affordable)
             : "";
     begin(plan);
+    state.releases.drawn(plan, cohort.stream().map(state.registry::get));
     return new OpenRound(
         plan,
         cohort,
@@ -110,7 +118,11 @@ final class RoundOpening {
         state.updates,
         eligible.size(),
         maxWeight,
-        Notes.join(fit.note(), clamped, untrainable(divided)),
+        Notes.join(
+            fit.note(),
+            clamped,
+            untrainable(divided),
+            policy.privacy().protection().clip() > 0 ? "clipped by clients, unchecked" : ""),
         manifest);
   }
 
@@ -158,7 +170,10 @@ final class RoundOpening {
     return Math.max(
         policy.round().quorum(),
         Math.min(
-            CohortLimits.comparable(manifest, policy.aggregation()), announceable(fit.eligible())));
+            CohortLimits.comparable(manifest, policy.aggregation()),
+            Math.min(
+                announceable(fit.eligible()),
+                PrivacyPolicy.mostContributors(policy.privacy().protection().bits()))));
   }
 
   private int announceable(List<ClientCheckIn> eligible) {
@@ -180,7 +195,8 @@ final class RoundOpening {
               plan.encoding().transformation().code(plan.seed()),
               grid.unitExponent(),
               downlink == null ? null : downlink.encoding().ofBlock(manifest, grid.block()),
-              deployed ? policy.schedule().probe(policy.seed()) : null);
+              deployed ? policy.schedule().probe(policy.seed()) : null,
+              policy.privacy().kind() == Protection.Kind.MASKED ? plan.protection().bits() : 0);
       manifest
           .segmentsOf(grid.block())
           .forEach(
@@ -220,10 +236,33 @@ final class RoundOpening {
             .mapToInt(policy.bounds()::maxExponent)
             .max()
             .orElseThrow();
-    return new BlockGrid(
-        block.index(),
-        maxExponent,
-        FixedPointGrid.of(maxExponent, maxWeight, contributions).unitExponent());
+    int bits = policy.privacy().protection().bits();
+    FixedPointGrid grid =
+        bits == 0
+            ? FixedPointGrid.of(maxExponent, maxWeight, contributions)
+            : FixedPointGrid.bounded(maxExponent, maxWeight, new Masks(bits).bound(contributions));
+    return new BlockGrid(block.index(), maxExponent, grid.unitExponent());
+  }
+
+  /** What the updates of a version will weigh together, where the job cannot divide by it. */
+  private long totalWeight(List<String> cohort, long maxWeight) {
+    if (manifest.encryption() == null) {
+      return 0;
+    }
+    Stream<String> awaited =
+        state.earlier.all().stream().flatMap(round -> round.awaited().stream());
+    double mean =
+        Stream.concat(cohort.stream(), awaited)
+            .map(state.registry::get)
+            .filter(Objects::nonNull)
+            .mapToLong(client -> Math.min(maxWeight, client.samples()))
+            .average()
+            .orElseThrow();
+    long doubled =
+        (long) policy.updatesOfVersion()
+            << (policy.round().trigger().mostStaleness() == 0 ? state.doublings : 0);
+    return Math.max(
+        1, Math.round(mean * Math.min(doubled, cohort.size() + state.earlier.clients())));
   }
 
   /** What clients declare decides, since updates are folded as they come. */

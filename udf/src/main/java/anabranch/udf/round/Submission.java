@@ -2,8 +2,10 @@
 package anabranch.udf.round;
 
 import anabranch.protocol.message.MissingRecord;
+import anabranch.protocol.message.Ticket;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.udf.message.Fields;
+import anabranch.udf.message.Layout;
 import anabranch.udf.message.RecordHeader;
 import anabranch.udf.message.RecordId;
 import java.io.DataInput;
@@ -13,6 +15,7 @@ import java.util.Arrays;
 import java.util.BitSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.ToDoubleFunction;
@@ -37,6 +40,7 @@ final class Submission {
   private double discount = 1;
   private boolean foldedByPart;
   private boolean ordered;
+  private Ticket ticket;
   private Map<String, Double> metrics = Map.of();
   private long payloadBytes;
   private long denseBytes;
@@ -55,9 +59,11 @@ final class Submission {
     this.foldedByPart = foldedByPart;
   }
 
-  /** Whether a record claims the same update: its number of parts and samples agree. */
+  /** Whether a record claims the same update: its number of parts, samples and ticket agree. */
   boolean agreesWith(RecordHeader.Update update) {
-    return update.parts() == parts && update.samples() == samples;
+    return update.parts() == parts
+        && update.samples() == samples
+        && (received.isEmpty() || Objects.equals(ticket, update.ticket()));
   }
 
   boolean has(int part) {
@@ -73,7 +79,13 @@ final class Submission {
     return false;
   }
 
+  /** Of a masked update; else null. */
+  Ticket ticket() {
+    return ticket;
+  }
+
   void add(RecordHeader.Update update) {
+    ticket = update.ticket();
     received.put(
         update.part(),
         new Part(
@@ -273,6 +285,10 @@ final class Submission {
     out.writeLong(payloadBytes);
     out.writeLong(denseBytes);
     Fields.writeMetrics(metrics, out);
+    out.writeBoolean(ticket != null);
+    if (ticket != null) {
+      Layout.of(Ticket.class).write(ticket, out);
+    }
     out.writeInt(received.size());
     for (Map.Entry<Integer, Part> entry : received.entrySet()) {
       out.writeInt(entry.getKey());
@@ -296,6 +312,7 @@ final class Submission {
     read.payloadBytes = in.readLong();
     read.denseBytes = in.readLong();
     read.metrics = Fields.readMetrics(in);
+    read.ticket = in.readBoolean() ? Layout.of(Ticket.class).read(in) : null;
     int received = in.readInt();
     for (int i = 0; i < received; i++) {
       int number = in.readInt();

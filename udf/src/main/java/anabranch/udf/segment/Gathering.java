@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.segment;
 
+import anabranch.protocol.Bytes;
 import anabranch.udf.message.Order;
 import anabranch.udf.message.RecordId;
 import anabranch.udf.payload.SegmentPayload;
@@ -32,6 +33,9 @@ final class Gathering {
 
   /** Of the payloads, what a rule that adds up wants; null until the first. */
   long[][] sums;
+
+  /** The model with the updates that have come, where it is encrypted. */
+  Bytes ciphertext;
 
   /** What is loaded, or applied. */
   SegmentPayload payload;

@@ -13,6 +13,10 @@ import anabranch.protocol.message.Mixing;
 import anabranch.protocol.model.Digest;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Segment;
+import anabranch.protocol.privacy.AdditiveCipher;
+import anabranch.protocol.privacy.Ciphers;
+import anabranch.protocol.privacy.KeyStream;
+import anabranch.protocol.privacy.Masks;
 import anabranch.udf.aggregation.DownlinkEncoder;
 import anabranch.udf.aggregation.FixedPointGrid;
 import anabranch.udf.aggregation.RunningMean;
@@ -42,6 +46,9 @@ final class OpenSegment {
   private final PayloadDecoder decoder;
   private final MovementProbe probe;
 
+  /** Null unless the model is encrypted. */
+  private final AdditiveCipher cipher;
+
   /** Made when the first change is encoded: it is as large as several segments. */
   private DownlinkEncoder encoder;
 
@@ -57,12 +64,14 @@ final class OpenSegment {
   private long steps;
   private boolean unpublished;
   private boolean lost;
+  private boolean spoiled;
 
   OpenSegment(ModelManifest manifest, SegmentPublisher publisher) {
     this.manifest = manifest;
     this.publisher = publisher;
     this.decoder = new PayloadDecoder(manifest);
     this.probe = new MovementProbe(manifest);
+    this.cipher = manifest.encryption() == null ? null : Ciphers.of(manifest.encryption());
   }
 
   void begin(SegmentStore segment, Tally tally, SegmentAggregator.Output output) {
@@ -78,6 +87,7 @@ final class OpenSegment {
     steps = tally.steps();
     unpublished = tally.unpublished();
     lost = tally.lost();
+    spoiled = tally.spoiled();
   }
 
   /** Writes back what has changed. */
@@ -88,12 +98,12 @@ final class OpenSegment {
     moments.giveBack();
     begin.giveBack();
     sums.giveBack();
-    return new Tally(weight, steps, unpublished, lost);
+    return new Tally(weight, steps, unpublished, lost, spoiled);
   }
 
   /** Whether contributions are added up one by one, under the rule of the round. */
   boolean addsUp() {
-    return terms().rule() instanceof SummingRule;
+    return cipher == null && terms().rule() instanceof SummingRule;
   }
 
   /** Lets a payload take part in the round, under a rule that adds up. */
@@ -113,7 +123,10 @@ final class OpenSegment {
     int place = gathering.come(payload.id());
     if (gathering.order instanceof Order.Step) {
       List<Order.Fold> folds = gathering.foldsOf(payload.id());
-      if (addsUp()) {
+      if (cipher != null) {
+        Bytes sum = gathering.ciphertext == null ? store.ciphertext.get() : gathering.ciphertext;
+        gathering.ciphertext = cipher.add(sum, payload.update().values(), payload.update().count());
+      } else if (addsUp()) {
         folds.forEach(fold -> gathering.sums = added(gathering.sums, fold, payload));
       } else {
         gathering.elements[place] = decoder.elements(payload, folds.get(0).scale());
@@ -136,7 +149,7 @@ final class OpenSegment {
     } else if (order instanceof Order.Begin next) {
       begin(next);
     } else if (order instanceof Order.Step step) {
-      step(step.mixing(), manifest.segments().get(order.segment()), gathering);
+      step(step, manifest.segments().get(order.segment()), gathering);
     } else if (order instanceof Order.Discard) {
       forgetContributions();
     } else if (order instanceof Order.Publish publish) {
@@ -147,6 +160,8 @@ final class OpenSegment {
       // A job that began without state has none, and must not replace the one that was published.
       Optional.ofNullable(store.average.get())
           .ifPresent(values -> out.publish(publisher.average(publish, values)));
+    } else if (order instanceof Order.Load && cipher != null) {
+      store.ciphertext.put(Bytes.of(gathering.payload.update().values().toArray()));
     } else if (order instanceof Order.Load) {
       decoder.decodePublished(gathering.payload);
       DecodedSegment decoded = decoder.decoded();
@@ -168,6 +183,7 @@ final class OpenSegment {
       moments.set(null);
       steps = 0;
     }
+
     begin.set(next);
   }
 
@@ -176,6 +192,16 @@ final class OpenSegment {
   }
 
   private long[][] added(long[][] before, Order.Fold fold, SegmentPayload payload) {
+    if (terms().maskBits() > 0) {
+      long[][] sum =
+          before == null
+              ? new long[1][decoder.transform(terms().transform(), fold.segment()).coefficients()]
+              : before;
+      // Clients have multiplied by their weights themselves.
+      new Masks(terms().maskBits())
+          .add(sum[0], payload.update(), (fold.weight() < 0 ? -1 : 1) * (long) fold.scale());
+      return sum;
+    }
     SummingRule rule = (SummingRule) terms().rule();
     int coefficients = decoder.decodeAdmitted(payload);
     long[][] sum = before == null ? new long[rule.sums()][coefficients] : before;
@@ -209,7 +235,14 @@ final class OpenSegment {
     lost = false;
   }
 
-  private void step(Mixing mixing, Segment segment, Gathering gathering) {
+  private void step(Order.Step order, Segment segment, Gathering gathering) {
+    if (cipher != null) {
+      spoiled = gathering != null && gathering.lost;
+      if (gathering != null && !spoiled) {
+        store.ciphertext.put(gathering.ciphertext);
+      }
+      return;
+    }
     unpublished = true;
     if (terms().reference() == Reference.WEIGHTS && residual.get() != null) {
       // Owed to a sequence of changes, which ends here.
@@ -219,10 +252,29 @@ final class OpenSegment {
       lost |= gathering.lost;
       gathering.folds.forEach(fold -> weight += fold.weight());
     }
-    if (weight > 0 && !lost) {
-      move(segment, terms(), mixing, gathering);
+    sums.set(together(sums.get(), gathering == null ? null : gathering.sums));
+    if (weight > 0 && !lost && terms().maskBits() > 0) {
+      lost = !new Masks(terms().maskBits()).centre(sums.get()[0]);
     }
+    if (weight > 0 && !lost) {
+      if (order.noise() != null) {
+        perturb(sums.get()[0], order.noise());
+      }
+      move(segment, terms(), order.mixing(), gathering);
+    }
+    spoiled = lost;
     forgetContributions();
+  }
+
+  /**
+   * In whole units: rounding commutes with adding them, so the guarantee is that of the Gaussian.
+   */
+  private void perturb(long[] sum, Order.Perturbation noise) {
+    KeyStream stream = new KeyStream(noise.key().toArray());
+    double deviation = Math.scalb(noise.deviation(), -terms().unitExponent());
+    for (int element : noise.positions().elements()) {
+      sum[element] += (long) Math.rint(deviation * stream.nextGaussian());
+    }
   }
 
   /** Where versions travel as changes, the model is what clients hold, and the rest is residual. */
@@ -258,7 +310,7 @@ final class OpenSegment {
     if (round.rule() instanceof SummingRule rule) {
       return RoundMean.ofSums(
           rule,
-          together(sums.get(), gathering == null ? null : gathering.sums),
+          sums.get(),
           weight,
           new FixedPointGrid(round.unitExponent()),
           decoder.transform(round.transform(), segment.index()),
@@ -286,7 +338,7 @@ final class OpenSegment {
 
   private void publish(Order.Publish order, Segment segment) {
     if (!unpublished) {
-      Bytes values = Bytes.ofFloats(model.get());
+      Bytes values = cipher == null ? Bytes.ofFloats(model.get()) : store.ciphertext.get();
       out.publish(publisher.whole(segment, order.version(), values, order.timestamp()));
       seal(order, values, 0, null);
       return;
@@ -334,7 +386,13 @@ final class OpenSegment {
     Digest digest = Digest.ofContent(values.array(), 0, values.length());
     out.seal(
         new Sealed(
-            order.segment(), order.sequence(), order.version(), digest, squaredChange, movement));
+            order.segment(),
+            order.sequence(),
+            order.version(),
+            digest,
+            squaredChange,
+            movement,
+            spoiled));
   }
 
   private static double squaredChange(float[] values, float[] old) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.segment;
 
+import anabranch.protocol.Bytes;
 import anabranch.udf.message.Order;
 import anabranch.udf.message.SegmentProgress;
 import anabranch.udf.stage.freezing.MovementTrace;
@@ -16,6 +17,9 @@ public final class SegmentStore {
 
   /** What the model has in this segment. */
   final Value<float[]> model;
+
+  /** The same of a model that is encrypted. */
+  final Value<Bytes> ciphertext;
 
   /** What clients hold, while the model has moved on since it was published. */
   final Value<float[]> published;
@@ -44,6 +48,7 @@ public final class SegmentStore {
   public SegmentStore(Places places) {
     progress = places.value("progress", SegmentProgress.class);
     model = places.value("model", float[].class);
+    ciphertext = places.value("ciphertext", Bytes.class);
     published = places.value("published", float[].class);
     residual = places.value("residual", float[].class);
     average = places.value("average", float[].class);

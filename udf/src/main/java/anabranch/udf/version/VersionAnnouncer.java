@@ -140,12 +140,14 @@ public final class VersionAnnouncer {
     long sequence = draft.announcement().sequence();
     double squaredChange = 0;
     Movement moved = null;
+    int spoiled = 0;
     for (int block : draft.awaited()) {
       List<Digest> ofBlock = new ArrayList<>();
       for (Segment segment : manifest.segmentsOf(block)) {
         Sealed part = sealed.get(slot(sequence, segment.index()));
         sealed.remove(slot(sequence, segment.index()));
         ofBlock.add(part.digest());
+        spoiled += part.spoiled() ? 1 : 0;
         squaredChange += part.squaredChange();
         if (part.movement() != null) {
           moved = moved == null ? part.movement() : moved.plus(part.movement());
@@ -175,8 +177,14 @@ public final class VersionAnnouncer {
     if (draft.report() != null) {
       StageMovement movement = judge(draft.report(), moved);
       Double deltaNorm =
-          draft.report().outcome() == RoundOutcome.COMPLETED ? Math.sqrt(squaredChange) : null;
-      RoundReport report = draft.report().announced(Instant.ofEpochMilli(now), deltaNorm, movement);
+          draft.report().outcome() == RoundOutcome.COMPLETED && manifest.encryption() == null
+              ? Math.sqrt(squaredChange)
+              : null;
+      RoundReport report =
+          draft
+              .report()
+              .announced(
+                  Instant.ofEpochMilli(now), deltaNorm, movement, note(draft.report(), spoiled));
       out.accept(
           new OutputRecord(
               Topic.ROUNDS,
@@ -188,6 +196,13 @@ public final class VersionAnnouncer {
         out.accept(new OutputRecord(Topic.CONTROL, 0, null, decision(report), now));
       }
     }
+  }
+
+  private static String note(RoundReport report, int spoiled) {
+    return spoiled == 0
+        ? report.note()
+        : "%s%d segments stay as they were: a mask was wrong, or a record is gone"
+            .formatted(report.note().isEmpty() ? "" : report.note() + "; ", spoiled);
   }
 
   /** Gives each client its receipt under its own key. */

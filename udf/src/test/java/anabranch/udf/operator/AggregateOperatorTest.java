@@ -71,7 +71,8 @@ class AggregateOperatorTest {
     assertThat(record.partition()).isZero();
     assertThat(record.timestamp()).isEqualTo(99);
     assertThat(segment.stage.sealed)
-        .containsExactly(new Sealed(SEGMENT, 7, 5, Models.digest(expected), 2.5 * 2.5 + 1, null));
+        .containsExactly(
+            new Sealed(SEGMENT, 7, 5, Models.digest(expected), 2.5 * 2.5 + 1, null, false));
   }
 
   @Test
@@ -123,11 +124,12 @@ class AggregateOperatorTest {
             new TransformCode.Plain(),
             Q,
             null,
-            probe));
+            probe,
+            0));
   }
 
   private static void closeBody(AggregateStage stage, long number) throws Exception {
-    stage.order(new Order.Step(2, number, Mixing.MEAN));
+    stage.order(new Order.Step(2, number, Mixing.MEAN, null));
     stage.order(new Order.Publish(2, number + 1, number, number, number - 1, true, 99));
   }
 
@@ -148,7 +150,7 @@ class AggregateOperatorTest {
     for (long update = 1; update <= 3; update++) {
       segment.payload(update, 1, -1);
       segment.fold(update, 10);
-      segment.stage.order(new Order.Step(SEGMENT, segment.nextOrder(), Mixing.MEAN));
+      segment.stage.order(new Order.Step(SEGMENT, segment.nextOrder(), Mixing.MEAN, null));
       segment.stage.restart(1);
     }
     assertThat(segment.stage.published).isEmpty();

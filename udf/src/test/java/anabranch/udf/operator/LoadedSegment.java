@@ -78,7 +78,8 @@ final class LoadedSegment implements AutoCloseable {
                 new TransformCode.Plain(),
                 unitExponent,
                 downlink,
-                null)));
+                null,
+                0)));
   }
 
   /** The order to fold what lies, or will lie, at this place of the log. */
@@ -92,7 +93,7 @@ final class LoadedSegment implements AutoCloseable {
   }
 
   void closeRound(long sequence, long version, boolean whole) throws Exception {
-    stage.order(new Order.Step(SEGMENT, nextOrder(), Mixing.MEAN));
+    stage.order(new Order.Step(SEGMENT, nextOrder(), Mixing.MEAN, null));
     publish(sequence, version, whole);
   }
 

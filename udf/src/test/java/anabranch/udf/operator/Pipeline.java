@@ -15,6 +15,7 @@ import anabranch.udf.message.RecordHeader;
 import anabranch.udf.message.RecordId;
 import anabranch.udf.message.Sealed;
 import anabranch.udf.message.type.MessageType;
+import anabranch.udf.privacy.UpdateReader;
 import anabranch.udf.roster.SignatureCheck;
 import anabranch.udf.round.FederationPolicy;
 import anabranch.udf.testkit.Models;
@@ -65,7 +66,8 @@ final class Pipeline implements AutoCloseable {
                 policy.encoding().transformation(),
                 false,
                 () -> aggregate.log,
-                SignatureCheck.NONE),
+                SignatureCheck.NONE,
+                UpdateReader.Source.PLAIN),
             MessageType.HEADER);
     checkIns =
         Harnesses.process(new ValidateCheckInsFunction(SignatureCheck.NONE), MessageType.HEADER);

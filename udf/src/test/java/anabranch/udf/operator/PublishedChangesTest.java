@@ -65,7 +65,7 @@ class PublishedChangesTest {
     assertThat(delta.change().count()).as("the larger of two").isEqualTo(1);
     assertThat(segment.stage.sealed)
         .containsExactly(
-            new Sealed(SEGMENT, 7, 5, Models.digest(new float[] {8, 4.125f}), 16, null));
+            new Sealed(SEGMENT, 7, 5, Models.digest(new float[] {8, 4.125f}), 16, null, false));
   }
 
   @Test

@@ -139,8 +139,8 @@ class SealFunctionTest {
   @Test
   void reportTellsWhenTheVersionWasOutAndHowFarTheModelMoved() throws Exception {
     draft(1, report(), 0);
-    harness.processElement2(new Sealed(0, 1, 1, digest(0, 1), 9, null), 0);
-    harness.processElement2(new Sealed(1, 1, 1, digest(1, 1), 16, null), 0);
+    harness.processElement2(new Sealed(0, 1, 1, digest(0, 1), 9, null, false), 0);
+    harness.processElement2(new Sealed(1, 1, 1, digest(1, 1), 16, null, false), 0);
 
     OutputRecord record = published().get(1);
     assertThat(record.topic()).isEqualTo(Topic.ROUNDS);
@@ -158,8 +158,8 @@ class SealFunctionTest {
     for (long sequence = 1; sequence <= 2; sequence++) {
       draft(sequence, report(), 0);
       harness.processElement2(
-          new Sealed(0, sequence, 1, digest(0, 1), 9, new Movement(1, 3, 1)), 0);
-      harness.processElement2(new Sealed(1, sequence, 1, digest(1, 1), 16, null), 0);
+          new Sealed(0, sequence, 1, digest(0, 1), 9, new Movement(1, 3, 1), false), 0);
+      harness.processElement2(new Sealed(1, sequence, 1, digest(1, 1), 16, null, false), 0);
       var snapshot = harness.snapshot(sequence, sequence);
       List<OutputRecord> published = published();
       assertThat(published)
@@ -277,7 +277,7 @@ class SealFunctionTest {
 
   private void seal(int segment, long sequence) throws Exception {
     harness.processElement2(
-        new Sealed(segment, sequence, sequence, digest(segment, sequence), 0, null), 0);
+        new Sealed(segment, sequence, sequence, digest(segment, sequence), 0, null, false), 0);
   }
 
   private static Digest digest(int segment, long sequence) {
@@ -304,6 +304,7 @@ class SealFunctionTest {
         Map.of(),
         List.of(),
         Mixing.MEAN,
+        null,
         null,
         null,
         Ledger.EMPTY,

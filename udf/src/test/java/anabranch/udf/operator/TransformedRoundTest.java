@@ -79,13 +79,13 @@ class TransformedRoundTest {
               SEGMENT,
               order++,
               new RoundTerms(
-                  new WeightedMean(), new Sgd(1), Reference.DELTA, code, Q, null, null)));
+                  new WeightedMean(), new Sgd(1), Reference.DELTA, code, Q, null, null, 0)));
       for (int client : arrival) {
         RecordId id = UpdateBuilder.id(client + 1);
         stage.payload(new SegmentPayload(id, update(code, CHANGES[client])));
         stage.order(new Order.Fold(SEGMENT, order++, id, WEIGHTS[client], 1));
       }
-      stage.order(new Order.Step(SEGMENT, order++, Mixing.MEAN));
+      stage.order(new Order.Step(SEGMENT, order++, Mixing.MEAN, null));
       stage.order(new Order.Publish(SEGMENT, order, 1, 1, 0, true, 99));
       return Models.floats(Records.decodeModelSegment(stage.published.get(0).value()).values());
     }

@@ -28,6 +28,7 @@ import anabranch.udf.message.RecordId;
 import anabranch.udf.message.type.MessageType;
 import anabranch.udf.payload.PayloadsOnHeap;
 import anabranch.udf.payload.SegmentPayload;
+import anabranch.udf.privacy.UpdateReader;
 import anabranch.udf.roster.SignatureCheck;
 import anabranch.udf.round.AggregationPolicy;
 import anabranch.udf.round.clipping.Clipping;
@@ -85,7 +86,8 @@ class ValidateUpdatesFunctionTest {
             Transformation.NONE,
             false,
             () -> log,
-            SignatureCheck.NONE),
+            SignatureCheck.NONE,
+            UpdateReader.Source.PLAIN),
         MessageType.HEADER);
   }
 

@@ -170,7 +170,8 @@ class RosterTest {
         new float[0],
         0,
         0,
-        Bytes.EMPTY);
+        Bytes.EMPTY,
+        null);
   }
 
   private static RecordId id(Topic topic) {

@@ -74,7 +74,7 @@ public final class OneSegment {
     reference = of;
     RoundTerms terms =
         new RoundTerms(
-            rule, optimizer, of, new TransformCode.Plain(), grid.unitExponent(), null, null);
+            rule, optimizer, of, new TransformCode.Plain(), grid.unitExponent(), null, null, 0);
     give(new Order.Begin(0, order++, terms));
     return this;
   }
@@ -110,7 +110,7 @@ public final class OneSegment {
 
   /** Ends the round. */
   public float[] close(Mixing mixing) {
-    give(new Order.Step(0, order++, mixing));
+    give(new Order.Step(0, order++, mixing, null));
     version++;
     give(new Order.Publish(0, order++, version, version, version - 1, true, 0));
     return published;

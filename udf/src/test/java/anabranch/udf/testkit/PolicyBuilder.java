@@ -8,6 +8,7 @@ import anabranch.udf.aggregation.optimizer.ServerOptimizer;
 import anabranch.udf.aggregation.optimizer.Sgd;
 import anabranch.udf.aggregation.rule.AggregationRule;
 import anabranch.udf.aggregation.rule.WeightedMean;
+import anabranch.udf.privacy.PrivacyPolicy;
 import anabranch.udf.round.AggregationPolicy;
 import anabranch.udf.round.CohortPolicy;
 import anabranch.udf.round.FederationPolicy;
@@ -301,6 +302,7 @@ public final class PolicyBuilder {
         signed,
         downlink,
         memory,
-        average);
+        average,
+        PrivacyPolicy.NONE);
   }
 }

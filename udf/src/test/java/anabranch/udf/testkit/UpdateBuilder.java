@@ -172,7 +172,8 @@ public final class UpdateBuilder {
         sketch,
         norm * norm,
         bufferNorm * bufferNorm,
-        Bytes.EMPTY);
+        Bytes.EMPTY,
+        null);
   }
 
   public static RecordId id(long offset) {

@@ -45,7 +45,7 @@ final class Messages {
     new Order.Fold(7, 11, ID, 600, 0.25),
     new Order.Load(1, 2, new RecordId(Topic.MODEL, 0, 5, 0), 3),
     new Order.Apply(1, 2, new RecordId(Topic.DELTAS, 0, 5, 0), 3),
-    new Order.Step(3, 4, new Mixing(2.5, 0.25, 0)),
+    new Order.Step(3, 4, new Mixing(2.5, 0.25, 0), null),
     new Order.Compare(3, 4, -5, List.of(ID, ID), 6),
     new Order.Discard(1, Long.MAX_VALUE),
     new Order.Publish(1, 2, 3, 4, 5, true, 1_700_000_000_000L),
@@ -59,7 +59,8 @@ final class Messages {
             new TransformCode.LowRankFactor(-9, 8),
             -31,
             null,
-            null)),
+            null,
+            0)),
     new Order.Begin(
         4,
         5,
@@ -70,7 +71,8 @@ final class Messages {
             new TransformCode.Plain(),
             -31,
             EncodingSettings.DENSE_F32,
-            new RoundTerms.Probe(-9, 20))),
+            new RoundTerms.Probe(-9, 20),
+            0)),
   };
 
   static final RecordHeader[] HEADERS = {
@@ -93,7 +95,8 @@ final class Messages {
         new float[] {0.25f, -1},
         2.5,
         0.5,
-        bytes(1, 2, 3)),
+        bytes(1, 2, 3),
+        null),
     new RecordHeader.Update(
         ID,
         0,
@@ -113,7 +116,8 @@ final class Messages {
         new float[0],
         0,
         0,
-        Bytes.EMPTY),
+        Bytes.EMPTY,
+        null),
     new RecordHeader.Unusable(ID, 5, "PADDING", "bits", "anna", 3, 9, bytes(0xC3)),
     new RecordHeader.Unusable(ID, 0, "UNREADABLE", "", null, 0, 0, Bytes.EMPTY),
     new RecordHeader.CheckIn(ID, UpdateBuilder.checkIn("anna", 10)),
@@ -139,12 +143,13 @@ final class Messages {
   };
 
   static final SegmentProgress[] PROGRESS = {
-    SegmentProgress.START, new SegmentProgress(5, new SegmentProgress.Tally(1234, 6, true, false)),
+    SegmentProgress.START,
+    new SegmentProgress(5, new SegmentProgress.Tally(1234, 6, true, false, true)),
   };
 
   static final Sealed[] SEALED = {
-    new Sealed(3, 4, 5, Models.manifestDigest(), 0.5, null),
-    new Sealed(3, 4, 5, Models.manifestDigest(), 0.5, new Movement(0.25, 2, 7)),
+    new Sealed(3, 4, 5, Models.manifestDigest(), 0.5, null, false),
+    new Sealed(3, 4, 5, Models.manifestDigest(), 0.5, new Movement(0.25, 2, 7), false),
   };
 
   static final OutputRecord[] PUBLICATIONS = {

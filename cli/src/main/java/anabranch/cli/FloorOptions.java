@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.cli;
+
+import anabranch.client.protection.PrivacyFloor;
+import anabranch.job.config.FederationConfig;
+import anabranch.protocol.message.Noise;
+import anabranch.protocol.message.Protection;
+import java.nio.file.Path;
+import picocli.CommandLine.Option;
+
+/** The least protection that a client accepts; what is not said is as in its own configuration. */
+final class FloorOptions {
+
+  @Option(
+      names = "--protection",
+      paramLabel = "KIND",
+      description = "sits out plans that ask for less than sealed, masked or encrypted")
+  private Protection.Kind kind;
+
+  @Option(
+      names = "--job-key",
+      paramLabel = "KEY",
+      description = "the only public key that it seals to")
+  private String jobKey;
+
+  @Option(
+      names = "--openers",
+      paramLabel = "FINGERPRINT",
+      description = "the only openers that it masks for, as they print it")
+  private String openers;
+
+  @Option(names = "--model-key", paramLabel = "FILE", description = "of an encrypted federation")
+  private Path modelKey;
+
+  @Option(
+      names = "--noise",
+      paramLabel = "BY",
+      description = "sits out plans without noise by job, clients or training")
+  private Noise.By noise;
+
+  @Option(
+      names = "--epsilon",
+      description = "that it spends at most, by its own count in its state")
+  private Double epsilon;
+
+  @Option(names = "--delta", description = "of that epsilon (default: noise.delta, or 1e-5)")
+  private Double delta;
+
+  /**
+   * @throws IllegalArgumentException if they contradict each other
+   */
+  PrivacyFloor floor(FederationConfig config) {
+    PrivacyFloor known =
+        PrivacyFloor.of(config.privacy().protection(), config.training().noise(), modelKey);
+    return new PrivacyFloor(
+        or(kind, known.kind()),
+        or(jobKey, known.jobKey()),
+        or(openers, known.openers()),
+        modelKey,
+        or(noise, known.noise()),
+        or(epsilon, known.epsilon()),
+        or(delta, known.delta() > 0 ? known.delta() : 1e-5));
+  }
+
+  private static <T> T or(T given, T otherwise) {
+    return given == null ? otherwise : given;
+  }
+}

@@ -1,0 +1,166 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.cli;
+
+import anabranch.protocol.privacy.Ciphers;
+import anabranch.protocol.privacy.ExchangeKey;
+import anabranch.protocol.privacy.ModelKey;
+import anabranch.protocol.privacy.OpenerKey;
+import java.io.IOException;
+import java.nio.file.FileAlreadyExistsException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.function.Supplier;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.ParameterException;
+import picocli.CommandLine.Parameters;
+import picocli.CommandLine.Spec;
+
+/** {@code anabranch keys}: none of its commands needs a cluster. */
+@Command(
+    name = "keys",
+    description =
+        "Makes the keys of sealed, masked and encrypted federations; see docs/privacy.md.",
+    synopsisSubcommandLabel = "COMMAND")
+final class KeysCommand {
+
+  private static final String NEW_FILE = "a new file, for its owner alone";
+
+  @Spec private CommandSpec spec;
+
+  private interface Writing {
+    void to(Path file) throws IOException;
+  }
+
+  @Command(
+      name = "new",
+      description =
+          "Makes a private key, for the job or for a client that is dealt a key, and prints the public one.")
+  void fresh(
+      @Option(names = "--out", paramLabel = "FILE", required = true, description = NEW_FILE)
+          Path out)
+      throws IOException {
+    ExchangeKey key = ExchangeKey.generate();
+    write(key::write, out);
+    say(key.publicKey().toHex());
+  }
+
+  @Command(
+      name = "openers",
+      description = {
+        "Makes a key for each opener, and prints the public ones for federation.yaml.",
+        "Who has as many as the threshold can unmask any update: the job's operator must not run it. Hand them out, and delete them here."
+      })
+  void openers(
+      @Option(
+              names = "--count",
+              paramLabel = "C",
+              defaultValue = "3",
+              description = "openers (default: 3)")
+          int count,
+      @Option(
+              names = "--threshold",
+              paramLabel = "T",
+              description = "of them that suffice (default: two thirds)")
+          Integer threshold,
+      @Option(
+              names = "--out",
+              paramLabel = "DIR",
+              required = true,
+              description = "gets opener-1.key and so on")
+          Path out)
+      throws IOException {
+    List<OpenerKey> keys =
+        sound(() -> OpenerKey.generate(count, threshold == null ? (2 * count + 2) / 3 : threshold));
+    Files.createDirectories(out);
+    for (OpenerKey key : keys) {
+      write(key::write, out.resolve("opener-%d.key".formatted(key.number())));
+    }
+    say("# clients pin them by --openers " + keys.get(0).openers().fingerprint());
+    say("protection.openers: " + keys.get(0).openers());
+  }
+
+  @Command(
+      name = "model",
+      description =
+          "For the dealer: makes the key of an encrypted federation. The job must never have it.")
+  void model(
+      @Option(
+              names = "--cipher",
+              paramLabel = "NAME",
+              defaultValue = "lwe",
+              description = "lwe (default) or paillier")
+          Ciphers cipher,
+      @Option(names = "--out", paramLabel = "FILE", required = true, description = NEW_FILE)
+          Path out)
+      throws IOException {
+    ModelKey key = ModelKey.generate(cipher);
+    write(key::write, out);
+    say("fingerprint " + key.fingerprint());
+  }
+
+  @Command(
+      name = "deal",
+      description = "For the dealer: seals that key for one client. The file may travel any way.")
+  void deal(
+      @Option(
+              names = "--model-key",
+              paramLabel = "FILE",
+              required = true,
+              description = "of 'keys model'")
+          Path model,
+      @Option(
+              names = "--to",
+              paramLabel = "KEY",
+              required = true,
+              description = "what 'keys new' printed at the client")
+          String recipient,
+      @Option(names = "--out", paramLabel = "FILE", required = true, description = "a new file")
+          Path out)
+      throws IOException {
+    if (!recipient.matches("\\p{XDigit}{64}")) {
+      throw new ParameterException(
+          spec.commandLine(), "--to takes the 64 hexadecimal digits that 'keys new' printed");
+    }
+    ModelKey key = ModelKey.read(model);
+    write(file -> key.deal(recipient, file), out);
+  }
+
+  @Command(
+      name = "accept",
+      description =
+          "For a client: takes the key out of what was dealt. Compare its fingerprint with the dealer's.")
+  void accept(
+      @Parameters(paramLabel = "DEALT", description = "of 'keys deal'") Path dealt,
+      @Option(names = "--key", paramLabel = "FILE", required = true, description = "of 'keys new'")
+          Path own,
+      @Option(names = "--out", paramLabel = "FILE", required = true, description = NEW_FILE)
+          Path out)
+      throws IOException {
+    ModelKey key = ModelKey.accept(dealt, ExchangeKey.read(own));
+    write(key::write, out);
+    say("fingerprint " + key.fingerprint());
+  }
+
+  private <T> T sound(Supplier<T> made) {
+    try {
+      return made.get();
+    } catch (IllegalArgumentException e) {
+      throw new ParameterException(spec.commandLine(), e.getMessage(), e);
+    }
+  }
+
+  private static void write(Writing key, Path file) throws IOException {
+    try {
+      key.to(file);
+    } catch (FileAlreadyExistsException e) {
+      throw new IOException(file + " is there, and no key is overwritten: choose another --out", e);
+    }
+  }
+
+  private void say(String line) {
+    spec.commandLine().getOut().println(line);
+  }
+}

@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.cli;
+
+import anabranch.client.invitation.Invitation;
+import anabranch.client.protection.Opener;
+import anabranch.client.protection.OpenerService;
+import anabranch.client.round.ParticipantSettings;
+import anabranch.job.config.ConfigException;
+import anabranch.job.config.FederationConfig;
+import anabranch.protocol.privacy.Masks;
+import anabranch.protocol.privacy.OpenerKey;
+import java.io.IOException;
+import java.io.PrintWriter;
+import java.nio.channels.FileChannel;
+import java.nio.channels.FileLock;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.Callable;
+import java.util.regex.Pattern;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.ParameterException;
+import picocli.CommandLine.Spec;
+
+/** {@code anabranch opener}. */
+@Command(
+    name = "opener",
+    sortOptions = false,
+    description = {
+      "Helps to take the masks off the sum of each round, until Ctrl-C. It sees no values, and needs the rights of a client.",
+      "Beside its key it notes what it has answered: keep that file, or make new keys."
+    })
+final class OpenerCommand implements Callable<Integer> {
+
+  private static final Pattern MEMBER =
+      Pattern.compile("^ *(\\S+)[ \\t]+([0-9a-f]{64})( +\\S+)? *$", Pattern.MULTILINE);
+
+  @Spec private CommandSpec spec;
+  @Mixin private FederationOptions options;
+
+  @Option(
+      names = "--invitation",
+      paramLabel = "FILE",
+      description = "where the federation lies, in place of --config")
+  private Path invitation;
+
+  @Option(
+      names = "--key",
+      paramLabel = "FILE",
+      required = true,
+      description = "its own of './anabranch keys openers'")
+  private Path key;
+
+  @Option(
+      names = "--members",
+      paramLabel = "FILE",
+      description =
+          "lines of a client's name and public key, as 'clients list' prints them: only sums"
+              + " of these are opened; read anew for each. Without it the job can invent clients")
+  private Path members;
+
+  @Option(
+      names = "--min-contributors",
+      paramLabel = "N",
+      defaultValue = "3",
+      description = "of a sum that it opens (default: ${DEFAULT-VALUE})")
+  private int fewest;
+
+  @Override
+  public Integer call() throws IOException, ConfigException {
+    if (fewest < Masks.FEWEST_CONTRIBUTORS) {
+      throw new ParameterException(
+          spec.commandLine(), "--min-contributors is at least 3, not " + fewest);
+    }
+    OpenerKey own = OpenerKey.read(key);
+    ParticipantSettings where =
+        invitation == null ? configured() : Invitation.read(invitation).settings();
+    PrintWriter out = spec.commandLine().getOut();
+    Path notes = Path.of(key.toRealPath() + ".answered");
+    try (FileChannel channel =
+            FileChannel.open(
+                Path.of(notes + ".lock"), StandardOpenOption.CREATE, StandardOpenOption.WRITE);
+        FileLock lock = channel.tryLock()) {
+      if (lock == null) {
+        throw new IllegalStateException(
+            "another opener runs with %s, and two could answer for two sums: end that one"
+                .formatted(key));
+      }
+      if (members != null) {
+        out.printf("%d members%n", members().size());
+      }
+      Opener opener = new Opener(own, fewest, members == null ? null : this::members, notes);
+      out.printf(
+          "opener %d of %s%s%n",
+          own.number(),
+          own.openers().fingerprint(),
+          members == null ? "; without --members it believes the job who the clients are" : "");
+      new OpenerService(opener, where.connection(), where.topics(), out::println).run();
+    }
+    return 0;
+  }
+
+  private ParticipantSettings configured() throws ConfigException {
+    FederationConfig config = options.load();
+    return ParticipantSettings.of(config.topics(), FederationOptions.connection(config), "opener");
+  }
+
+  /** Lines with a time of revocation do not match. */
+  private Map<String, String> members() {
+    Map<String, String> keys = new HashMap<>();
+    try {
+      MEMBER
+          .matcher(Files.readString(members))
+          .results()
+          .forEach(line -> keys.put(line.group(1), line.group(2)));
+    } catch (IOException e) {
+      throw new IllegalArgumentException("--members %s cannot be read".formatted(members), e);
+    }
+    if (keys.size() < fewest || Set.copyOf(keys.values()).size() < keys.size()) {
+      throw new IllegalArgumentException(
+          "%s needs at least %d lines of a name and a key, each key once; it has %d"
+              .formatted(members, fewest, keys.size()));
+    }
+    return keys;
+  }
+}

@@ -1,0 +1,150 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.client.protection;
+
+import anabranch.protocol.Bytes;
+import anabranch.protocol.avro.Records;
+import anabranch.protocol.codec.Hidden;
+import anabranch.protocol.codec.Reference;
+import anabranch.protocol.codec.SegmentUpdate;
+import anabranch.protocol.codec.TransformCode;
+import anabranch.protocol.message.Announcement;
+import anabranch.protocol.message.ClientUpdate;
+import anabranch.protocol.message.Noise;
+import anabranch.protocol.message.Plan;
+import anabranch.protocol.message.Ticket;
+import anabranch.protocol.model.ModelManifest;
+import anabranch.protocol.model.Role;
+import anabranch.protocol.model.Segment;
+import anabranch.protocol.privacy.Masks;
+import anabranch.protocol.privacy.OpenerKey;
+import anabranch.protocol.privacy.Positions;
+import anabranch.protocol.privacy.Tickets;
+import java.nio.file.Path;
+import java.util.HashMap;
+import java.util.HexFormat;
+import java.util.List;
+import java.util.Map;
+import java.util.function.Supplier;
+
+/**
+ * One of the parties who together take the masks off a round's sum. It sees public keys alone. Its
+ * refusals, and not the job's promises, are what protects clients. Not safe for several threads.
+ */
+public final class Opener {
+
+  private final OpenerKey key;
+  private final int fewest;
+  private final Supplier<Map<String, String>> members;
+  private final Journal journal;
+
+  /** What it was asked, by plan id. */
+  private final Map<Long, String> answered = new HashMap<>();
+
+  /**
+   * @param fewest contributors of a sum that it opens, at least 3
+   * @param members public keys of the clients that it knows, in hexadecimal by id; null to believe
+   *     the job, which can then invent clients
+   * @param notes file with the sums that it has opened, null to keep them in memory. Who loses it
+   *     needs new keys
+   */
+  public Opener(OpenerKey key, int fewest, Supplier<Map<String, String>> members, Path notes) {
+    if (fewest < Masks.FEWEST_CONTRIBUTORS) {
+      throw new IllegalArgumentException("a sum has at least 3 contributors, not " + fewest);
+    }
+    this.key = key;
+    this.fewest = fewest;
+    this.members = members;
+    this.journal = new Journal(notes);
+    journal.read().stream()
+        .map(line -> line.split(" "))
+        .forEach(note -> answered.put(Long.valueOf(note[0]), note[1]));
+  }
+
+  /**
+   * The records of its answer to an announcement that asks for one.
+   *
+   * @throws Refused if the answer could show more of this round than one sum of enough real clients
+   */
+  public List<byte[]> answer(Announcement asking, ModelManifest manifest) {
+    Plan plan = asking.plan();
+    Refused.unless(
+        plan != null && key.openers().equals(plan.protectionOrPlain().openers()),
+        "the plan names other openers than %s",
+        key.openers().fingerprint());
+    byte[] context = Masks.context(asking);
+    requireContributors(asking, context);
+    String question = HexFormat.of().formatHex(context) + Tickets.digest(asking.opening()).toHex();
+    Refused.unless(
+        answered.getOrDefault(plan.planId(), question).equals(question),
+        "another sum was opened for this plan, and the two would show their difference");
+    List<Map<Integer, byte[]>> seeds =
+        asking.opening().stream().map(ticket -> key.seeds(ticket.maskKey(), context)).toList();
+    if (!answered.containsKey(plan.planId())) {
+      journal.append(plan.planId() + " " + question);
+      answered.put(plan.planId(), question);
+    }
+    List<SegmentUpdate> segments =
+        plan.assignment().trainBlocks().stream()
+            .flatMap(block -> manifest.segmentsOf(block).stream())
+            .map(segment -> share(plan, manifest, segment, seeds))
+            .toList();
+    ClientUpdate head =
+        new ClientUpdate(
+            "opener-" + key.number(),
+            Tickets.session(asking.opening()),
+            plan.planId(),
+            plan.round(),
+            0,
+            1,
+            1,
+            Map.of(),
+            List.of());
+    return ProtectedUpdate.sealed(asking.federation(), plan.protection(), head, segments)
+        .map(key::sign)
+        .map(Records::encode)
+        .toList();
+  }
+
+  private void requireContributors(Announcement asking, byte[] context) {
+    List<Ticket> tickets = asking.opening();
+    Noise noise = asking.plan().training().noise();
+    int least = Math.max(fewest, noise == null ? 0 : noise.honest());
+    Refused.unless(
+        tickets.size() >= least,
+        "the sum has %d contributors, and none of fewer than %d is opened",
+        tickets.size(),
+        least);
+    Refused.unless(
+        tickets.stream().map(Ticket::clientId).distinct().count() == tickets.size(),
+        "a client is in the sum twice");
+    Map<String, String> known = members == null ? null : members.get();
+    for (Ticket ticket : tickets) {
+      Refused.unless(
+          known == null
+              || Tickets.signer(ticket, context)
+                  .filter(signer -> signer.equals(known.get(ticket.clientId())))
+                  .isPresent(),
+          "no member's key has signed for '%s' in this round",
+          ticket.clientId());
+    }
+  }
+
+  private SegmentUpdate share(
+      Plan plan, ModelManifest manifest, Segment segment, List<Map<Integer, byte[]>> seeds) {
+    Positions positions = Positions.of(manifest, segment, plan.encoding(), plan.seed());
+    int bits = plan.protection().bits();
+    long[] share =
+        key.share(new Masks(bits), seeds, plan.planId(), segment.index(), positions.count());
+    boolean buffer = segment.role() == Role.BUFFER;
+    return new SegmentUpdate(
+        segment.index(),
+        buffer ? Reference.WEIGHTS : Reference.DELTA,
+        share.length,
+        positions.code(),
+        Bytes.EMPTY,
+        new Hidden(),
+        Hidden.pack(share, bits),
+        buffer ? new TransformCode.Plain() : plan.encoding().transformation().code(plan.seed()),
+        1);
+  }
+}

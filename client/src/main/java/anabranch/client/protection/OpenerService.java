@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.client.protection;
+
+import anabranch.client.topic.AnnouncementReader;
+import anabranch.client.topic.KafkaConnection;
+import anabranch.client.topic.ModelCache;
+import anabranch.client.topic.ModelIncompleteException;
+import anabranch.protocol.Topics;
+import anabranch.protocol.avro.UnreadableRecordException;
+import anabranch.protocol.message.Announcement;
+import anabranch.protocol.privacy.OpenerKey;
+import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.ExecutionException;
+import java.util.function.Consumer;
+import org.apache.kafka.clients.producer.KafkaProducer;
+import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.common.KafkaException;
+import org.apache.kafka.common.errors.AuthenticationException;
+import org.apache.kafka.common.errors.AuthorizationException;
+import org.apache.kafka.common.errors.InterruptException;
+
+/**
+ * An opener that follows a federation's plans, with the rights of a client.
+ *
+ * @param log is told of every answer, refusal and trouble
+ */
+public record OpenerService(
+    Opener opener, KafkaConnection connection, Topics topics, Consumer<String> log)
+    implements Runnable {
+
+  private static final Duration POLL = Duration.ofMillis(500);
+  private static final Duration PAUSE = Duration.ofSeconds(2);
+
+  /**
+   * Answers until it is interrupted; while the cluster is away it tries again.
+   *
+   * @throws KafkaException if the cluster does not let it in
+   */
+  @Override
+  public void run() {
+    try {
+      while (true) {
+        try {
+          follow();
+        } catch (AuthenticationException | AuthorizationException | InterruptException e) {
+          throw e;
+        } catch (KafkaException | ModelIncompleteException | UnreadableRecordException e) {
+          log.accept("trying again: " + e.getMessage());
+          Thread.sleep(PAUSE.toMillis());
+        }
+      }
+    } catch (InterruptedException | InterruptException e) {
+      Thread.currentThread().interrupt();
+    }
+  }
+
+  private void follow() throws InterruptedException {
+    try (AnnouncementReader plans = new AnnouncementReader(connection, topics);
+        ModelCache model = new ModelCache(connection, topics);
+        KafkaProducer<byte[], byte[]> producer = connection.openProducer()) {
+      try {
+        while (true) {
+          List<Announcement> news = plans.poll(POLL);
+          if (!news.isEmpty() && !news.get(news.size() - 1).opening().isEmpty()) {
+            answer(news.get(news.size() - 1), model, producer);
+          }
+        }
+      } catch (InterruptException e) {
+        // It leaves the thread interrupted, and nothing can be closed cleanly so.
+        Thread.interrupted();
+        throw new InterruptedException(e.getMessage());
+      }
+    }
+  }
+
+  private void answer(Announcement asking, ModelCache model, KafkaProducer<byte[], byte[]> producer)
+      throws InterruptedException {
+    byte[] recordKey = OpenerKey.RECORD_KEY.getBytes(StandardCharsets.US_ASCII);
+    try {
+      for (byte[] part : opener.answer(asking, model.manifest(asking))) {
+        producer.send(new ProducerRecord<>(topics.updates(), recordKey, part)).get();
+      }
+      log.accept(
+          "round %d: answered for %d clients"
+              .formatted(asking.plan().round(), asking.opening().size()));
+    } catch (Refused | IllegalArgumentException e) {
+      log.accept("announcement %d is refused: %s".formatted(asking.sequence(), e.getMessage()));
+    } catch (ExecutionException e) {
+      throw e.getCause() instanceof KafkaException cause ? cause : new KafkaException(e.getCause());
+    }
+  }
+}

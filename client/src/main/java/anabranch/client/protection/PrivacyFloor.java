@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.client.protection;
+
+import anabranch.protocol.message.Noise;
+import anabranch.protocol.message.Plan;
+import anabranch.protocol.message.Protection;
+import java.nio.file.Path;
+import java.util.Locale;
+
+/**
+ * The least that a client accepts, whatever a plan says. Keys that come over Kafka alone protect
+ * from nobody who can write there.
+ *
+ * @param kind of protection
+ * @param jobKey public, in hexadecimal, the only one that it seals to; null for any
+ * @param openers fingerprint of the only ones that it masks for; null for any
+ * @param modelKey file with the key of an encrypted federation; else null
+ * @param noise who has to add noise; null if nobody has to
+ * @param epsilon that it spends at most, by its own count; 0 for no limit
+ * @param delta δ of that ε
+ */
+public record PrivacyFloor(
+    Protection.Kind kind,
+    String jobKey,
+    String openers,
+    Path modelKey,
+    Noise.By noise,
+    double epsilon,
+    double delta) {
+
+  /** Does what plans ask for. */
+  public static final PrivacyFloor NONE = of(Protection.PLAIN, null, null);
+
+  public PrivacyFloor {
+    if (!(epsilon >= 0 && delta >= 0 && delta < 1)
+        || epsilon > 0 && (noise == null || delta == 0)) {
+      throw new IllegalArgumentException(
+          "a budget takes an ε above 0, a δ between 0 and 1, and who adds the noise");
+    }
+    if (jobKey != null && !kind.seals() || openers != null && kind != Protection.Kind.MASKED) {
+      throw new IllegalArgumentException(
+          "the job's key is for protection sealed or masked, openers are for masked; it is "
+              + kind.keyword());
+    }
+  }
+
+  /**
+   * No less than a configuration says that the client has seen itself.
+   *
+   * @param noise null for none
+   */
+  public static PrivacyFloor of(Protection protection, Noise noise, Path modelKey) {
+    return new PrivacyFloor(
+        protection.kind(),
+        protection.kind().seals() ? protection.jobKey() : null,
+        protection.openers() == null ? null : protection.openers().fingerprint(),
+        modelKey,
+        noise == null ? null : noise.by(),
+        noise == null ? 0 : noise.epsilon(),
+        noise == null ? 0 : noise.delta());
+  }
+
+  /**
+   * @throws Refused if the plan protects less
+   */
+  void require(Plan plan) {
+    Protection asked = plan.protectionOrPlain();
+    Noise added = plan.training().noise();
+    Refused.unless(
+        asked.kind().compareTo(kind) >= 0,
+        "the plan asks for %s updates, and this client sends no less than %s ones",
+        asked.kind().keyword(),
+        kind.keyword());
+    Refused.unless(
+        (modelKey != null) == (asked.kind() == Protection.Kind.ENCRYPTED),
+        "the plan asks for %s updates, and this client has %s key of the model",
+        asked.kind().keyword(),
+        modelKey == null ? "no" : "a");
+    Refused.unless(
+        jobKey == null || jobKey.equalsIgnoreCase(asked.jobKey()),
+        "the plan has another key of the job than %s",
+        jobKey);
+    Refused.unless(
+        openers == null
+            || asked.openers() != null && openers.equalsIgnoreCase(asked.openers().fingerprint()),
+        "the plan has other openers than %s",
+        openers);
+    Refused.unless(
+        noise == null || added != null && added.by() == noise,
+        "the plan has no noise by %s",
+        String.valueOf(noise).toLowerCase(Locale.ROOT));
+  }
+}

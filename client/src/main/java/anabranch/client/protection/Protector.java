@@ -1,0 +1,162 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.client.protection;
+
+import anabranch.client.train.TrainingResult;
+import anabranch.protocol.codec.Sparsification;
+import anabranch.protocol.message.Announcement;
+import anabranch.protocol.message.ClientUpdate;
+import anabranch.protocol.message.InnovationTerms;
+import anabranch.protocol.message.Noise;
+import anabranch.protocol.message.Plan;
+import anabranch.protocol.model.ModelManifest;
+import anabranch.protocol.privacy.ModelKey;
+import anabranch.protocol.privacy.PrivacyLoss;
+import anabranch.protocol.signature.ClientKey;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.file.Path;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.Set;
+import java.util.stream.Stream;
+
+/**
+ * Holds plans against a client's floor, and counts what the client has released: that count is the
+ * one that protects it.
+ */
+public final class Protector {
+
+  /** What is computed from a noised update tells no more than that does. */
+  private static final Set<String> HARMLESS_METRICS =
+      Set.of(Noise.STEPS, InnovationTerms.NORM, InnovationTerms.PRODUCT, InnovationTerms.SQUARE);
+
+  /** Far below it, squares vanish in float32 and nothing is clipped. */
+  private static final double LEAST_CLIP = 1e-3;
+
+  /** So many releases, in each of which a record is by this chance. */
+  private record Release(double chance, double multiplier, double count) {
+
+    static Release parse(String line) {
+      double[] numbers = Stream.of(line.split(" ")).mapToDouble(Double::parseDouble).toArray();
+      return new Release(numbers[0], numbers[1], numbers[2]);
+    }
+
+    PrivacyLoss loss() {
+      return PrivacyLoss.ofStep(chance, multiplier).times(count);
+    }
+
+    @Override
+    public String toString() {
+      return chance + " " + multiplier + " " + count;
+    }
+  }
+
+  private final PrivacyFloor floor;
+  private final ClientKey signer;
+  private final ModelKey modelKey;
+  private final Journal journal;
+  private PrivacyLoss spent;
+
+  /**
+   * @param signer null where the client has no key
+   * @param state folder in which releases are counted; null to count them in memory
+   * @throws UncheckedIOException if the model's key or the count cannot be read
+   */
+  public Protector(PrivacyFloor floor, ClientKey signer, Path state) {
+    this.floor = floor;
+    this.signer = signer;
+    try {
+      this.modelKey = ModelKey.read(floor.modelKey());
+    } catch (IOException e) {
+      throw new UncheckedIOException(e.getMessage(), e);
+    }
+    this.journal = new Journal(state == null ? null : state.resolve("releases"));
+    this.spent =
+        journal.read().stream()
+            .map(Release::parse)
+            .map(Release::loss)
+            .reduce(PrivacyLoss.NONE, PrivacyLoss::plus);
+  }
+
+  public ModelKey modelKey() {
+    return modelKey;
+  }
+
+  /**
+   * Looks at a plan before anything is trained, so that a refusal tells nothing of the data.
+   *
+   * @param samples that the client trains on
+   * @throws Refused if it protects too little, or the budget has no room for it
+   */
+  public void admit(Plan plan, long samples) {
+    floor.require(plan);
+    Noise noise = plan.training().noise();
+    if (plan.protectionOrPlain().needsCommonPositions(noise)) {
+      Sparsification.Index index = plan.encoding().sparsification().index();
+      Refused.unless(
+          (index == Sparsification.Index.DENSE || index == Sparsification.Index.SEEDED)
+              && InnovationTerms.of(plan.training()).isEmpty(),
+          "the plan has the data choose what is sent");
+      // A job could make one client's residual its whole update, and have that sent beside zeros.
+      Refused.unless(!plan.encoding().errorFeedback(), "the plan has error feedback");
+    }
+    if (noise != null) {
+      Refused.unless(
+          noise.by() == Noise.By.JOB || noise.clip() >= LEAST_CLIP,
+          "the plan's clip is below %s",
+          LEAST_CLIP);
+      Refused.unless(
+          !noise.protectsClients()
+              || !plan.protectionOrPlain().kind().hides()
+              || plan.maxSamples() == 1,
+          "the plan weighs clients, and the noise of light ones hides no heavy one");
+      PrivacyLoss after =
+          spent.plus(release(plan, samples, plan.training().stepsOf(samples)).loss());
+      Refused.unless(
+          after.isWithin(floor.epsilon(), floor.delta()),
+          "this round would take the client beyond its ε of %s",
+          floor.epsilon());
+    }
+  }
+
+  private Release release(Plan plan, long samples, double steps) {
+    Noise noise = plan.training().noise();
+    if (!noise.protectsClients()) {
+      return new Release((double) plan.training().batchSize() / samples, noise.multiplier(), steps);
+    }
+    // The noise of others counts only where openers that it knows see to it that they are there.
+    boolean hidden = floor.openers() != null;
+    return new Release(1, noise.multiplier() / Math.sqrt(hidden ? 1 : noise.honest()), 1);
+  }
+
+  /**
+   * Counts a training that is about to be sent.
+   *
+   * @return the same without metrics that the noise does not cover
+   * @throws Refused if the trainer was to add noise and does not say that it has
+   */
+  public TrainingResult release(Plan plan, long samples, TrainingResult trained) {
+    Noise noise = plan.training().noise();
+    if (noise == null) {
+      return trained;
+    }
+    double steps = trained.metrics().getOrDefault(Noise.STEPS, 0.0);
+    Refused.unless(
+        noise.protectsClients() || steps >= 1 && steps <= plan.training().stepsOf(samples),
+        "the plan asks for noise inside training, and the trainer does not report from 1 to as many %s as it has steps",
+        Noise.STEPS);
+    Release release = release(plan, samples, steps);
+    journal.append(release.toString());
+    spent = spent.plus(release.loss());
+    Map<String, Double> metrics = new HashMap<>(trained.metrics());
+    metrics
+        .keySet()
+        .removeIf(name -> noise.by() != Noise.By.JOB && !HARMLESS_METRICS.contains(name));
+    return new TrainingResult(trained.blocks(), trained.samples(), metrics);
+  }
+
+  /** Begins an update for the plan of an announcement, with secrets of its own. */
+  public ProtectedUpdate begin(Announcement open, ModelManifest manifest, ClientUpdate head) {
+    return new ProtectedUpdate(open, manifest, head, signer, modelKey);
+  }
+}

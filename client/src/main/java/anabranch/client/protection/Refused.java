@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.client.protection;
+
+import java.util.Locale;
+
+/** What a plan asks for would tell more than is allowed; nothing has been sent. */
+public final class Refused extends RuntimeException {
+
+  private static final long serialVersionUID = 1;
+
+  private Refused(String message) {
+    super(message);
+  }
+
+  static void unless(boolean allowed, String reason, Object... arguments) {
+    if (!allowed) {
+      throw new Refused(String.format(Locale.ROOT, reason, arguments));
+    }
+  }
+}

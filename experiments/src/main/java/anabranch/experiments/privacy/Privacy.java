@@ -1,0 +1,322 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.experiments.privacy;
+
+import anabranch.experiments.Cell;
+import anabranch.experiments.ConfiguredMethods;
+import anabranch.experiments.CurvePlot;
+import anabranch.experiments.ExecutionMode;
+import anabranch.experiments.Experiment;
+import anabranch.experiments.FleetWorkload;
+import anabranch.experiments.Hyperparameters;
+import anabranch.experiments.Measurement;
+import anabranch.experiments.Page;
+import anabranch.experiments.Run;
+import anabranch.experiments.Runs;
+import anabranch.experiments.Scale;
+import anabranch.experiments.Settings;
+import anabranch.experiments.ValidationSplit;
+import anabranch.experiments.Workload;
+import anabranch.experiments.federation.CompletedRound;
+import anabranch.local.LocalKeys;
+import anabranch.protocol.message.Protection;
+import anabranch.protocol.message.TrainingSettings;
+import anabranch.protocol.model.ModelManifest;
+import anabranch.protocol.privacy.Ciphers;
+import anabranch.protocol.privacy.PrivacyLoss;
+import anabranch.training.data.DatasetCatalog;
+import anabranch.training.data.FederatedDataset;
+import anabranch.training.data.LocalData;
+import anabranch.training.fleet.FleetClient;
+import anabranch.training.model.ModelChoice;
+import anabranch.training.torch.TorchEvaluator;
+import anabranch.training.torch.TorchTrainer;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.stream.Stream;
+
+/** Each protection and each kind of noise beside the plain run of the same clients. */
+public final class Privacy extends Experiment<Privacy.PrivacySettings> {
+
+  /**
+   * All that the result of a run depends on, but for its noise, which is secret.
+   *
+   * @param configuration keys of {@code federation.yaml}, each {@code key=value}
+   */
+  public record PrivacySettings(
+      String method,
+      List<String> configuration,
+      String scenario,
+      long seed,
+      int rounds,
+      double learningRate,
+      ExecutionMode where)
+      implements Settings {
+
+    @Override
+    public boolean isMeasured(long round) {
+      return counts(round);
+    }
+  }
+
+  /**
+   * Who trains together.
+   *
+   * @param share of the table's rounds
+   * @param keys that all its methods have
+   */
+  private record Scenario(
+      String name,
+      int clients,
+      String partition,
+      double share,
+      List<String> keys,
+      List<String> methods) {}
+
+  private static final String PLAIN = "plain";
+  private static final String HOSPITALS = "six hospitals";
+  private static final String EPSILON = "epsilon";
+  private static final String KIND = "protection.kind=";
+  private static final String MASKED = KIND + "masked";
+  private static final String INSIDE = "noise.by=training";
+
+  private static final ConfiguredMethods METHODS =
+      new ConfiguredMethods()
+          .with(PLAIN)
+          .with("sealed", KIND + "sealed")
+          .with("masked", MASKED)
+          .with("safer", MASKED, "privacy.preset=safer")
+          .with("encrypted", KIND + "encrypted")
+          .with("masked-sixth", MASKED, "encoding.preset=subsample(1/6)", "protection.bits=14")
+          .with(
+              "noise-by-job",
+              "noise.by=job",
+              "noise.multiplier=2",
+              "noise.clip=0.5",
+              "noise.epsilon=8")
+          .with("records-8", INSIDE, "noise.epsilon=8")
+          .with("records-5", INSIDE, "noise.epsilon=5", "noise.clip=4")
+          .with("records-3", INSIDE, "noise.epsilon=3");
+
+  private static final List<Scenario> SCENARIOS =
+      List.of(
+          new Scenario(
+              "twenty clients",
+              20,
+              "dirichlet(0.5)",
+              1,
+              List.of("cohort.size=10"),
+              List.of(PLAIN, "sealed", "masked", "safer", "encrypted")),
+          new Scenario(
+              HOSPITALS,
+              6,
+              "natural",
+              0.3,
+              List.of("cohort.size=6", "training.batch-size=64", "training.momentum=0.9"),
+              List.of(PLAIN, "masked-sixth", "records-8", "records-3")),
+          new Scenario(
+              "ten silos",
+              10,
+              "iid",
+              0.75,
+              List.of("cohort.size=10", "training.batch-size=50"),
+              List.of(PLAIN, "records-5")),
+          new Scenario(
+              "a thousand clients",
+              1000,
+              "iid",
+              1,
+              List.of("cohort.size=250", "training.steps=5", "training.batch-size=12"),
+              List.of(PLAIN, "noise-by-job")));
+
+  public Privacy() {
+    super(
+        "privacy",
+        "What privacy costs",
+        "Trains with sealed, masked and encrypted updates, and with noise. All runs take half an hour.",
+        PrivacySettings.class,
+        new Scale(40, Scale.SHIPPED_SAMPLES),
+        new Scale(10, Scale.SHIPPED_SAMPLES),
+        Hyperparameters.Grid.untuned(0.05));
+  }
+
+  private static Scenario scenario(String name) {
+    return SCENARIOS.stream()
+        .filter(each -> each.name().equals(name))
+        .findFirst()
+        .orElseThrow(
+            () ->
+                new IllegalArgumentException(
+                    "there is no scenario '%s', only %s"
+                        .formatted(name, SCENARIOS.stream().map(Scenario::name).toList())));
+  }
+
+  @Override
+  public List<Cell> cells() {
+    List<Cell> cells = new ArrayList<>();
+    for (long seed : Cell.CLAIM_SEEDS.subList(0, 3)) {
+      SCENARIOS.forEach(
+          scenario ->
+              scenario
+                  .methods()
+                  .forEach(method -> cells.add(new Cell(method, scenario.name(), seed))));
+    }
+    return cells;
+  }
+
+  @Override
+  public List<Cell> quickCells() {
+    return cells().subList(0, SCENARIOS.get(0).methods().size());
+  }
+
+  @Override
+  public PrivacySettings settings(
+      Cell cell, Hyperparameters knobs, Scale scale, ExecutionMode where) {
+    Scenario scenario = scenario(cell.scenario());
+    List<String> keys =
+        Stream.concat(scenario.keys().stream(), METHODS.keys(cell.method()).stream()).toList();
+    return new PrivacySettings(
+        cell.method(),
+        keys,
+        cell.scenario(),
+        cell.seed(),
+        (int) Math.ceil(scenario.share() * scale.rounds()),
+        knobs.learningRate(),
+        where);
+  }
+
+  @Override
+  public Workload workload(PrivacySettings settings, FederatedDataset images) throws IOException {
+    Scenario scenario = scenario(settings.scenario());
+    FederatedDataset data =
+        scenario.name().equals(HOSPITALS) ? DatasetCatalog.HOSPITAL.open(Optional.empty()) : images;
+    List<LocalData> shares =
+        ValidationSplit.of(data, 1, settings.seed())
+            .shares(scenario.partition(), scenario.clients(), settings.seed());
+    LocalKeys secrets = secrets(settings);
+    List<String> keys = new ArrayList<>(settings.configuration());
+    keys.addAll(secrets.settings());
+    keys.add("cohort.min-available=" + scenario.clients());
+    if (keys.contains(INSIDE)) {
+      TrainingSettings training =
+          Measurement.config(settings, keys, ExecutionMode.NO_BROKER).training();
+      List<Integer> samples = shares.stream().map(share -> share.train().size()).toList();
+      keys.add(
+          "noise.multiplier="
+              + PrivacyLoss.multiplierOfTraining(
+                  training, samples, settings.rounds(), training.noise().epsilon()));
+    }
+    return new FleetWorkload(
+        ModelChoice.of(data, "mlp", Map.of()),
+        FleetClient.sharing(new TorchTrainer(), shares),
+        data.test(),
+        keys) {
+      @Override
+      public LocalKeys keys() {
+        return secrets;
+      }
+
+      @Override
+      public double accuracy(ModelManifest manifest, Map<Integer, float[]> weights) {
+        return new TorchEvaluator().evaluate(manifest, weights, measured()).score();
+      }
+
+      @Override
+      public Map<String, Double> observe(CompletedRound round, boolean measured) {
+        return round.report().epsilon() == null
+            ? Map.of()
+            : Map.of(EPSILON, round.report().epsilon());
+      }
+
+      @Override
+      public Map<String, Double> figures(List<Run.Point> points) {
+        return points.get(points.size() - 1).figures();
+      }
+    };
+  }
+
+  private static LocalKeys secrets(PrivacySettings settings) throws IOException {
+    Protection.Kind kind =
+        Stream.of(Protection.Kind.values())
+            .filter(each -> settings.configuration().contains(KIND + each.keyword()))
+            .findFirst()
+            .orElse(Protection.Kind.PLAIN);
+    Path folder = Files.createTempDirectory("anabranch-keys");
+    LocalKeys keys = LocalKeys.generate(kind, Ciphers.LWE, folder);
+    try (Stream<Path> files = Files.walk(folder)) {
+      files.forEach(file -> file.toFile().deleteOnExit());
+    }
+    return keys;
+  }
+
+  @Override
+  public List<String> columns() {
+    return List.of(
+        "method", "scenario", "seed", "accuracy", EPSILON, "uplinkBytes", "downlinkBytes");
+  }
+
+  @Override
+  public Optional<String> conclusion(Runs<PrivacySettings> runs) {
+    List<Double> masked = runs.differences("masked", PLAIN, SCENARIOS.get(0).name());
+    List<Double> encrypted = runs.differences("encrypted", PLAIN, SCENARIOS.get(0).name());
+    return masked.isEmpty() || encrypted.isEmpty()
+        ? Optional.empty()
+        : Optional.of(
+            Page.format(
+                "Masks change the accuracy by %s points and encryption by %s; fewer positions and noise cost more.",
+                Page.plusMinus("%+.2f", masked), Page.plusMinus("%+.2f", encrypted)));
+  }
+
+  @Override
+  public void write(Page page, Runs<PrivacySettings> runs, Map<String, CurvePlot> plots) {
+    page.header("who", "`federation.yaml`", "seeds", "accuracy", "beside plain", "ε", "up", "down");
+    for (String scenario : runs.scenarios()) {
+      var plain = runs.of(PLAIN, scenario).values();
+      for (String method : plain.isEmpty() ? List.<String>of() : runs.methods(scenario)) {
+        var row = runs.of(method, scenario);
+        Double epsilon = row.firstEntry().getValue().figures().get(EPSILON);
+        page.line(
+            "| %s | %s | %d | %s | %s | %s | %.3f | %.3f |",
+            scenario,
+            method.equals(PLAIN) ? PLAIN : ConfiguredMethods.cell(METHODS.keys(method)),
+            row.size(),
+            Page.plusMinus("%.2f", Runs.accuracies(row)),
+            method.equals(PLAIN)
+                ? Page.NOTHING
+                : Page.bounded(runs.differences(method, PLAIN, scenario)),
+            epsilon == null ? Page.NOTHING : Page.format("%.2f", epsilon),
+            Runs.mean(row.values(), Run::uplinkBytes) / Runs.mean(plain, Run::uplinkBytes),
+            Runs.downlinkBytes(row.values()) / Runs.downlinkBytes(plain));
+      }
+    }
+    page.line(
+        """
+
+        ```
+        ./anabranch experiment privacy
+        ```
+
+        Accuracy in percent of Fashion-MNIST's 10,000 test images, of the hospitals the AUC, over the last tenth of the rounds;
+        ± is the standard deviation over seeds, and in parentheses stands what a paired difference is above with 95 %%
+        confidence. Bytes are those of the clients as Kafka stores them, as a share of the plain run's; each opener sends as
+        much as one client. ε is that of the most used client at δ = 10⁻⁵, with `noise.by: training` of one of its records; the
+        multiplier is then the least that the budget allows. Noise is secret, so a run with it is never the same twice. Nothing is
+        tuned: the network is `mlp` (50,890 parameters on images), the learning rate %s.
+        """,
+        grid().usual().learningRate());
+    for (Scenario scenario : SCENARIOS) {
+      page.line(
+          "- %s: `%s`, %.0f rounds, %s",
+          scenario.name(),
+          scenario.partition(),
+          Math.ceil(scenario.share() * runs.scale().rounds()),
+          ConfiguredMethods.cell(scenario.keys()));
+    }
+    page.space();
+    runs.tellTwins(page);
+  }
+}

@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.job.config;
+
+import anabranch.protocol.message.Noise;
+import anabranch.protocol.message.Protection;
+import anabranch.udf.round.trigger.RoundTrigger;
+import java.util.Map;
+import java.util.Optional;
+import java.util.TreeMap;
+
+/** What keys are that nobody has set, under a preset, a protection or noise. */
+final class PrivacyDefaults {
+
+  /** Published systems; {@code docs/privacy.md} says where each leaves its paper. */
+  enum Preset {
+    AONO("protection.kind=encrypted", "round.trigger=fedbuff(3)", "round.quorum=2"),
+    SAFER("protection.kind=masked", "encoding.preset=subsample(0.1)", "protection.bits=12"),
+    FEDOPT_ASAD(
+        "protection.kind=masked",
+        "encoding.preset=subsample(0.1)",
+        "noise.by=clients",
+        "noise.honest=3",
+        "model.max-exponent.parameters=4"),
+    ESMFL("protection.kind=sealed", "encoding.preset=top-k(0.1)");
+
+    private final String[] keys;
+
+    Preset(String... keys) {
+      this.keys = keys;
+    }
+  }
+
+  private final Map<String, ConfigEntry> entries;
+
+  private PrivacyDefaults(Map<String, ConfigEntry> given) {
+    entries = new TreeMap<>(given);
+  }
+
+  /** What was given, and what follows from it; each of these has its cause as its origin. */
+  static Map<String, ConfigEntry> complete(Map<String, ConfigEntry> given) {
+    PrivacyDefaults all = new PrivacyDefaults(given);
+    for (Preset preset : Preset.values()) {
+      all.where(PrivacyKeys.PRESET, Optional.of(preset), preset.keys);
+    }
+    Double clip = all.value(PrivacyKeys.CLIP);
+    all.where(
+        PrivacyKeys.NOISE_BY,
+        Optional.of(Noise.By.JOB),
+        "aggregation.clipping=norm(%s)".formatted(clip == null ? 1 : clip),
+        "training.memory=whole");
+    all.where(PrivacyKeys.NOISE_BY, Optional.of(Noise.By.CLIENTS), "training.memory=whole");
+    all.where(
+        PrivacyKeys.KIND,
+        Protection.Kind.MASKED,
+        "protection.bits=28",
+        "model.max-exponent.parameters=0",
+        "model.max-exponent.buffers=6",
+        "aggregation.clipping=none",
+        "training.memory=whole");
+    all.where(
+        PrivacyKeys.KIND,
+        Protection.Kind.ENCRYPTED,
+        "model.max-exponent.parameters=3",
+        "aggregation.clipping=none",
+        "training.memory=whole");
+    RoundTrigger trigger = all.value(RoundKeys.ROUND_TRIGGER);
+    if (trigger != null && trigger.mostStaleness() > 0) {
+      all.where(PrivacyKeys.KIND, Protection.Kind.ENCRYPTED, "round.staleness.discount=constant");
+    }
+    return all.entries;
+  }
+
+  private <T> void where(ConfigKey<T> cause, T value, String... keys) {
+    if (value.equals(value(cause))) {
+      for (String key : keys) {
+        String[] parts = key.split("=", 2);
+        entries.putIfAbsent(parts[0], new ConfigEntry(parts[0], parts[1], "by " + cause.path()));
+      }
+    }
+  }
+
+  /** Null if it is not given, or not sound, which is told later. */
+  private <T> T value(ConfigKey<T> key) {
+    ConfigEntry entry = entries.get(key.path());
+    try {
+      return entry == null || entry.text() == null ? null : key.type().parse(entry.text());
+    } catch (IllegalArgumentException e) {
+      return null;
+    }
+  }
+}

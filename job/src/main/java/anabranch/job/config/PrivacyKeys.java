@@ -1,0 +1,153 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.job.config;
+
+import anabranch.job.config.ValueType.Choice;
+import anabranch.job.config.ValueType.Decimal;
+import anabranch.job.config.ValueType.DurationRange;
+import anabranch.job.config.ValueType.OrWord;
+import anabranch.job.config.ValueType.Text;
+import anabranch.job.config.ValueType.Toggle;
+import anabranch.job.config.ValueType.WholeNumber;
+import anabranch.protocol.message.Noise;
+import anabranch.protocol.message.Openers;
+import anabranch.protocol.message.Protection;
+import anabranch.udf.privacy.PrivacyPolicy;
+import anabranch.udf.round.clipping.ByNorm;
+import java.time.Duration;
+import java.util.Optional;
+
+/** Who may see updates, and which noise hides what. */
+final class PrivacyKeys {
+
+  static final KeyTable TABLE = new KeyTable();
+
+  private static final Decimal MODERATE =
+      new Decimal(value -> value >= 0.001 && value <= 1000, "a number from 0.001 to 1000");
+
+  static final ConfigKey<Optional<PrivacyDefaults.Preset>> PRESET =
+      TABLE.key(
+          "privacy.preset",
+          new OrWord<>("none", new Choice<>(PrivacyDefaults.Preset.class)),
+          "none",
+          "A published system: it sets the keys that you do not; see [privacy.md](privacy.md#published-systems).");
+  static final ConfigKey<Protection.Kind> KIND =
+      TABLE.key(
+          "protection.kind",
+          new Choice<>(Protection.Kind.class),
+          "plain",
+          "Who may see an update; see [privacy.md](privacy.md).");
+  static final ConfigKey<Optional<String>> JOB_KEY =
+      TABLE.key(
+          "protection.job-key",
+          new OrWord<>("none", Text.of("[0-9a-f]{64}", "64 hexadecimal digits")),
+          "none",
+          "Where updates are sealed or masked: the public key that `./anabranch keys new` prints.");
+  static final ConfigKey<Optional<String>> KEY_FILE =
+      TABLE.key(
+          "protection.key-file",
+          new OrWord<>("none", Text.of("\\S.*", "a path")),
+          "none",
+          "The file with its private key, on every TaskManager.");
+  static final ConfigKey<Optional<String>> OPENERS =
+      TABLE.key(
+          "protection.openers",
+          new OrWord<>("none", Text.of("\\S+", "public keys")),
+          "none",
+          "Where updates are masked: what `./anabranch keys openers` prints.");
+  static final ConfigKey<Optional<Long>> BITS =
+      TABLE.key(
+          "protection.bits",
+          new OrWord<>("none", new WholeNumber(8, 31)),
+          "none",
+          "bits",
+          "Of a masked value, 28 unless it is given. Without masks sums then have the same grid, and"
+              + " versions the same bits.");
+  static final ConfigKey<Duration> OPENING_DEADLINE =
+      TABLE.key(
+          "protection.opening-deadline",
+          new DurationRange(Duration.ofSeconds(1), Duration.ofDays(30)),
+          "1min",
+          "Time that openers have, from the moment they can see that they are asked.");
+  static final ConfigKey<Optional<Noise.By>> NOISE_BY =
+      TABLE.key(
+          "noise.by",
+          new OrWord<>("none", new Choice<>(Noise.By.class)),
+          "none",
+          "Who adds noise for differential privacy; see [privacy.md](privacy.md#noise).");
+  static final ConfigKey<Double> MULTIPLIER =
+      TABLE.key(
+          "noise.multiplier",
+          MODERATE,
+          "1.0",
+          "z: the noise's standard deviation is z times `noise.clip`.");
+  static final ConfigKey<Double> CLIP =
+      TABLE.key(
+          "noise.clip",
+          MODERATE,
+          "1.0",
+          "L2 norm to which an update is scaled down, or inside training a sample's gradient.");
+  static final ConfigKey<Boolean> ADAPTIVE =
+      TABLE.key(
+          "noise.adaptive",
+          new Toggle(),
+          "false",
+          "Whether the job lets the clip follow the median of the norms, from `noise.clip` down"
+              + " (arXiv 1905.03871).");
+  static final ConfigKey<Long> HONEST =
+      TABLE.key(
+          "noise.honest",
+          new WholeNumber(1, 1_000_000),
+          "1",
+          "clients",
+          "So many of a hidden sum are trusted to add their share of the noise. With 1 every single"
+              + " update is safe to show.");
+  static final ConfigKey<Double> EPSILON =
+      TABLE.key(
+          "noise.epsilon",
+          Decimal.atLeast(0),
+          "0.0",
+          "What one client may spend before it is drawn no more; 0 is no limit.");
+  static final ConfigKey<Double> DELTA =
+      TABLE.key(
+          "noise.delta",
+          new Decimal(delta -> delta > 0 && delta < 1, "a number between 0 and 1"),
+          "0.00001",
+          "δ that goes with every ε.");
+
+  private PrivacyKeys() {}
+
+  /** Null for none. */
+  static Noise noise(ConfigValues values) {
+    return values
+        .get(NOISE_BY)
+        .map(
+            by ->
+                new Noise(
+                    by,
+                    values.get(MULTIPLIER),
+                    values.get(CLIP),
+                    Math.toIntExact(values.get(HONEST)),
+                    values.get(EPSILON),
+                    values.get(DELTA)))
+        .orElse(null);
+  }
+
+  static PrivacyPolicy policy(ConfigValues values) {
+    Protection.Kind kind = values.get(KIND);
+    double clip =
+        kind.hides() && values.get(RoundKeys.AGGREGATION_CLIPPING) instanceof ByNorm norm
+            ? norm.limit()
+            : 0;
+    return new PrivacyPolicy(
+        new Protection(
+            kind,
+            values.get(JOB_KEY).orElse(""),
+            values.get(OPENERS).map(Openers::parse).orElse(null),
+            Math.toIntExact(values.get(BITS).orElse(0L)),
+            clip,
+            0),
+        values.get(KEY_FILE).orElse(null),
+        values.get(OPENING_DEADLINE),
+        values.get(ADAPTIVE));
+  }
+}

@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.protocol.codec;
+
+import anabranch.protocol.Bytes;
+
+/**
+ * Values that the job cannot read: masked whole numbers or ciphertext, as the plan's protection
+ * says. Whoever expects floats refuses them.
+ */
+public record Hidden() implements ValueCode {
+
+  @Override
+  public void check(Bytes bytes, int count, int maxExponent) throws MalformedUpdateException {
+    throw new MalformedUpdateException(
+        MalformedUpdateException.Reason.WRONG_PROTECTION,
+        "hidden values where plain ones are expected");
+  }
+
+  @Override
+  public long size(int count) {
+    throw noFloats();
+  }
+
+  @Override
+  public byte[] encode(float[] values, int from, int count) {
+    throw noFloats();
+  }
+
+  @Override
+  public void decode(Bytes bytes, int count, float[] values) {
+    throw noFloats();
+  }
+
+  private static UnsupportedOperationException noFloats() {
+    return new UnsupportedOperationException("hidden values are no floats");
+  }
+
+  /** The low bits, 1 to 56, of each number; they fill a byte from its lowest. */
+  public static Bytes pack(long[] numbers, int bits) {
+    byte[] bytes = new byte[packedBytes(numbers.length, bits)];
+    long low = (1L << bits) - 1;
+    for (int i = 0; i < numbers.length; i++) {
+      int at = i * bits / Byte.SIZE;
+      Payload.putWord(
+          bytes, at, Byte.toUnsignedLong(bytes[at]) | (numbers[i] & low) << (i * bits % Byte.SIZE));
+    }
+    return Bytes.of(bytes);
+  }
+
+  /** The first numbers of what was {@linkplain #pack packed}. */
+  public static long[] unpack(Bytes bytes, int count, int bits) {
+    long[] numbers = new long[count];
+    long low = (1L << bits) - 1;
+    int end = bytes.offset() + bytes.length();
+    for (int i = 0; i < count; i++) {
+      numbers[i] =
+          Payload.word(bytes.array(), bytes.offset() + i * bits / Byte.SIZE, end)
+                  >>> (i * bits % Byte.SIZE)
+              & low;
+    }
+    return numbers;
+  }
+
+  /** Bytes of so many packed numbers. */
+  public static int packedBytes(int count, int bits) {
+    return Math.toIntExact(Payload.bytesFor((long) count * bits));
+  }
+}

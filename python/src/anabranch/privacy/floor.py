@@ -1,0 +1,66 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The least that a client accepts, whatever a plan says."""
+from __future__ import annotations
+
+import dataclasses
+import os
+
+from anabranch.errors import AnabranchError, SitOut
+from anabranch.privacy.masks import fingerprint
+from anabranch.records import Fields
+
+KINDS = "plain", "sealed", "masked", "encrypted"
+NOISES = "job", "clients", "training"
+
+
+@dataclasses.dataclass(frozen=True)
+class PrivacyFloor:
+    """Rounds that protect less are sat out. Keys that come over Kafka alone protect from nobody who can
+    write there: have them from those who made them.
+
+    protection: "plain", "sealed", "masked" or "encrypted"; each hides what the one before it shows
+    job_key: public, in hexadecimal, the only one that updates are sealed to
+    openers: fingerprint of the only ones that updates are masked for
+    model_key: file with the key of an encrypted federation
+    noise: who has to add noise: "job", "clients" or "training"
+    epsilon, delta: that this client spends at most, by the count in the folder of its state; 0 is no limit
+    """
+
+    protection: str = "plain"
+    job_key: str | None = None
+    openers: str | None = None
+    model_key: str | os.PathLike[str] | None = None
+    noise: str | None = None
+    epsilon: float = 0
+    delta: float = 1e-5
+
+    def __post_init__(self) -> None:
+        if self.protection not in KINDS or self.noise not in (None, *NOISES):
+            raise AnabranchError(f"protection is one of {KINDS}, and noise None or one of {NOISES}")
+        if not (self.epsilon >= 0 and 0 < self.delta < 1) or self.epsilon and not self.noise:
+            raise AnabranchError("a budget takes an epsilon above 0, a delta between 0 and 1, and `noise`")
+        needed = {"job_key": ("sealed", "masked"), "openers": ("masked",), "model_key": ("encrypted",)}
+        for name, kinds in needed.items():
+            if bool(getattr(self, name)) != (self.protection in kinds):
+                raise AnabranchError(f"protection '{self.protection}' takes "
+                                     f"{'' if self.protection in kinds else 'no '}{name}")
+
+    def require(self, plan: Fields) -> None:
+        """SitOut if the plan protects less."""
+        kind, asked, noise = kind_of(plan), plan["protection"], plan["training"]["noise"]
+        if kind not in KINDS[KINDS.index(self.protection):]:
+            raise SitOut(f"the plan asks for {kind} updates, and this client sends no less than "
+                         f"{self.protection} ones")
+        if kind == "encrypted" and not self.model_key:
+            raise SitOut("the plan asks for encrypted updates, and this client has no key of the model")
+        if self.job_key and self.job_key.lower() != asked["jobKey"].lower():
+            raise SitOut(f"the plan has another key of the job than {self.job_key}")
+        if self.openers and not (asked["openers"] and self.openers.lower() == fingerprint(asked["openers"])):
+            raise SitOut(f"the plan has other openers than {self.openers}")
+        if self.noise and not (noise and noise["by"].lower() == self.noise):
+            raise SitOut(f"the plan has no noise by {self.noise}")
+
+
+def kind_of(plan: Fields) -> str:
+    """The protection that a plan asks for."""
+    return str(plan["protection"]["kind"]).lower() if plan["protection"] else "plain"

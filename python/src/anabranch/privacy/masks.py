@@ -1,0 +1,71 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Masks that any t of c openers can take off a sum, and off nothing less."""
+from __future__ import annotations
+
+import functools
+import hashlib
+import hmac
+import math
+from typing import Iterable, Mapping
+
+import numpy as np
+
+from anabranch.privacy.envelope import ExchangeKey
+from anabranch.privacy.hidden import Numbers
+from anabranch.privacy.keys import KeyStream, derive
+from anabranch.records import Fields, Records
+
+HEADROOM = 8  # honest sums fill a quarter of the range
+
+
+@functools.cache
+def prime(bits: int) -> int:
+    """The modulus: the greatest prime below 2^bits."""
+    return next(n for n in range(2**bits - 1, 1, -1) if all(n % d for d in range(2, math.isqrt(n) + 1)))
+
+
+def bound(bits: int, contributors: int) -> int:
+    """The power of two that bounds each of so many whole numbers."""
+    return (1 << (prime(bits) // HEADROOM // contributors).bit_length()) >> 1
+
+
+def fingerprint(openers: Fields) -> str:
+    """By which a client knows the openers."""
+    text = f"{openers['threshold']}/{'-'.join(openers['signers'])}/{'-'.join(openers['sets'])}"
+    return hashlib.sha256(text.encode()).hexdigest()[:32]
+
+
+def context(announcement: Fields, records: Records) -> bytes:
+    """What a round's masks are bound to: its plan and its model."""
+    blocks = [{**block, "version": 0, "issued": 0, "publishedAt": 0, "snapshot": None}
+              for block in announcement["blocks"]]
+    return hashlib.sha256(records.encode("Announcement", {
+        **announcement, "incarnation": 0, "sequence": 0, "modelVersion": 0, "blocks": blocks,
+        "state": "RUNNING", "stateReason": "", "receipts": None, "opening": []})).digest()
+
+
+def seed(own: ExchangeKey, of_set: bytes, bound_to: bytes) -> bytes:
+    """Of an update's mask for one set of openers, given by its public key."""
+    return hmac.digest(own.agree(of_set), b"anabranch mask" + own.public + of_set + bound_to, "sha256")
+
+
+def masked(numbers: Numbers, seeds: Iterable[bytes], bits: int, plan_id: int, segment: int) -> Numbers:
+    """The numbers of a segment with the mask of each seed."""
+    total = numbers.copy()
+    for each in seeds:
+        stream, done = KeyStream(derive(each, "mask", plan_id, segment)), 0
+        while done < len(total):
+            drawn = stream.take(len(total) - done, "<u4") & np.uint32(2**bits - 1)
+            drawn = drawn[drawn < prime(bits)]
+            total[done:done + len(drawn)] += drawn
+            done += len(drawn)
+    return total % prime(bits)
+
+
+def opened(total: Numbers, answers: Mapping[int, Numbers], bits: int) -> Numbers:
+    """A sum of masked numbers without its masks; answers: of enough openers, by their numbers from 1."""
+    p = prime(bits)
+    for opener, answer in answers.items():
+        lagrange = math.prod(other * pow(other - opener, -1, p) for other in answers if other != opener) % p
+        total = (total - lagrange * answer) % p
+    return (total + p // 2) % p - p // 2

@@ -1,0 +1,49 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The key of an encrypted federation. All clients have it, and the job never does."""
+from __future__ import annotations
+
+import os
+
+import numpy as np
+
+from anabranch.codec.values import Floats
+from anabranch.errors import AnabranchError
+from anabranch.privacy.keys import read_key
+from anabranch.privacy.lwe import Lwe
+from anabranch.privacy.paillier import Paillier
+from anabranch.records import Fields
+
+CIPHERS: dict[str, type[Lwe] | type[Paillier]] = {"lwe": Lwe, "paillier": Paillier}
+VALUE_BITS = 24
+
+
+class ModelKey:
+    """Reads models; without a file, those that are not encrypted."""
+
+    def __init__(self, file: str | os.PathLike[str] | None = None) -> None:
+        self._file = file
+        self.secret = None if file is None else read_key(
+            file, "model", lambda lines: CIPHERS[lines[0]](bytes.fromhex(lines[1])))
+
+    def require_fits(self, manifest: Fields) -> None:
+        """AnabranchError unless it is the model's."""
+        encryption = manifest["encryption"]
+        if encryption and not self.secret:
+            raise AnabranchError("the federation's model is encrypted: ask its dealer for the key, and join "
+                                 "with floor=anabranch.PrivacyFloor('encrypted', model_key=FILE)")
+        if self.secret and (not encryption or encryption["publicKey"] != self.secret.public):
+            raise AnabranchError(f"the federation's model is not encrypted with {self._file}: ask its dealer")
+
+    def load(self, manifest: Fields, segment: Fields, stored: bytes) -> Floats:
+        """The values of an encrypted segment of the model topic. AnabranchError if no model has such."""
+        assert self.secret
+        numbers = self.secret.decrypt(stored, segment["length"])
+        if np.abs(numbers).max() > 2**VALUE_BITS:
+            raise AnabranchError(f"segment {segment['index']} decrypts to values beyond its bound: the model "
+                                 "has outgrown it, or somebody has added what is no update")
+        return (numbers * unit(manifest)).astype(np.float32)
+
+
+def unit(manifest: Fields) -> float:
+    """Of an encrypted model's whole numbers."""
+    return float(2.0**(manifest["encryption"]["maxExponent"] - VALUE_BITS))

@@ -1,0 +1,84 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Holds plans against a client's floor, and counts what it has released: that count protects it."""
+from __future__ import annotations
+
+import math
+import os
+import pathlib
+
+import numpy as np
+
+from anabranch.codec.update import has_common_positions
+from anabranch.errors import SitOut
+from anabranch.innovation import is_asked
+from anabranch.privacy.floor import NOISES, PrivacyFloor, kind_of
+from anabranch.privacy.loss import Release, is_within
+from anabranch.records import Fields
+
+STEPS = "noisySteps"  # the metric by which a loop says that it has added noise
+LEAST_CLIP = 1e-3  # far below it, squares vanish in float32 and nothing is clipped
+
+
+class Protector:
+    """Of one client; folder: of its state."""
+
+    def __init__(self, floor: PrivacyFloor, folder: pathlib.Path) -> None:
+        self._floor, self._file = floor, folder / "releases"
+        lines = self._file.read_text(encoding="latin-1").splitlines() if self._file.exists() else []
+        # Nothing has followed from a line that a crash cut short.
+        self._spent = [Release(*map(float, line[:-1].split())) for line in lines if line.endswith(";")]
+
+    def admit(self, plan: Fields, samples: int) -> None:
+        """SitOut if a plan protects too little: before training, so that it tells nothing of the data."""
+        self._floor.require(plan)
+        noise, floor = plan["training"]["noise"], self._floor
+        if has_common_positions(plan) and (plan["encoding"]["index"] not in ("DENSE", "SEEDED")
+                                           or is_asked(plan)):
+            raise SitOut("the plan has the data choose what is sent")
+        # A job could make one client's residual its whole update, and have that sent beside zeros.
+        if has_common_positions(plan) and plan["encoding"]["errorFeedback"]:
+            raise SitOut("the plan has error feedback")
+        hidden = kind_of(plan) in ("masked", "encrypted")
+        if hidden and noise and noise["by"] != "TRAINING" and plan["maxSamples"] != 1:
+            raise SitOut("the plan weighs clients, and the noise of light ones hides no heavy one")
+        if noise and not is_sound(noise) or kind_of(plan) == "masked" and not (
+                8 <= plan["protection"]["bits"] < 32):
+            raise SitOut("the plan's noise or masks are out of range")
+        if floor.epsilon and not is_within(
+                [*self._spent, self._release(plan, samples, steps_of(plan, samples))], floor.epsilon,
+                floor.delta):
+            raise SitOut(f"it would take this client beyond its ε of {floor.epsilon}")
+
+    def release(self, plan: Fields, samples: int, metrics: dict[str, float]) -> dict[str, float]:
+        """Counts a training that is about to be sent; returns the metrics that may go with it."""
+        noise, steps = plan["training"]["noise"], metrics.get(STEPS, 0)
+        if not noise:
+            return metrics
+        if noise["by"] == "TRAINING" and not 1 <= steps <= steps_of(plan, samples):
+            raise SitOut(f"the plan asks for noise inside training (see Ask), and fit does not return from 1 "
+                         f"to ask.steps '{STEPS}'")
+        self._spent.append(self._release(plan, samples, steps))
+        with open(self._file, "a", encoding="ascii") as file:
+            file.write(f"\n{' '.join(map(str, self._spent[-1]))};")
+            file.flush()
+            os.fsync(file.fileno())
+        return {name: value for name, value in metrics.items() if noise["by"] == "JOB" or name == STEPS}
+
+    def _release(self, plan: Fields, samples: int, steps: float) -> Release:
+        noise = plan["training"]["noise"]
+        if noise["by"] == "TRAINING":
+            return Release(plan["training"]["batchSize"] / samples, noise["multiplier"], steps)
+        # The noise of others counts only where openers that it knows see to it that they are there.
+        return Release(1, noise["multiplier"] / math.sqrt(1 if self._floor.openers else noise["honest"]), 1)
+
+
+def is_sound(noise: Fields) -> bool:
+    floats = np.finfo(np.float32)
+    return bool(noise["by"].lower() in NOISES and noise["honest"] >= 1
+                and noise["clip"] >= (0 if noise["by"] == "JOB" else LEAST_CLIP)
+                and float(floats.tiny) <= noise["multiplier"] * noise["clip"] <= float(floats.max))
+
+
+def steps_of(plan: Fields, samples: int) -> int:
+    asked = plan["training"]
+    return int(asked["steps"] or asked["epochs"] * math.ceil(samples / asked["batchSize"]))

@@ -1,0 +1,100 @@
+# SPDX-License-Identifier: Apache-2.0
+"""One update on its way out: clipped, noised, masked or encrypted, and sealed, as far as its plan asks."""
+from __future__ import annotations
+
+import math
+from typing import Mapping
+
+import numpy as np
+import numpy.typing as npt
+
+from anabranch.codec import UpdateEncoder, draws, place
+from anabranch.codec.values import Floats
+from anabranch.errors import SitOut
+from anabranch.privacy import masks
+from anabranch.privacy.envelope import OVERHEAD_BYTES, ExchangeKey, seal
+from anabranch.privacy.floor import kind_of
+from anabranch.privacy.hidden import HIDDEN, pack
+from anabranch.privacy.keys import KeyStream
+from anabranch.privacy.model_key import VALUE_BITS, unit
+from anabranch.records import Fields
+from anabranch.signature import Signer
+from anabranch.topics import Topics
+
+FINE = 1 << 10  # with fewer whole numbers on each side of 0 they are rounded at random
+NOISE_BITS = 16  # noise is drawn in units: the low bits of a float would tell where it came from
+Doubles = npt.NDArray[np.float64]
+
+
+class ProtectedUpdate:
+    """With secrets of its own: two payloads under one mask would show their difference."""
+
+    def __init__(self, announcement: Fields, head: Fields, topics: Topics, signer: Signer | None) -> None:
+        """head: the fields that all its parts have"""
+        self._plan, self._topics = announcement["plan"], topics
+        self._kind, self._asked = kind_of(self._plan), self._plan["protection"] or {"clip": 0}
+        self._noise = self._plan["training"]["noise"] or {"by": None}
+        self._weight = min(head["samples"], self._plan["maxSamples"])
+        self._ticket = {"maskKey": b"", "signature": b""}
+        self.overhead = OVERHEAD_BYTES if self._kind in ("sealed", "masked") else 0  # of a record
+        if self._kind == "masked":
+            own, context = ExchangeKey(), masks.context(announcement, topics.records)
+            self._seeds = [masks.seed(own, bytes.fromhex(key), context)
+                           for key in self._asked["openers"]["sets"]]
+            self._ticket = {"maskKey": own.public, "signature": signer.header(
+                f"/ticket/{head['clientId']}", context, own.public, 0) if signer else b""}
+
+    def protect(self, coded: list[Fields], encoder: UpdateEncoder, old: Mapping[int, Floats]) -> list[Fields]:
+        """All segments as they may be sent; old: what training began from, by block."""
+        noised = self._noise["by"] == "CLIENTS"
+        if not noised and self._kind in ("plain", "sealed"):
+            return coded
+        if self._plan["encoding"]["value"] != "F32":
+            raise SitOut("the plan's values are no float32")
+        values = [np.frombuffer(part["values"], "<f4").astype(np.float64) for part in coded]
+        # Buffers are no changes; but noise has to cover whatever is sent.
+        clipped = [x for x, segment in zip(values, encoder.segments) if noised or segment["role"] != "BUFFER"]
+        norm = math.sqrt(sum(x @ x for x in clipped))
+        clip = min(self._asked["clip"] if self._asked["clip"] > 0 else math.inf,
+                   self._noise["clip"] if noised else math.inf)
+        for x in clipped if norm > clip else []:
+            x[:] = (clip / norm * x).astype(np.float32)
+        return [{**part, **self._fields(self._noised(x) if noised else x, segment, encoder, old)}
+                for part, x, segment in zip(coded, values, encoder.segments)]
+
+    def _noised(self, x: Doubles) -> Doubles:
+        """Values are cut towards 0 first, which keeps them within the clip."""
+        deviation = self._noise["multiplier"] * self._noise["clip"] / math.sqrt(self._noise["honest"])
+        step = 2.0**(math.frexp(deviation)[1] - 1 - NOISE_BITS)
+        units: Doubles = np.trunc(x / step) + np.rint(deviation / step * KeyStream().gaussians(len(x)))
+        return units * step
+
+    def _fields(self, x: Doubles, segment: Fields, encoder: UpdateEncoder, old: Mapping[int, Floats]
+                ) -> Fields:
+        if self._kind == "masked":
+            return {"valueCode": (HIDDEN, {}), "values": self._masked(x, segment, encoder.seed)}
+        if self._kind != "encrypted":
+            return {"values": x.astype("<f4").tobytes()}
+        if segment["role"] == "BUFFER":  # the job only adds
+            x = x - old[segment["block"]][place(segment)]
+        units = np.rint(self._weight / self._asked["totalWeight"] / unit(encoder.manifest) * x)
+        assert self._topics.model_key.secret
+        return {"valueCode": (HIDDEN, {}), "values": self._topics.model_key.secret.encrypt(
+            units.clip(-2**VALUE_BITS, 2**VALUE_BITS).astype(np.int64))}
+
+    def _masked(self, x: Doubles, segment: Fields, seed: int) -> bytes:
+        plan, bits, index = self._plan, self._asked["bits"], segment["index"]
+        grid = next(each for each in plan["grids"] if each["block"] == segment["block"])
+        most = 2.0**grid["maxExponent"]
+        units = math.ldexp(self._weight, -grid["unitExponent"]) * x.clip(-most, most)
+        if self._noise["by"] != "JOB":  # there it is cut towards 0, to stay within the clip
+            units = (np.rint(units) if masks.bound(bits, len(plan["cohort"])) >= FINE
+                     else np.floor(units + (draws(seed + index, len(x)) >> np.uint64(11)) * 2.0**-53))
+        return pack(masks.masked(units.astype(np.int64), self._seeds, bits, plan["planId"], index), bits)
+
+    def sealed(self, record: bytes) -> bytes:
+        """A part as it lies on the topic."""
+        if not self.overhead:
+            return record
+        sealed = seal(bytes.fromhex(self._asked["jobKey"]), self._topics.federation, record)
+        return self._topics.records.encode("Envelope", {"sealed": sealed, **self._ticket})

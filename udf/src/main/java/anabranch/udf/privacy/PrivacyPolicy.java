@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.udf.privacy;
+
+import anabranch.protocol.message.Protection;
+import anabranch.protocol.privacy.Masks;
+import java.io.Serializable;
+import java.time.Duration;
+
+/**
+ * Who may see updates. It travels in the job's graph, so there is no secret in it.
+ *
+ * @param protection that plans ask for
+ * @param keyFile where every TaskManager has the job's private key; null where nothing is sealed
+ * @param openingDeadline time that openers have
+ * @param adaptiveClip whether the clip of the job's noise follows the median of the norms
+ */
+public record PrivacyPolicy(
+    Protection protection, String keyFile, Duration openingDeadline, boolean adaptiveClip)
+    implements Serializable {
+
+  public static final PrivacyPolicy NONE =
+      new PrivacyPolicy(Protection.PLAIN, null, Duration.ZERO, false);
+
+  /** Their tickets have room in an announcement. */
+  private static final int MOST_MASKED = 1000;
+
+  public Protection.Kind kind() {
+    return protection.kind();
+  }
+
+  /**
+   * The most updates of a round whose sum has so many bits, 0 for 64; each has five values then.
+   */
+  public static int mostContributors(int bits) {
+    return bits == 0 ? Integer.MAX_VALUE : (int) Math.min(MOST_MASKED, new Masks(bits).bound(2));
+  }
+
+  /**
+   * What a plan says; null where updates are plain.
+   *
+   * @param totalWeight that the updates of a version are expected to have
+   */
+  public Protection forPlan(long totalWeight) {
+    return kind() == Protection.Kind.PLAIN
+        ? null
+        : new Protection(
+            kind(),
+            protection.jobKey(),
+            protection.openers(),
+            protection.bits(),
+            protection.clip(),
+            totalWeight);
+  }
+}

@@ -1,0 +1,176 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.udf.privacy;
+
+import anabranch.protocol.Bytes;
+import anabranch.protocol.avro.Records;
+import anabranch.protocol.codec.EncodingSettings;
+import anabranch.protocol.codec.Hidden;
+import anabranch.protocol.codec.MalformedUpdateException;
+import anabranch.protocol.codec.MalformedUpdateException.Reason;
+import anabranch.protocol.codec.SegmentUpdate;
+import anabranch.protocol.codec.SplitMix64;
+import anabranch.protocol.message.ClientUpdate;
+import anabranch.protocol.message.Envelope;
+import anabranch.protocol.message.Protection;
+import anabranch.protocol.message.Ticket;
+import anabranch.protocol.model.ModelManifest;
+import anabranch.protocol.model.Segment;
+import anabranch.protocol.privacy.Ciphers;
+import anabranch.protocol.privacy.ExchangeKey;
+import anabranch.protocol.privacy.OpenerKey;
+import anabranch.protocol.privacy.Positions;
+import anabranch.protocol.privacy.Tickets;
+import anabranch.protocol.signature.RecordSignature;
+import java.io.IOException;
+import java.io.Serializable;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
+import java.util.Arrays;
+
+/**
+ * Takes updates out of their envelopes, and checks what can be checked of values that are hidden.
+ */
+public final class UpdateReader {
+
+  /**
+   * What a reader is made of, where it is needed.
+   *
+   * @param common the encoding whose positions all updates must have, or null if each has its own
+   * @param seed of the federation, from which those of its plans follow
+   */
+  public record Source(String federation, PrivacyPolicy privacy, EncodingSettings common, long seed)
+      implements Serializable {
+
+    /** Of a federation without protection and noise. */
+    public static final Source PLAIN = new Source("", PrivacyPolicy.NONE, null, 0);
+
+    /**
+     * @throws IllegalStateException if the job's key is not on this machine
+     */
+    public UpdateReader open(ModelManifest manifest) {
+      return new UpdateReader(this, manifest);
+    }
+  }
+
+  /**
+   * @param envelope in which it came, or null
+   */
+  public record Opened(ClientUpdate update, Envelope envelope) {}
+
+  private static final byte[] OF_OPENERS = OpenerKey.RECORD_KEY.getBytes(StandardCharsets.US_ASCII);
+
+  private final Source source;
+  private final Protection protection;
+  private final ModelManifest manifest;
+  private final ExchangeKey key;
+
+  private UpdateReader(Source source, ModelManifest manifest) {
+    this.source = source;
+    this.protection = source.privacy().protection();
+    this.manifest = manifest;
+    this.key = protection.kind().seals() ? readKey(source.privacy()) : null;
+  }
+
+  private static ExchangeKey readKey(PrivacyPolicy privacy) {
+    ExchangeKey key;
+    try {
+      key = ExchangeKey.read(Path.of(privacy.keyFile()));
+    } catch (IOException e) {
+      throw new IllegalStateException(
+          "every TaskManager needs protection.key-file: " + e.getMessage(), e);
+    }
+    if (!key.publicKey().toHex().equals(privacy.protection().jobKey())) {
+      throw new IllegalStateException(
+          "protection.key-file %s belongs to the public key %s, and protection.job-key is another"
+              .formatted(privacy.keyFile(), key.publicKey().toHex()));
+    }
+    return key;
+  }
+
+  /** Reads the value of a record of the updates topic. */
+  public Opened read(byte[] value) throws MalformedUpdateException {
+    if (key == null) {
+      return new Opened(Records.decodeClientUpdate(value, manifest), null);
+    }
+    Envelope envelope = Records.decodeEnvelope(value);
+    byte[] record =
+        key.open(Envelope.purpose(source.federation()), envelope.sealed())
+            .orElseThrow(
+                () ->
+                    new MalformedUpdateException(
+                        Reason.NOT_OPENABLE,
+                        "not sealed for this federation and the key " + protection.jobKey()));
+    return new Opened(Records.decodeClientUpdate(record, manifest), envelope);
+  }
+
+  /** The number of the opener that has signed a record, from 1; 0 if none has. */
+  public int opener(byte[] recordKey, byte[] value) {
+    if (protection.openers() == null || !Arrays.equals(recordKey, OF_OPENERS)) {
+      return 0;
+    }
+    try {
+      return Tickets.signer(Records.decodeEnvelope(value))
+              .map(protection.openers().signers()::indexOf)
+              .orElse(-1)
+          + 1;
+    } catch (MalformedUpdateException e) {
+      return 0;
+    }
+  }
+
+  /** The ticket of a masked update; null if it has none with which openers could compute. */
+  public Ticket ticket(Opened opened) {
+    Envelope envelope = opened.envelope();
+    if (protection.openers() == null
+        || !key.agreesWith(envelope.maskKey())
+        || envelope.signature().length() > RecordSignature.BYTES) {
+      return null;
+    }
+    // Copies: the record is not to stay in memory for their sake.
+    return new Ticket(
+        opened.update().clientId(),
+        Bytes.of(envelope.maskKey().toArray()),
+        Bytes.of(envelope.signature().toArray()));
+  }
+
+  /** Whether values cannot be decoded. */
+  public boolean hides() {
+    return protection.kind().hides();
+  }
+
+  /**
+   * Refuses a segment with other positions than all have, and hidden values that could not be
+   * added.
+   *
+   * @param round that its update quotes
+   */
+  public void check(SegmentUpdate part, Segment segment, long round)
+      throws MalformedUpdateException {
+    if (source.common() == null) {
+      return;
+    }
+    Positions positions =
+        Positions.of(manifest, segment, source.common(), SplitMix64.longAt(source.seed(), round));
+    if (!part.indexCode().equals(positions.code())
+        || part.count() != positions.count()
+        || part.group() != 1
+        || part.index().length() > 0) {
+      throw new MalformedUpdateException(
+          Reason.WRONG_POSITIONS,
+          "segment %d: all send the %d values of %s"
+              .formatted(segment.index(), positions.count(), positions.code()));
+    }
+    if (hides() && !(part.valueCode() instanceof Hidden && canBeAdded(part))) {
+      throw new MalformedUpdateException(
+          Reason.WRONG_PROTECTION,
+          "segment %d does not have %d %s values"
+              .formatted(segment.index(), part.count(), protection.kind().keyword()));
+    }
+  }
+
+  private boolean canBeAdded(SegmentUpdate part) {
+    return manifest.encryption() == null
+        ? part.values().length() == Hidden.packedBytes(part.count(), protection.bits())
+        : Ciphers.of(manifest.encryption()).isUpdate(part.values(), part.count());
+  }
+}
