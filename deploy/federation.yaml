@@ -23,9 +23,6 @@ training:
   batch-size: 20
   learning-rate: 0.05
 
-encoding:
-  preset: dense-f32
-
 # A running mean of versions, for ./anabranch model export --version average.
 average:
   decay: 0.85

@@ -225,7 +225,7 @@ class Auditor:
         transform = Transform(one["transform"], self.manifest, segment)
         n = transform.coefficients
         acc, omega = np.zeros(n, np.int64), np.zeros(n, np.int64)
-        hidden = kind_of(opened["plan"]) == "masked"
+        hidden, votes = kind_of(opened["plan"]) == "masked", self.rule == "majority-vote"
         if hidden:
             elements = decode_index(one["indexCode"], b"", one["count"], n)
             acc[elements] = self.unmasked(report, [update for _, _, update in sent])
@@ -233,9 +233,10 @@ class Auditor:
         for weight, scale, update in [] if hidden else sent:
             elements, x = decode_segment(update, n)
             units = np.ldexp(float(weight), -q) * scale * x.astype(np.float64)
-            acc[elements] += np.rint(units).astype(np.int64)
+            acc[elements] += (np.sign(x) if votes else np.rint(units)).astype(np.int64)
             omega[elements if self.rule == "coordinate-count-mean" else slice(None)] += weight
-        mean = transform.inverse(np.ldexp(acc.astype(np.float64), q) / np.maximum(omega, 1))
+        mean = transform.inverse(np.sign(acc).astype(np.float64) if votes
+                                 else np.ldexp(acc.astype(np.float64), q) / np.maximum(omega, 1))
         buffer, mixing = segment["role"] == "BUFFER", report["mixing"]
         mean = mean * (1.0 - mixing["kept"] if buffer else mixing["reach"])
         if one["reference"] != "DELTA":
@@ -270,7 +271,7 @@ def main() -> None:
     where.add_argument("--invitation", metavar="FILE", help="of somebody who may read its topics")
     parser.add_argument("--brokers", default="localhost:9092", help="host:port, several with commas")
     parser.add_argument("--rule", default="weighted-mean",
-                        choices=["weighted-mean", "coordinate-count-mean"],
+                        choices=["weighted-mean", "coordinate-count-mean", "majority-vote"],
                         help="aggregation.rule of the federation's configuration")
     parser.add_argument("--server-learning-rate", type=float, default=1.0, metavar="RATE",
                         help="the rate of sgd(RATE), if aggregation.optimizer has one")

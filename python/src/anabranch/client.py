@@ -22,6 +22,7 @@ from anabranch.uplink import Uplink
 
 MOST_BYTES = 900_000  # of a record
 AGENT = "anabranch for Python"
+PLAIN_ON_THE_WIRE = "", "fedcom", "sign-sgd", "ditto", "personal-top-k"  # plain training answers these
 AFTER_THE_END = 60  # polls for a receipt that may still come when the federation is finished
 
 Vectors = Mapping[int, Vector]
@@ -293,6 +294,9 @@ class Client:
         """Trains, and writes the update; none if the round is sat out."""
         plan, manifest = announcement["plan"], self.manifest(announcement)
         try:
+            method = plan["training"]["extra"].get("training.method", "").split("(")[0]
+            if method not in PLAIN_ON_THE_WIRE:
+                raise SitOut(f"training.method {method} takes the client in Java")
             self._protector.admit(plan, self.state.samples)
             plan = within(plan, manifest, self.memory)
             needed = plan["assignment"]["trainBlocks"] + plan["assignment"]["holdBlocks"]

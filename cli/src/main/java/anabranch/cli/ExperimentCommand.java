@@ -6,6 +6,8 @@ import anabranch.experiments.asynchrony.Asynchrony;
 import anabranch.experiments.compression.Compression;
 import anabranch.experiments.memory.Devices;
 import anabranch.experiments.memory.Memory;
+import anabranch.experiments.method.Innovation;
+import anabranch.experiments.method.Personal;
 import anabranch.experiments.privacy.Privacy;
 import anabranch.experiments.robust.Robust;
 import anabranch.experiments.sampling.Sampling;
@@ -32,7 +34,9 @@ final class ExperimentCommand {
           new Robust(),
           new Asynchrony(),
           new Sampling(),
-          new Privacy());
+          new Privacy(),
+          new Innovation(),
+          new Personal());
 
   private ExperimentCommand() {}
 

@@ -3,6 +3,8 @@ package anabranch.cli;
 
 import anabranch.client.file.NpzFile;
 import anabranch.client.file.SafetensorsFile;
+import anabranch.client.method.PersonalModel;
+import anabranch.client.state.ClientState;
 import anabranch.client.topic.GlobalModel;
 import anabranch.client.topic.GlobalModelReader;
 import anabranch.job.config.ConfigException;
@@ -11,9 +13,11 @@ import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Tensor;
 import anabranch.protocol.privacy.ModelKey;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -46,6 +50,12 @@ final class ModelExportCommand implements Callable<Integer> {
   @Option(names = "--model-key", paramLabel = "FILE", description = "of an encrypted federation")
   private Path modelKey;
 
+  @Option(
+      names = "--personal",
+      paramLabel = "DIR",
+      description = "writes the personal model in this state of a client that has ended")
+  private Path personal;
+
   /** Which model is written. */
   enum Version {
     NEWEST,
@@ -72,7 +82,7 @@ final class ModelExportCommand implements Callable<Integer> {
     FederationConfig config = options.load();
     try (GlobalModelReader reader =
         GlobalModelReader.ofDeployedBlocks(FederationOptions.reach(config), config.topics(), key)) {
-      GlobalModel model = read(reader, config);
+      GlobalModel model = personal == null ? read(reader, config) : own(read(reader, config));
       if (output.toString().endsWith(".npz")) {
         NpzFile.write(model, output);
       } else {
@@ -92,6 +102,19 @@ final class ModelExportCommand implements Callable<Integer> {
       throw new IllegalStateException(
           "%s cannot be written (%s): choose another place by --output".formatted(output, e), e);
     }
+  }
+
+  private GlobalModel own(GlobalModel common) {
+    Map<Integer, float[]> weights =
+        Files.isDirectory(personal)
+            ? ClientState.kept(personal, PersonalModel.WEIGHTS, common.announcement())
+            : Map.of();
+    if (weights.isEmpty()) {
+      throw new IllegalStateException(
+          "%s has no personal model: give the --state of a client, and see docs/methods.md"
+              .formatted(personal));
+    }
+    return new GlobalModel(common.announcement(), common.manifest(), weights, common.version());
   }
 
   private GlobalModel read(GlobalModelReader reader, FederationConfig config) {

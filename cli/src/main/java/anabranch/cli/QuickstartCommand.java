@@ -64,7 +64,7 @@ final class QuickstartCommand implements Callable<Integer> {
   @Option(names = "--cohort", description = "clients a round (10; hospital: 6)")
   private Integer cohort;
 
-  @Option(names = "--rounds", description = "rounds after which it ends (40; hospital: 20)")
+  @Option(names = "--rounds", description = "rounds after which it ends (40; hospital: 12)")
   private Integer rounds;
 
   @Option(
@@ -117,6 +117,12 @@ final class QuickstartCommand implements Callable<Integer> {
           "train with so much noise that each record has this differential privacy, at a delta of"
               + " 1e-5; the network is mlp then, unless you say otherwise")
   private double epsilon;
+
+  @Option(
+      names = "--method",
+      defaultValue = "fedavg",
+      description = "what clients remember, such as personal-top-k: see docs/methods.md")
+  private String method;
 
   @Option(names = "--epochs", description = "local epochs a round (1)")
   private Integer epochs;
@@ -253,6 +259,7 @@ final class QuickstartCommand implements Callable<Integer> {
           epsilon,
           orElse(epochs, usual.training().epochs()),
           orElse(learningRate, usual.training().learningRate()),
+          method,
           encoding,
           downlink,
           seed,

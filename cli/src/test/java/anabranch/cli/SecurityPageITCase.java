@@ -303,13 +303,13 @@ class SecurityPageITCase {
 
   /**
    * So it has no right too many; that it has none too few its rounds show, and the doctor. Here no
-   * versions travel as changes.
+   * versions travel as changes, and none is averaged.
    */
   private static void assertJobUsesEachOfItsRights(Topics topics) {
     assertThat(RightsTable.of(topics, Party.JOB))
         .filteredOn(right -> !UsedRights.contain("User:job", right))
         .extracting(right -> right.operation() + " " + right.resource().name())
-        .containsExactly("WRITE " + topics.deltas());
+        .containsExactly("WRITE " + topics.deltas(), "WRITE " + topics.average());
   }
 
   private static void assertPageTells(Iterable<Attempt> attempts) throws IOException {

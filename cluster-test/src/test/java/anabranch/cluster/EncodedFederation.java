@@ -33,6 +33,7 @@ final class EncodedFederation implements AutoCloseable {
       Map.of("encoding.preset", "stc(1/25)", "downlink.preset", "stc(1/25)");
 
   private final String name;
+  private Map<String, String> own;
   private final Path directory;
   private final String bootstrapServers;
   private final ChildProcess[] clients = new ChildProcess[2];
@@ -47,7 +48,7 @@ final class EncodedFederation implements AutoCloseable {
   /** Publishes version 0 and starts the clients, each a process that can be killed. */
   static EncodedFederation begin(String name, Path directory, String bootstrapServers)
       throws Exception {
-    EncodedFederation federation = prepare(name, directory, bootstrapServers);
+    EncodedFederation federation = prepare(name, directory, bootstrapServers, ENCODING);
     try {
       federation.startClient(0);
       federation.startClient(1);
@@ -61,7 +62,7 @@ final class EncodedFederation implements AutoCloseable {
   /** The same with clients in this JVM, which nothing happens to. */
   static EncodedFederation beginUndisturbed(String name, Path directory, String bootstrapServers)
       throws Exception {
-    EncodedFederation federation = prepare(name, directory, bootstrapServers);
+    EncodedFederation federation = prepare(name, directory, bootstrapServers, ENCODING);
     for (int client = 0; client < 2; client++) {
       Participant participant = AttractedClientMain.client(federation.clientArguments(client));
       participant.start();
@@ -70,10 +71,13 @@ final class EncodedFederation implements AutoCloseable {
     return federation;
   }
 
-  private static EncodedFederation prepare(String name, Path directory, String bootstrapServers)
+  /** Topics and model under other settings; no client is started. */
+  static EncodedFederation prepare(
+      String name, Path directory, String bootstrapServers, Map<String, String> own)
       throws Exception {
     EncodedFederation federation =
         new EncodedFederation(name, directory.resolve(name), bootstrapServers);
+    federation.own = own;
     PreparedFederation.prepare(federation.settings()).close();
     return federation;
   }
@@ -84,7 +88,7 @@ final class EncodedFederation implements AutoCloseable {
   }
 
   private Map<String, String> settings() {
-    Map<String, String> settings = new HashMap<>(ENCODING);
+    Map<String, String> settings = new HashMap<>();
     settings.put("federation", name);
     settings.put("kafka.bootstrap-servers", bootstrapServers);
     settings.put("cohort.size", "2");
@@ -94,6 +98,7 @@ final class EncodedFederation implements AutoCloseable {
     settings.put("checkpoint.interval", "500ms");
     // A round that ended by its deadline would hide that an update was lost.
     settings.put("round.deadline", "30min");
+    settings.putAll(own);
     return settings;
   }
 

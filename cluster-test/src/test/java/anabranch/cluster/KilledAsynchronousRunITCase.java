@@ -3,7 +3,6 @@ package anabranch.cluster;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import anabranch.bench.peers.PythonEnvironment;
 import anabranch.client.protection.OpenerService;
 import anabranch.client.round.Participant;
 import anabranch.client.round.ParticipantListener;
@@ -21,8 +20,6 @@ import anabranch.protocol.message.RoundOutcome;
 import anabranch.protocol.message.RoundReport;
 import anabranch.protocol.privacy.Ciphers;
 import anabranch.training.fleet.SlowTrainer;
-import java.io.PrintStream;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -95,10 +92,8 @@ class KilledAsynchronousRunITCase {
             "round.quorum=3", "cohort.over-selection=1.5", "protection.opening-deadline=30min"));
 
     assertThat(play("masked", settings.toArray(String[]::new)))
-        .allSatisfy(
-            report ->
-                assertThat(report.contributions())
-                    .hasSize(report.cohort().clientIds().size() * 2 / 3));
+        .allSatisfy(report -> assertThat(report.contributions()).hasSize(4))
+        .anySatisfy(report -> assertThat(report.cohort().clientIds()).hasSize(6));
   }
 
   /** Plays all rounds and checks them; returns their reports. */
@@ -139,7 +134,11 @@ class KilledAsynchronousRunITCase {
         clients.forEach(Participant::leave);
         clients.forEach(Participant::close);
       }
-      assertThat(audit(name, broker.bootstrapServers()))
+      String option =
+          keys.openerKeys().isEmpty()
+              ? "--rule=weighted-mean"
+              : "--key=" + directory.resolve("job.key");
+      assertThat(PreparedFederation.audit(directory, name, broker.bootstrapServers(), option))
           .contains("%d of %<d checked rounds are as announced".formatted(ROUNDS));
     }
     return reports;
@@ -220,34 +219,5 @@ class KilledAsynchronousRunITCase {
     int answers = keys.openerKeys().isEmpty() ? 0 : 2 * ROUNDS;
     assertThat(updates).doesNotHaveDuplicates().hasSize((int) total.folded() - answers);
     assertThat(total.balances()).isTrue();
-  }
-
-  /** What the auditor says, who shares no code with the job. */
-  private String audit(String federation, String brokers) throws Exception {
-    Path sources = Repository.ROOT.resolve("python");
-    PythonEnvironment python;
-    try (PrintStream out = new PrintStream(directory.resolve("installation.log").toFile())) {
-      python = PythonEnvironment.with("auditor", List.of(sources.toString()), out);
-    }
-    Path said = directory.resolve("audit.log");
-    ProcessBuilder audit =
-        new ProcessBuilder(
-                python.program("python").toString(),
-                "-B",
-                "-m",
-                "anabranch.audit",
-                "--brokers",
-                brokers,
-                "--federation",
-                federation)
-            .redirectErrorStream(true)
-            .redirectOutput(said.toFile());
-    if (!keys.openerKeys().isEmpty()) {
-      audit.command().add("--key=" + directory.resolve("job.key"));
-    }
-    // The package may have been installed from an earlier state of its sources.
-    audit.environment().put("PYTHONPATH", sources.resolve("src").toString());
-    audit.start().waitFor();
-    return Files.readString(said);
   }
 }

@@ -1,11 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cluster;
 
+import anabranch.bench.peers.PythonEnvironment;
 import anabranch.job.config.FederationConfigLoader;
 import anabranch.local.LocalFederation;
 import anabranch.protocol.Topics;
 import anabranch.training.model.Architecture;
 import anabranch.training.model.ModelDefinition;
+import java.io.PrintStream;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -73,5 +77,34 @@ final class PreparedFederation {
           .all()
           .get();
     }
+  }
+
+  /** What the auditor says, who shares no code with the job. */
+  static String audit(Path directory, String federation, String brokers, String option)
+      throws Exception {
+    Path sources = Repository.ROOT.resolve("python");
+    PythonEnvironment python;
+    try (PrintStream out = new PrintStream(directory.resolve("installation.log").toFile())) {
+      python = PythonEnvironment.with("auditor", List.of(sources.toString()), out);
+    }
+    Path said = directory.resolve("audit.log");
+    ProcessBuilder audit =
+        new ProcessBuilder(
+                python.program("python").toString(),
+                "-B",
+                "-m",
+                "anabranch.audit",
+                "--brokers",
+                brokers,
+                "--federation",
+                federation,
+                option)
+            .redirectErrorStream(true)
+            .redirectOutput(said.toFile());
+
+    // The package may have been installed from an earlier state of its sources.
+    audit.environment().put("PYTHONPATH", sources.resolve("src").toString());
+    audit.start().waitFor();
+    return Files.readString(said);
   }
 }

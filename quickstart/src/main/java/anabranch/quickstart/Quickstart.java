@@ -191,7 +191,7 @@ public final class Quickstart {
                 federation.connection(),
                 federation.config().topics(),
                 model.manifest(),
-                settings.encoding().equals("dense-f32"));
+                settings.encoding().equals("dense-f32") && !settings.encodesByMethod());
     SafetensorsFile file = SafetensorsFile.of(model);
     QuickstartResult result =
         new QuickstartResult(

@@ -40,8 +40,11 @@ final class QuickstartConfig {
                 "training.learning-rate=" + training.learningRate(),
                 "training.momentum=" + training.momentum(),
                 "training.proximal=" + training.proximal(),
-                "encoding.preset=" + settings.encoding(),
+                "training.method=" + settings.method(),
                 "downlink.preset=" + settings.downlink()));
+    if (!settings.encodesByMethod()) {
+      keys.add("encoding.preset=" + settings.encoding());
+    }
     if (settings.asynchronous()) {
       keys.add("round.trigger=fedbuff(%d)".formatted(settings.buffer()));
       keys.add("round.quorum=" + (settings.protection().hides() ? settings.buffer() : 1));
@@ -70,6 +73,7 @@ final class QuickstartConfig {
   private static String flag(String path) {
     return switch (path) {
       case "encoding.preset" -> "--encoding";
+      case "training.method" -> "--method";
       case "downlink.preset" -> "--downlink-preset";
       case "training.epochs" -> "--epochs";
       case "training.learning-rate" -> "--learning-rate";

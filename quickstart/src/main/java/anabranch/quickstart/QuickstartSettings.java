@@ -30,6 +30,7 @@ import java.util.Map;
  * @param epsilon of each record, by noise inside training; 0 for none
  * @param epochs passes over a client's samples in a round
  * @param learningRate of the clients
+ * @param method as {@code training.method}
  * @param encoding name of the preset by which updates are encoded
  * @param downlink name of the preset by which changes of versions are, {@code none} to publish each
  *     version whole
@@ -58,6 +59,7 @@ public record QuickstartSettings(
     double epsilon,
     int epochs,
     double learningRate,
+    String method,
     String encoding,
     String downlink,
     long seed,
@@ -148,5 +150,10 @@ public record QuickstartSettings(
     if (!condition) {
       throw new IllegalArgumentException(message);
     }
+  }
+
+  /** Whether the encoding is left to a method. */
+  boolean encodesByMethod() {
+    return !method.equals("fedavg") && encoding.equals("dense-f32");
   }
 }

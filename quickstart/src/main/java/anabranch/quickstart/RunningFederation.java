@@ -119,7 +119,7 @@ final class RunningFederation implements AutoCloseable {
                     ? "%d train at a time, %d updates make a version"
                         .formatted(settings.cohort(), settings.buffer())
                     : "%d drawn a round".formatted(settings.cohort()),
-                settings.encoding(),
+                settings.encodesByMethod() ? "of " + settings.method() : settings.encoding(),
                 config()
                     .downlink()
                     .encoding()

@@ -70,6 +70,7 @@ class BlockwiseTrainingTest {
         0,
         1,
         0.05,
+        "fedavg",
         "dense-f32",
         "none",
         seed,

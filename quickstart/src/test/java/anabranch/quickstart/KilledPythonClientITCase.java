@@ -11,6 +11,7 @@ import anabranch.protocol.message.RoundReport;
 import anabranch.quickstart.PythonEnvironment.Ended;
 import anabranch.training.model.Architecture;
 import anabranch.training.model.ModelDefinition;
+import java.io.File;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
@@ -27,8 +28,8 @@ class KilledPythonClientITCase {
 
   private static final int KILLS = Boolean.getBoolean("endurance") ? 20 : 3;
 
-  /** Each client lives for a time up to this: about as long as it takes to start and to train. */
-  private static final int LONGEST_LIFE_MILLIS = 5_000;
+  /** From its first epoch on each client lives for a time up to this: about a round. */
+  private static final int LONGEST_LIFE_MILLIS = 1_000;
 
   private static final int EPOCHS = 5;
   private static final int SAMPLES = 60;
@@ -40,7 +41,8 @@ class KilledPythonClientITCase {
   void killedClientIsCountedOnceInEachRoundAndTrainsNoWholeEpochTwice() throws Exception {
     PythonEnvironment python = PythonEnvironment.orSkip();
     ModelDefinition model = Architecture.MLP.define(Map.of("hidden", "8"));
-    int rounds = KILLS;
+    // A round takes half a second at least, so the kills end first on any machine.
+    int rounds = 2 * KILLS + 2;
     try (LocalFederation federation =
         LocalFederation.of(
                 "federation=killed-python",
@@ -65,7 +67,7 @@ class KilledPythonClientITCase {
       }
       assertThat(anna.waitFor(PATIENCE_SECONDS, TimeUnit.SECONDS)).isTrue();
       assertThat(anna.exitValue()).as(Files.readString(said)).isEqualTo(0);
-      assertThat(kills).as("kills before the federation had ended").isGreaterThan(KILLS / 2);
+      assertThat(kills).as("kills before the federation had ended").isEqualTo(KILLS);
       try (RoundReportReader reports =
           new RoundReportReader(federation.connection(), federation.config().topics())) {
         assertThat(reports.newest(rounds)).allSatisfy(KilledPythonClientITCase::countsAnnaOnce);
@@ -91,16 +93,23 @@ class KilledPythonClientITCase {
   }
 
   private Process start(PythonEnvironment python, Path said) throws Exception {
-    return python.start(
-        said,
-        "tests/site.py",
-        "--brokers=" + LocalBroker.shared().bootstrapServers(),
-        "--federation=killed-python",
-        "--id=anna",
-        "--state=" + directory.resolve("state"),
-        "--log=" + directory.resolve("epochs"),
-        "--pause=0.1",
-        "--hidden=8",
-        "--samples=" + SAMPLES);
+    File epochs = directory.resolve("epochs").toFile();
+    long before = epochs.length();
+    Process anna =
+        python.start(
+            said,
+            "tests/site.py",
+            "--brokers=" + LocalBroker.shared().bootstrapServers(),
+            "--federation=killed-python",
+            "--id=anna",
+            "--state=" + directory.resolve("state"),
+            "--log=" + directory.resolve("epochs"),
+            "--pause=0.1",
+            "--hidden=8",
+            "--samples=" + SAMPLES);
+    while (anna.isAlive() && epochs.length() == before) {
+      Thread.sleep(10);
+    }
+    return anna;
   }
 }

@@ -218,6 +218,7 @@ class QuickstartITCase {
             0,
             1,
             0.05,
+            "fedavg",
             encoding,
             downlink,
             1,

@@ -12,7 +12,19 @@ public final class ClientMethods {
    */
   public static final List<ClientMethod> ALL =
       List.of( // a line each
-          new Innovations(), new ErrorFeedback());
+          new Innovations(),
+          new LazyUploads(),
+          new ShrinkingGrid(),
+          new LocalSteps(),
+          new GradientTracking(),
+          new ControlVariates(),
+          new Signum(),
+          new LotteryTicket(),
+          new AdmmPruning(),
+          new PersonalOffset(),
+          new SecondModel(),
+          new PersonalHead(),
+          new ErrorFeedback());
 
   private ClientMethods() {}
 }

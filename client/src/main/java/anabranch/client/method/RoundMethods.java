@@ -5,9 +5,12 @@ import anabranch.client.state.MethodState;
 import anabranch.client.train.LocalTrainer;
 import anabranch.client.train.TrainingResult;
 import anabranch.client.train.TrainingTask;
+import anabranch.protocol.codec.Affine;
+import anabranch.protocol.message.MethodTerms;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.model.Segment;
 import java.util.List;
+import java.util.Optional;
 
 /**
  * The methods that one plan asks for, one after the other.
@@ -27,6 +30,11 @@ public record RoundMethods(List<ClientMethod> methods, MethodState state) {
 
   /** Trains a task as all methods together change it; the last one is asked first. */
   public TrainingResult train(TrainingTask task, LocalTrainer trainer) throws InterruptedException {
+    String name = MethodTerms.nameIn(task.settings());
+    if (!name.isEmpty() && methods.stream().noneMatch(method -> method.names().contains(name))) {
+      throw new IllegalArgumentException(
+          "this client does not know training.method %s: install a newer one".formatted(name));
+    }
     LocalTrainer through = trainer;
     for (ClientMethod method : methods) {
       through = new Through(method, through, state);
@@ -67,5 +75,10 @@ public record RoundMethods(List<ClientMethod> methods, MethodState state) {
     public TrainingResult train(TrainingTask task) throws InterruptedException {
       return method.train(task, trainer, state);
     }
+  }
+
+  /** As {@link ClientMethod#grid} says. */
+  public Optional<Affine> grid(int block) {
+    return methods.stream().flatMap(method -> method.grid(block, state).stream()).findFirst();
   }
 }

@@ -6,6 +6,7 @@ import anabranch.protocol.codec.Sparsification;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.ClientUpdate;
 import anabranch.protocol.message.InnovationTerms;
+import anabranch.protocol.message.MethodTerms;
 import anabranch.protocol.message.Noise;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.model.ModelManifest;
@@ -91,6 +92,10 @@ public final class Protector {
   public void admit(Plan plan, long samples) {
     floor.require(plan);
     Noise noise = plan.training().noise();
+    Refused.unless(
+        MethodTerms.nameIn(plan.training()).isEmpty()
+            || noise == null && !plan.protectionOrPlain().kind().hides(),
+        "the plan has a method with memory, which neither sums nor noise cover");
     if (plan.protectionOrPlain().needsCommonPositions(noise)) {
       Sparsification.Index index = plan.encoding().sparsification().index();
       Refused.unless(

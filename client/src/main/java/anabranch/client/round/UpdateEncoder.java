@@ -3,7 +3,10 @@ package anabranch.client.round;
 
 import anabranch.client.method.RoundMethods;
 import anabranch.client.train.Subspace;
+import anabranch.protocol.Bytes;
+import anabranch.protocol.codec.Affine;
 import anabranch.protocol.codec.DecodedSegment;
+import anabranch.protocol.codec.Dense;
 import anabranch.protocol.codec.EncodingSettings;
 import anabranch.protocol.codec.MalformedUpdateException;
 import anabranch.protocol.codec.Quantization.Value;
@@ -195,18 +198,28 @@ public final class UpdateEncoder {
       coefficients = scratch.coefficients(map.coefficients());
       map.forward(values, coefficients);
     }
+    Affine grid = methods.grid(segment.block()).orElse(null);
     SegmentUpdate update =
-        scratch
-            .encoder()
-            .encode(
+        grid != null
+            ? new SegmentUpdate(
                 segment.index(),
-                coefficients,
-                0,
-                map.coefficients(),
                 encoding.reference(),
-                encoding,
-                elementSeed(segment))
-            .of(transform);
+                length,
+                new Dense(),
+                Bytes.EMPTY,
+                grid,
+                Bytes.of(grid.encode(values, 0, length)))
+            : scratch
+                .encoder()
+                .encode(
+                    segment.index(),
+                    coefficients,
+                    0,
+                    map.coefficients(),
+                    encoding.reference(),
+                    encoding,
+                    elementSeed(segment))
+                .of(transform);
     if (!methods.isEmpty()) {
       methods.afterEncoding(segment, values, decode(update, map, segment, scratch));
     }

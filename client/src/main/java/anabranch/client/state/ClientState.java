@@ -17,6 +17,7 @@ import anabranch.protocol.model.ModelManifest;
 import java.nio.file.Path;
 import java.security.SecureRandom;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
@@ -321,5 +322,27 @@ public final class ClientState implements AutoCloseable {
     if (directory != null) {
       directory.close();
     }
+  }
+
+  /**
+   * What a method has kept of a model in the directory of a client that does not run, by block
+   * index.
+   *
+   * @throws StateException as {@link #open}
+   */
+  public static Map<Integer, float[]> kept(Path directory, KeptVector kept, Announcement model) {
+    Map<Integer, float[]> found = new HashMap<>();
+    try (StateDirectory files = StateDirectory.open(directory)) {
+      Optional<StoredVectors> held =
+          files
+              .read()
+              .map(StoredState::vectors)
+              .filter(vectors -> vectors.model().equals(model.manifest().toHex()));
+      for (BlockVersion block : model.blocks()) {
+        held.flatMap(vectors -> vectors.of(kept.name(), block.block()))
+            .ifPresent(vector -> found.put(block.block(), vector.readFrom(files)));
+      }
+    }
+    return found;
   }
 }

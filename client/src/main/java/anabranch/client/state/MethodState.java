@@ -4,8 +4,10 @@ package anabranch.client.state;
 import anabranch.client.state.StoredState.StoredVector;
 import anabranch.client.state.StoredState.StoredVectors;
 import anabranch.protocol.message.Announcement;
+import anabranch.protocol.message.MethodTerms;
 import anabranch.protocol.model.ModelManifest;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -61,6 +63,29 @@ public final class MethodState {
   private boolean isOfThisModel(StoredVector vector) {
     return held.model().equals(announcement.manifest().toHex())
         && vector.version() <= version(vector.block());
+  }
+
+  /** Of the plan that is answered. */
+  public MethodTerms terms() {
+    return MethodTerms.of(announcement.plan().training());
+  }
+
+  /** Completed rounds behind the model that is trained. */
+  public long modelVersion() {
+    return announcement.modelVersion();
+  }
+
+  /**
+   * So many numbers that are kept of the whole model, 0 at first; they lie with its last block,
+   * which is encoded last.
+   */
+  public float[] numbers(KeptVector kept, int count) {
+    return vector(kept, lastBlock(), size -> new float[count]);
+  }
+
+  /** Index of the last block of the deployed model. */
+  public int lastBlock() {
+    return Collections.max(manifest.deployedBlocks());
   }
 
   private long version(int block) {

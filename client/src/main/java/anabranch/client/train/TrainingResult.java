@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.client.train;
 
+import java.util.HashMap;
 import java.util.Map;
 
 /**
@@ -19,5 +20,12 @@ public record TrainingResult(
   public TrainingResult {
     blocks = Map.copyOf(blocks);
     metrics = Map.copyOf(metrics);
+  }
+
+  /** The same with one more metric. */
+  public TrainingResult with(String metric, double value) {
+    Map<String, Double> more = new HashMap<>(metrics);
+    more.put(metric, value);
+    return new TrainingResult(blocks, samples, more);
   }
 }

@@ -3,8 +3,14 @@ package anabranch.client.train;
 
 import anabranch.protocol.message.TrainingSettings;
 import anabranch.protocol.model.ModelManifest;
+import anabranch.protocol.model.Role;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
+import java.util.function.IntFunction;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
 
 /**
  * What a client is asked to train in one round.
@@ -102,6 +108,51 @@ public record TrainingTask(
   /** The same task with corrected gradients, for gradient tracking. */
   public TrainingTask withGradientCorrections(Map<Integer, float[]> corrections) {
     return with(weights, subspace, corrections, progress, memoryBytes);
+  }
+
+  /**
+   * The same task with μ/2·‖w − anchor‖² in its loss, in place of the proximal term; anchors are by
+   * block index.
+   */
+  public TrainingTask drawnTo(IntFunction<float[]> anchors, double mu) {
+    Map<Integer, float[]> corrections = new HashMap<>();
+    for (int block : trainBlocks) {
+      float[] pull = weights.get(block).clone();
+      float[] anchor = anchors.apply(block);
+      for (int i = 0; i < pull.length; i++) {
+        pull[i] = (float) (mu * (pull[i] - anchor[i]));
+      }
+      Optional.ofNullable(gradientCorrections.get(block))
+          .ifPresent(more -> parameters(block).forEach(i -> pull[i] += more[i]));
+      corrections.put(block, pull);
+    }
+    return new TrainingTask(
+        manifest,
+        weights,
+        trainBlocks,
+        settings.withProximal(mu),
+        round,
+        stage,
+        lambda,
+        gamma,
+        seed,
+        subspace,
+        corrections,
+        progress,
+        memoryBytes);
+  }
+
+  /** The elements of a block that are no buffers. */
+  public IntStream parameters(int block) {
+    return manifest.segmentsOf(block).stream()
+        .filter(segment -> segment.role() != Role.BUFFER)
+        .flatMapToInt(
+            segment -> IntStream.range(segment.offset(), segment.offset() + segment.length()));
+  }
+
+  /** Something of each trained block, by its index. */
+  public Map<Integer, float[]> ofBlocks(IntFunction<float[]> vector) {
+    return trainBlocks.stream().collect(Collectors.toMap(block -> block, vector::apply));
   }
 
   /** The same task with a place for its progress. */

@@ -3,6 +3,7 @@ package anabranch.experiments.privacy;
 
 import anabranch.experiments.Cell;
 import anabranch.experiments.ConfiguredMethods;
+import anabranch.experiments.ConfiguredSettings;
 import anabranch.experiments.CurvePlot;
 import anabranch.experiments.ExecutionMode;
 import anabranch.experiments.Experiment;
@@ -13,7 +14,6 @@ import anabranch.experiments.Page;
 import anabranch.experiments.Run;
 import anabranch.experiments.Runs;
 import anabranch.experiments.Scale;
-import anabranch.experiments.Settings;
 import anabranch.experiments.ValidationSplit;
 import anabranch.experiments.Workload;
 import anabranch.experiments.federation.CompletedRound;
@@ -40,28 +40,7 @@ import java.util.Optional;
 import java.util.stream.Stream;
 
 /** Each protection and each kind of noise beside the plain run of the same clients. */
-public final class Privacy extends Experiment<Privacy.PrivacySettings> {
-
-  /**
-   * All that the result of a run depends on, but for its noise, which is secret.
-   *
-   * @param configuration keys of {@code federation.yaml}, each {@code key=value}
-   */
-  public record PrivacySettings(
-      String method,
-      List<String> configuration,
-      String scenario,
-      long seed,
-      int rounds,
-      double learningRate,
-      ExecutionMode where)
-      implements Settings {
-
-    @Override
-    public boolean isMeasured(long round) {
-      return counts(round);
-    }
-  }
+public final class Privacy extends Experiment<ConfiguredSettings> {
 
   /**
    * Who trains together.
@@ -138,7 +117,7 @@ public final class Privacy extends Experiment<Privacy.PrivacySettings> {
         "privacy",
         "What privacy costs",
         "Trains with sealed, masked and encrypted updates, and with noise. All runs take half an hour.",
-        PrivacySettings.class,
+        ConfiguredSettings.class,
         new Scale(40, Scale.SHIPPED_SAMPLES),
         new Scale(10, Scale.SHIPPED_SAMPLES),
         Hyperparameters.Grid.untuned(0.05));
@@ -174,12 +153,12 @@ public final class Privacy extends Experiment<Privacy.PrivacySettings> {
   }
 
   @Override
-  public PrivacySettings settings(
+  public ConfiguredSettings settings(
       Cell cell, Hyperparameters knobs, Scale scale, ExecutionMode where) {
     Scenario scenario = scenario(cell.scenario());
     List<String> keys =
         Stream.concat(scenario.keys().stream(), METHODS.keys(cell.method()).stream()).toList();
-    return new PrivacySettings(
+    return new ConfiguredSettings(
         cell.method(),
         keys,
         cell.scenario(),
@@ -190,7 +169,8 @@ public final class Privacy extends Experiment<Privacy.PrivacySettings> {
   }
 
   @Override
-  public Workload workload(PrivacySettings settings, FederatedDataset images) throws IOException {
+  public Workload workload(ConfiguredSettings settings, FederatedDataset images)
+      throws IOException {
     Scenario scenario = scenario(settings.scenario());
     FederatedDataset data =
         scenario.name().equals(HOSPITALS) ? DatasetCatalog.HOSPITAL.open(Optional.empty()) : images;
@@ -239,7 +219,7 @@ public final class Privacy extends Experiment<Privacy.PrivacySettings> {
     };
   }
 
-  private static LocalKeys secrets(PrivacySettings settings) throws IOException {
+  private static LocalKeys secrets(ConfiguredSettings settings) throws IOException {
     Protection.Kind kind =
         Stream.of(Protection.Kind.values())
             .filter(each -> settings.configuration().contains(KIND + each.keyword()))
@@ -260,7 +240,7 @@ public final class Privacy extends Experiment<Privacy.PrivacySettings> {
   }
 
   @Override
-  public Optional<String> conclusion(Runs<PrivacySettings> runs) {
+  public Optional<String> conclusion(Runs<ConfiguredSettings> runs) {
     List<Double> masked = runs.differences("masked", PLAIN, SCENARIOS.get(0).name());
     List<Double> encrypted = runs.differences("encrypted", PLAIN, SCENARIOS.get(0).name());
     return masked.isEmpty() || encrypted.isEmpty()
@@ -272,7 +252,7 @@ public final class Privacy extends Experiment<Privacy.PrivacySettings> {
   }
 
   @Override
-  public void write(Page page, Runs<PrivacySettings> runs, Map<String, CurvePlot> plots) {
+  public void write(Page page, Runs<ConfiguredSettings> runs, Map<String, CurvePlot> plots) {
     page.header("who", "`federation.yaml`", "seeds", "accuracy", "beside plain", "ε", "up", "down");
     for (String scenario : runs.scenarios()) {
       var plain = runs.of(PLAIN, scenario).values();

@@ -97,7 +97,7 @@ class PrivateFederationTest {
   @Test
   void sealsChangeNoBit() throws Exception {
     assertThat(hashes(run(Protection.Kind.SEALED, 3, "privacy.preset=esmfl")))
-        .isEqualTo(hashes(run(Protection.Kind.PLAIN, 3, "encoding.preset=top-k(0.1)")));
+        .isEqualTo(hashes(run(Protection.Kind.PLAIN, 3, "training.method=admm")));
   }
 
   @ParameterizedTest

@@ -7,6 +7,8 @@ import anabranch.job.config.ValueType.Method;
 import anabranch.job.config.ValueType.TextMap;
 import anabranch.job.config.ValueType.Toggle;
 import anabranch.job.config.ValueType.WholeNumber;
+import anabranch.udf.round.method.TrainingMethod;
+import anabranch.udf.round.method.TrainingMethods;
 import anabranch.udf.round.work.LocalWork;
 import anabranch.udf.round.work.LocalWorks;
 import anabranch.udf.stage.MemoryUse;
@@ -76,6 +78,13 @@ final class ClientKeys {
           "Where rounds train the whole model: with `auto` every client trains as much of it as its"
               + " memory admits, with `whole` only those are drawn who can train all, with `manual`"
               + " `cohort.required-memory` alone decides; see [memory.md](memory.md).");
+  static final ConfigKey<TrainingMethod> TRAINING_METHOD =
+      TABLE.key(
+          "training.method",
+          new Method<>(TrainingMethods.ALL),
+          "fedavg",
+          "What clients keep from round to round, with the keys that this takes; see [methods.md](methods.md).");
+
   static final ConfigKey<Map<String, String>> TRAINING_EXTRA =
       TABLE.key(
           "training.extra",

@@ -9,6 +9,7 @@ import anabranch.udf.round.CohortPolicy;
 import anabranch.udf.round.RetryPolicy;
 import anabranch.udf.round.RoundPolicy;
 import anabranch.udf.round.StalenessPolicy;
+import anabranch.udf.round.method.TrainingMethods;
 import anabranch.udf.stage.StageSchedule;
 import anabranch.udf.stage.curriculum.AdaptiveCurriculum;
 import anabranch.udf.stage.curriculum.Curriculum;
@@ -138,16 +139,18 @@ final class ConfigAssembly {
   }
 
   private TrainingSettings training() {
-    return new TrainingSettings(
-        whole(ClientKeys.TRAINING_EPOCHS),
-        whole(ClientKeys.TRAINING_BATCH_SIZE),
-        values.get(ClientKeys.TRAINING_LEARNING_RATE),
-        values.get(ClientKeys.TRAINING_MOMENTUM),
-        values.get(ClientKeys.TRAINING_PROXIMAL),
-        values.get(ClientKeys.TRAINING_EXTRA),
-        whole(ClientKeys.TRAINING_STEPS),
-        values.get(ClientKeys.TRAINING_MASK_ABSENT_LABELS),
-        PrivacyKeys.noise(values));
+    return TrainingMethods.ask(
+        values.get(ClientKeys.TRAINING_METHOD),
+        new TrainingSettings(
+            whole(ClientKeys.TRAINING_EPOCHS),
+            whole(ClientKeys.TRAINING_BATCH_SIZE),
+            values.get(ClientKeys.TRAINING_LEARNING_RATE),
+            values.get(ClientKeys.TRAINING_MOMENTUM),
+            values.get(ClientKeys.TRAINING_PROXIMAL),
+            values.get(ClientKeys.TRAINING_EXTRA),
+            whole(ClientKeys.TRAINING_STEPS),
+            values.get(ClientKeys.TRAINING_MASK_ABSENT_LABELS),
+            PrivacyKeys.noise(values)));
   }
 
   private StageSchedule schedule() {

@@ -109,6 +109,7 @@ final class ConfigValidation {
     contradictions.curriculum();
     contradictions.batchOfCurriculum();
     new EncodingValidation(values, contradictions::report).find();
+    MethodValidation.find(values, contradictions::report);
     PrivacyValidation.find(values, contradictions::report);
   }
 

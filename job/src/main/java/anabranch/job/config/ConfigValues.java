@@ -19,7 +19,7 @@ final class ConfigValues {
    * @param errors takes every value that is not allowed and every path that is no key
    */
   ConfigValues(Map<String, ConfigEntry> given, ConfigErrors errors) {
-    this.given = PrivacyDefaults.complete(given);
+    this.given = ImpliedKeys.complete(given);
     this.errors = errors;
     refuseUnknown();
     for (ConfigKey<?> key : ConfigKeys.all()) {

@@ -84,7 +84,7 @@ final class EncodingValidation {
     Index index = values.get(ENCODING_INDEX);
     double fraction = values.get(ENCODING_FRACTION);
     boolean dense = index == Index.DENSE;
-    if (!dense && index != Index.SMALLEST && fraction == 1) {
+    if (!dense && index != Index.SMALLEST && fraction == 1 && !prunes()) {
       report.accept(ENCODING_FRACTION, "must be below 1 for a sparse encoding, such as 0.01");
     }
     if (dense && fraction < 1) {
@@ -160,8 +160,15 @@ final class EncodingValidation {
           "needs an encoding that sends every element: what most updates leave out counts as 0, and"
               + " so would the result");
     }
+    if (values.has(RoundKeys.AGGREGATION_RULE)
+        && values.get(RoundKeys.AGGREGATION_RULE).givesDirection()
+        && encoding.reference() == Reference.WEIGHTS) {
+      report.accept(
+          RoundKeys.AGGREGATION_RULE,
+          "needs encoding.reference delta: it gives a direction, and no weight");
+    }
     if (encoding.reference() == Reference.WEIGHTS) {
-      if (sparse && values.has(RoundKeys.AGGREGATION_RULE) && !leavesOutUnlisted()) {
+      if (sparse && values.has(RoundKeys.AGGREGATION_RULE) && !leavesOutUnlisted() && !prunes()) {
         report.accept(
             ENCODING_REFERENCE,
             "weights with a sparse index need aggregation.rule coordinate-count-mean: a weight that"
@@ -203,6 +210,7 @@ final class EncodingValidation {
     }
     if (leavesOutUnlisted()
         && sparse
+        && !prunes()
         && encoding.sparsification().fraction() == 1
         && (encoding.reference() == Reference.WEIGHTS
             || encoding.quantization().value() == Value.AFFINE)) {
@@ -261,6 +269,11 @@ final class EncodingValidation {
   private boolean clipsChanges() {
     return values.has(RoundKeys.AGGREGATION_CLIPPING)
         && values.get(RoundKeys.AGGREGATION_CLIPPING).isFixed();
+  }
+
+  private boolean prunes() {
+    return values.has(ClientKeys.TRAINING_METHOD)
+        && values.get(ClientKeys.TRAINING_METHOD).prunes();
   }
 
   private boolean leavesOutUnlisted() {

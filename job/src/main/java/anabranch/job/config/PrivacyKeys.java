@@ -24,10 +24,10 @@ final class PrivacyKeys {
   private static final Decimal MODERATE =
       new Decimal(value -> value >= 0.001 && value <= 1000, "a number from 0.001 to 1000");
 
-  static final ConfigKey<Optional<PrivacyDefaults.Preset>> PRESET =
+  static final ConfigKey<Optional<ImpliedKeys.Preset>> PRESET =
       TABLE.key(
           "privacy.preset",
-          new OrWord<>("none", new Choice<>(PrivacyDefaults.Preset.class)),
+          new OrWord<>("none", new Choice<>(ImpliedKeys.Preset.class)),
           "none",
           "A published system: it sets the keys that you do not; see [privacy.md](privacy.md#published-systems).");
   static final ConfigKey<Protection.Kind> KIND =

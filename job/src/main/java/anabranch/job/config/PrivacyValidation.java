@@ -52,11 +52,21 @@ final class PrivacyValidation {
 
   /** Reports contradictions, once every key is sound for itself: they concern most of them. */
   static void find(ConfigValues values, BiConsumer<ConfigKey<?>, String> report) {
-    if (values.has(ConfigKeys.all().toArray(ConfigKey<?>[]::new))) {
+    if (values.has(ConfigKeys.all().toArray(ConfigKey<?>[]::new)) && hasEncoding(values)) {
       PrivacyValidation validation = new PrivacyValidation(values, report);
       validation.keys();
       validation.protection();
       validation.noise();
+    }
+  }
+
+  /** Axes that contradict each other are told of elsewhere. */
+  private static boolean hasEncoding(ConfigValues values) {
+    try {
+      EncodingChoice.of(values);
+      return true;
+    } catch (IllegalArgumentException e) {
+      return false;
     }
   }
 

@@ -8,6 +8,7 @@ import anabranch.udf.aggregation.rule.AggregationRules;
 import anabranch.udf.choice.Choice;
 import anabranch.udf.choice.Choices;
 import anabranch.udf.round.clipping.Clippings;
+import anabranch.udf.round.method.TrainingMethods;
 import anabranch.udf.round.sampling.ClientSamplings;
 import anabranch.udf.round.selection.Selections;
 import anabranch.udf.round.staleness.StalenessDiscounts;
@@ -49,6 +50,11 @@ class MethodPagesTest {
             "staleness", StalenessDiscounts.ALL,
             "sampling", ClientSamplings.ALL,
             "work", LocalWorks.ALL));
+  }
+
+  @Test
+  void methodsPageListsEveryMethodAsItDescribesItself() throws IOException {
+    requireCurrent(DOCS.resolve("methods.md"), Map.of("methods", TrainingMethods.ALL));
   }
 
   private static void requireCurrent(Path page, Map<String, Choices<?>> tables) throws IOException {

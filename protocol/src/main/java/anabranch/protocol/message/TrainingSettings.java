@@ -96,4 +96,17 @@ public record TrainingSettings(
   private long stepsOfEpoch(long samples) {
     return (samples + batchSize - 1) / batchSize;
   }
+
+  /** The same with one more extra. */
+  public TrainingSettings withExtra(String key, String value) {
+    Map<String, String> more = new TreeMap<>(extra);
+    more.put(key, value);
+    return withExtra(more);
+  }
+
+  /** The same with another weight μ of the proximal term. */
+  public TrainingSettings withProximal(double weight) {
+    return new TrainingSettings(
+        epochs, batchSize, learningRate, momentum, weight, extra, steps, maskAbsentLabels, noise);
+  }
 }

@@ -4,6 +4,7 @@ package anabranch.training.data;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Path;
+import java.util.Arrays;
 import java.util.SplittableRandom;
 import java.util.stream.IntStream;
 
@@ -28,7 +29,7 @@ public record Hospital(Dataset train, Dataset test) {
   /** The shipped table, whole. Each call reads it anew. */
   public static Hospital shipped() {
     try {
-      return read(DataFiles.shipped("hospital"));
+      return read(DataFiles.shipped("hospital"), "totadm", 0);
     } catch (IOException e) {
       throw new UncheckedIOException("the shipped hospital table cannot be read", e);
     }
@@ -41,12 +42,22 @@ public record Hospital(Dataset train, Dataset test) {
    * @throws IOException if it is missing, damaged or lacks a column
    */
   public static Hospital in(Path folder) throws IOException {
-    return read(DataFiles.in(folder));
+    return read(DataFiles.in(folder), "totadm", 0);
   }
 
-  private static Hospital read(DataFiles files) throws IOException {
+  /**
+   * The shipped years by what they cost, in five classes: nothing, up to 25, 75 and 250 dollars,
+   * and more.
+   */
+  public static Hospital byCost() throws IOException {
+    return read(DataFiles.shipped("hospital"), "meddol", 0, 25, 75, 250);
+  }
+
+  /** A year's class is the number of bounds that a column is above. */
+  private static Hospital read(DataFiles files, String column, double... bounds)
+      throws IOException {
     CsvTable table = files.read(FILE, CsvTable::read);
-    int admissions = table.column("totadm");
+    int outcome = table.column(column);
     int site = table.column("site");
     int person = table.column("zper");
     int size = table.rows().size();
@@ -59,12 +70,17 @@ public record Hospital(Dataset train, Dataset test) {
             "%s, line %d: site is %s, expected 1 to %d"
                 .formatted(FILE, row + 2, values[site], SITES));
       }
-      labels[row] = values[admissions] > 0 ? 1 : 0;
+      labels[row] = (int) Arrays.stream(bounds).filter(bound -> values[outcome] > bound).count();
       sites[row] = (int) values[site] - 1;
     }
     Dataset all =
         new LabelledRows(
-            HospitalInput.read(table), labels, sites, HospitalInput.ALL.size(), 2, SITES);
+            HospitalInput.read(table),
+            labels,
+            sites,
+            HospitalInput.ALL.size(),
+            bounds.length + 1,
+            SITES);
     return new Hospital(
         all.subset(rows(table, person, false)), all.subset(rows(table, person, true)));
   }

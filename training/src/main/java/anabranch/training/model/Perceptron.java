@@ -30,7 +30,7 @@ record Perceptron() implements Family {
   public StagedBlocks blocks(Settings settings) {
     List<BlockDefinition> blocks = new ArrayList<>();
     int width = settings.number("inputs");
-    for (int size : settings.numbers("hidden")) {
+    for (int size : settings.numbersIfAny("hidden")) {
       String name = "hidden" + (blocks.size() + 1);
       Dense dense = new Dense(name, width, size);
       blocks.add(
@@ -41,9 +41,10 @@ record Perceptron() implements Family {
                   : List.of(dense, new Relu())));
       width = size;
     }
+    Dense output = new Dense("output", width, settings.number("classes"));
     blocks.add(
         new BlockDefinition(
-            "output", List.of(new Dense("output", width, settings.number("classes")))));
+            "output", blocks.isEmpty() ? List.of(new Flatten(), output) : List.of(output)));
     return new StagedBlocks(blocks, List.of());
   }
 }

@@ -27,7 +27,7 @@ public record AggregationPolicy(
    * buffers are taken element by element from the middle of all clients.
    */
   public AggregationRule rule(Role role) {
-    boolean judged = clipping.isFixed() || selection.isOn();
+    boolean judged = clipping.isFixed() || selection.isOn() || rule.givesDirection();
     return role == Role.BUFFER && judged && !rule.leavesOutUnlisted() ? new Median() : rule;
   }
 }

@@ -484,6 +484,7 @@ public final class Coordinator {
     if (open) {
       abandon(what, now);
     } else {
+      state.epoch.end();
       admission.reportLoss(record, what);
     }
   }

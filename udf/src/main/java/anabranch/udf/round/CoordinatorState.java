@@ -115,6 +115,8 @@ public final class CoordinatorState {
   /** What the clients of the next round are told, if they send innovations alone; else null. */
   InnovationTerms innovation;
 
+  final MethodEpoch epoch = new MethodEpoch();
+
   /** How many times the cohort is doubled, since clients of failed rounds did not answer. */
   int doublings;
 
@@ -254,6 +256,7 @@ public final class CoordinatorState {
     open = null;
     comparison = null;
     innovation = null;
+    epoch.end();
     stages.expectNoDecision(modelVersion);
     newestReceipts = null;
     ledger = new LedgerBook();
@@ -336,6 +339,7 @@ public final class CoordinatorState {
     early.write(out);
     pulls.write(out);
     out.writeDouble(work);
+    epoch.write(out);
     out.writeBoolean(innovation != null);
     if (innovation != null) {
       Layout.of(InnovationTerms.class).write(innovation, out);
@@ -407,6 +411,7 @@ public final class CoordinatorState {
     state.early = EarlyUpdates.read(in);
     state.pulls = RecentPulls.read(in);
     state.work = in.readDouble();
+    state.epoch.read(in);
     state.innovation = in.readBoolean() ? Layout.of(InnovationTerms.class).read(in) : null;
     state.releases = Releases.read(in);
     state.noise = JobNoise.read(in);

@@ -2,6 +2,7 @@
 package anabranch.udf.round;
 
 import anabranch.protocol.codec.EncodingSettings;
+import anabranch.protocol.message.MethodTerms;
 import anabranch.protocol.message.Protection;
 import anabranch.protocol.message.Span;
 import anabranch.protocol.message.TrainingSettings;
@@ -11,6 +12,7 @@ import anabranch.udf.aggregation.MagnitudeBounds;
 import anabranch.udf.aggregation.rule.SummingRule;
 import anabranch.udf.privacy.PrivacyPolicy;
 import anabranch.udf.privacy.UpdateReader;
+import anabranch.udf.round.method.TrainingMethods;
 import anabranch.udf.round.trigger.RoundTrigger;
 import anabranch.udf.stage.MemoryUse;
 import anabranch.udf.stage.Spans;
@@ -128,6 +130,7 @@ public record FederationPolicy(
     return Stream.of(
             Map.entry("protection.kind", privacy.kind().hides()),
             Map.entry("noise.by", noisesClients()),
+            Map.entry(MethodTerms.KEY, !MethodTerms.nameIn(training).isEmpty()),
             Map.entry("aggregation.rule", !(aggregation.rule() instanceof SummingRule)),
             Map.entry("aggregation.selection", aggregation.selection().isOn()),
             Map.entry("cohort.sampling", cohort.sampling().firstInnovation() != null),
@@ -168,6 +171,7 @@ public record FederationPolicy(
    *     this model, or the model cannot be protected as the configuration says
    */
   public void requireFits(ModelManifest manifest) {
+    TrainingMethods.of(training).requireFits(manifest.size(), training);
     if ((manifest.encryption() != null) != (privacy.kind() == Protection.Kind.ENCRYPTED)) {
       throw new IllegalArgumentException(
           ("protection.kind is %s and the model is %s: that is settled by './anabranch model init',"

@@ -4,6 +4,7 @@ package anabranch.udf.round;
 import anabranch.protocol.message.BlockVersion;
 import anabranch.protocol.message.EarlierReceipt;
 import anabranch.protocol.message.Ledger;
+import anabranch.protocol.message.MethodTerms;
 import anabranch.protocol.message.Mixing;
 import anabranch.protocol.message.Outcome;
 import anabranch.protocol.message.Plan;
@@ -149,6 +150,8 @@ final class RoundClosing {
     boolean byQuota = state.isRoundDue(policy);
     String unopened = endUnmasking();
     RoundOutcome outcome = unopened.isEmpty() ? outcome(round, completed) : RoundOutcome.NOT_OPENED;
+    String gap = outcome == RoundOutcome.COMPLETED ? state.epoch.close(round) : "";
+    outcome = gap.isEmpty() ? outcome : RoundOutcome.ABANDONED;
     boolean success = outcome == RoundOutcome.COMPLETED;
     Mixing mixing = success ? mix(round) : null;
     int tooLarge = success ? admission.settle(round.complete()) : 0;
@@ -237,7 +240,13 @@ final class RoundClosing {
             : "%d of %d updates scaled down by aggregation.clipping: too large beside the others"
                 .formatted(tooLarge, completed);
     RoundReport report =
-        report(round, outcome, Notes.join(clipped, unopened), contributions, mixing, now);
+        report(
+            round,
+            outcome,
+            Notes.join(clipped, unopened, gap, alarms(contributions)),
+            contributions,
+            mixing,
+            now);
     return new Closed(
         new RoundReceipts(
             plan.planId(), plan.round(), outcome, receipts, earlier, plan.draw() != null),
@@ -245,11 +254,27 @@ final class RoundClosing {
         awaited);
   }
 
+  /** Plain words alone, since clients choose them. */
+  private static String alarms(Contributions contributions) {
+    return contributions.metrics().entrySet().stream()
+        .filter(
+            metric ->
+                metric.getKey().matches(MethodTerms.ALARM + "[a-z]+") && metric.getValue() > 0)
+        .map(
+            metric ->
+                "clients are %s: see docs/methods.md"
+                    .formatted(metric.getKey().substring(MethodTerms.ALARM.length())))
+        .sorted()
+        .findFirst()
+        .orElse("");
+  }
+
   /** How far the updates move the model, and what the clients of the next round are told. */
   private Mixing mix(OpenRound round) {
     List<Submission> updates = round.complete();
     if (state.innovation == null) {
-      return AgedUpdates.of(policy).mix(updates);
+      return MethodEpoch.mixing(round.plan().training())
+          .orElseGet(() -> AgedUpdates.of(policy).mix(updates));
     }
     double recalled = state.innovation.recalled();
     state.innovation =

@@ -93,7 +93,9 @@ final class RoundOpening {
                 divided),
             seed,
             policy.round().deadline().toMillis(),
-            state.noise.begin(training(), policy.privacy().adaptiveClip()),
+            state.noise.begin(
+                state.epoch.begin(training(), cohort, policy.settings()),
+                policy.privacy().adaptiveClip()),
             policy.encoding(),
             trained.stream()
                 .map(b -> grid(manifest.blocks().get(b), greatest, contributions))

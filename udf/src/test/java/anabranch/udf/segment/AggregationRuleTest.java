@@ -48,7 +48,8 @@ class AggregationRuleTest {
     float[] values = {1, -2, 0.5f, 0, 3, 0.125f, -7, 1024};
     List<Contribution> equal = Collections.nCopies(7, new Contribution(values, 3));
 
-    assertThat(combined(rule, equal)).isEqualTo(values);
+    assertThat(combined(rule, equal))
+        .isEqualTo(rule.givesDirection() ? new float[] {1, -1, 1, 0, 1, 1, -1, 1} : values);
   }
 
   private static float[] combined(AggregationRule rule, List<Contribution> contributions) {

@@ -11,6 +11,7 @@ public final class ServerOptimizers {
           ServerOptimizer.class, // a line each, in the order of the page
           Sgd.class,
           Momentum.class,
+          ControlVariate.class,
           Adagrad.class,
           Adam.class,
           Yogi.class);

@@ -19,4 +19,9 @@ public sealed interface AggregationRule extends Serializable permits SummingRule
   default boolean leavesOutUnlisted() {
     return false;
   }
+
+  /** Whether its result says only which way to go, so that it is none for buffers and weights. */
+  default boolean givesDirection() {
+    return false;
+  }
 }

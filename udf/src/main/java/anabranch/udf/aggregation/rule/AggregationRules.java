@@ -11,6 +11,7 @@ public final class AggregationRules {
           AggregationRule.class, // a line each, in the order of the page
           WeightedMean.class,
           CoordinateCountMean.class,
+          MajorityVote.class,
           Median.class,
           TrimmedMean.class);
 

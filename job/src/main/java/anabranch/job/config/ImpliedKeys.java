@@ -3,13 +3,15 @@ package anabranch.job.config;
 
 import anabranch.protocol.message.Noise;
 import anabranch.protocol.message.Protection;
+import anabranch.udf.round.method.TrainingMethod;
 import anabranch.udf.round.trigger.RoundTrigger;
 import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
+import java.util.stream.Stream;
 
-/** What keys are that nobody has set, under a preset, a protection or noise. */
-final class PrivacyDefaults {
+/** What keys are that nobody has set, under a preset, a method, a protection or noise. */
+final class ImpliedKeys {
 
   /** Published systems; {@code docs/privacy.md} says where each leaves its paper. */
   enum Preset {
@@ -21,7 +23,7 @@ final class PrivacyDefaults {
         "noise.by=clients",
         "noise.honest=3",
         "model.max-exponent.parameters=4"),
-    ESMFL("protection.kind=sealed", "encoding.preset=top-k(0.1)");
+    ESMFL("protection.kind=sealed", "training.method=admm");
 
     private final String[] keys;
 
@@ -32,15 +34,25 @@ final class PrivacyDefaults {
 
   private final Map<String, ConfigEntry> entries;
 
-  private PrivacyDefaults(Map<String, ConfigEntry> given) {
+  private ImpliedKeys(Map<String, ConfigEntry> given) {
     entries = new TreeMap<>(given);
   }
 
   /** What was given, and what follows from it; each of these has its cause as its origin. */
   static Map<String, ConfigEntry> complete(Map<String, ConfigEntry> given) {
-    PrivacyDefaults all = new PrivacyDefaults(given);
+    ImpliedKeys all = new ImpliedKeys(given);
     for (Preset preset : Preset.values()) {
       all.where(PrivacyKeys.PRESET, Optional.of(preset), preset.keys);
+    }
+    TrainingMethod method = all.value(ClientKeys.TRAINING_METHOD);
+    if (method != null) {
+      all.where(
+          ClientKeys.TRAINING_METHOD,
+          method,
+          Stream.concat(MethodValidation.required(method).stream(), method.suggests().stream())
+              // It is the default, and would contradict every preset of the encoding.
+              .filter(key -> !key.equals("encoding.reference=delta"))
+              .toArray(String[]::new));
     }
     Double clip = all.value(PrivacyKeys.CLIP);
     all.where(
@@ -74,7 +86,12 @@ final class PrivacyDefaults {
     if (value.equals(value(cause))) {
       for (String key : keys) {
         String[] parts = key.split("=", 2);
-        entries.putIfAbsent(parts[0], new ConfigEntry(parts[0], parts[1], "by " + cause.path()));
+        boolean settled =
+            parts[0].equals(EncodingKeys.ENCODING_PRESET.path())
+                && EncodingKeys.AXES.stream().anyMatch(axis -> entries.containsKey(axis.path()));
+        if (!settled) {
+          entries.putIfAbsent(parts[0], new ConfigEntry(parts[0], parts[1], "by " + cause.path()));
+        }
       }
     }
   }

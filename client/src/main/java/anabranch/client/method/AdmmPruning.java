@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.client.method;
+
+import anabranch.client.state.KeptVector;
+import anabranch.client.state.KeptVector.WhenLost;
+import anabranch.client.state.MethodState;
+import anabranch.client.train.LocalTrainer;
+import anabranch.client.train.TrainingResult;
+import anabranch.client.train.TrainingTask;
+import anabranch.protocol.message.MethodTerms;
+import java.util.Set;
+import java.util.function.BiFunction;
+
+/**
+ * Z ← the greatest of W + U, U ← U + W − Z, and training draws W to Z − U (Zhang et al., arXiv
+ * 1804.03294). After some rounds the greatest weights of the model are trained alone.
+ */
+public final class AdmmPruning implements ClientMethod {
+
+  private static final KeptVector DUAL = new KeptVector("admm-dual", WhenLost.KEEP_PREVIOUS);
+
+  @Override
+  public Set<String> names() {
+    return Set.of("admm");
+  }
+
+  @Override
+  public TrainingResult train(TrainingTask task, LocalTrainer trainer, MethodState state)
+      throws InterruptedException {
+    MethodTerms terms = state.terms();
+    BiFunction<Integer, float[], float[]> greatest =
+        (block, weights) ->
+            PruningMask.greatest(task.manifest().blocks().get(block), weights, terms.get("keep"));
+    if (state.modelVersion() >= terms.get("rounds")) {
+      return trainer.train(
+          new PruningMask(task.ofBlocks(block -> greatest.apply(block, task.weights().get(block))))
+              .restrict(task, task.weights()));
+    }
+    return trainer.train(
+        task.drawnTo(
+            block -> {
+              float[] dual = state.vector(DUAL, block, float[]::new);
+              float[] weights = task.weights().get(block);
+              task.parameters(block).forEach(i -> dual[i] += weights[i]);
+              float[] anchor = PruningMask.pruned(dual, greatest.apply(block, dual));
+              for (int i = 0; i < dual.length; i++) {
+                dual[i] -= anchor[i];
+                anchor[i] -= dual[i];
+              }
+              return anchor;
+            },
+            terms.get("penalty")));
+  }
+}

@@ -1,0 +1,224 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.experiments.method;
+
+import anabranch.experiments.Cell;
+import anabranch.experiments.ConfiguredSettings;
+import anabranch.experiments.Cost;
+import anabranch.experiments.CurvePlot;
+import anabranch.experiments.ExecutionMode;
+import anabranch.experiments.Experiment;
+import anabranch.experiments.Hyperparameters;
+import anabranch.experiments.Page;
+import anabranch.experiments.Run;
+import anabranch.experiments.Runs;
+import anabranch.experiments.Scale;
+import anabranch.experiments.ValidationSplit;
+import anabranch.experiments.Workload;
+import anabranch.training.data.FederatedDataset;
+import anabranch.training.data.Hospital;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.stream.Stream;
+
+/**
+ * A model for each client, beside training alone and beside FedAvg with one local epoch after it.
+ */
+public final class Personal extends Experiment<ConfiguredSettings> {
+
+  private static final String IMAGES = "dirichlet(0.5)";
+  private static final String ADMISSION = "admission";
+  private static final String COST = "cost";
+  private static final String FEDAVG = "fedavg";
+  private static final String TOP_K = "personal-top-k";
+  private static final List<String> METHODS =
+      List.of(FEDAVG, TOP_K, PersonalWorkload.ALONE, "ditto", "local-head", "lotteryfl", "admm");
+  private static final int CLIENTS = 40;
+  private static final int SITES = 6;
+
+  public Personal() {
+    super(
+        "personal",
+        "A model of one's own",
+        "Trains personal and pruned models, on images and at six hospitals. All runs take half an hour.",
+        ConfiguredSettings.class,
+        new Scale(30, Scale.SHIPPED_SAMPLES),
+        new Scale(10, Scale.SHIPPED_SAMPLES),
+        Hyperparameters.Grid.untuned(0.05));
+  }
+
+  @Override
+  public List<Cell> cells() {
+    List<Cell> cells = new ArrayList<>();
+    for (long seed : Cell.CLAIM_SEEDS) {
+      for (String scenario : List.of(IMAGES, ADMISSION, COST)) {
+        METHODS.stream()
+            .limit(seed <= 2 ? METHODS.size() : 3)
+            .forEach(method -> cells.add(new Cell(method, scenario, seed)));
+      }
+    }
+    return cells;
+  }
+
+  @Override
+  public List<Cell> quickCells() {
+    return cells().subList(0, 3);
+  }
+
+  @Override
+  public ConfiguredSettings settings(
+      Cell cell, Hyperparameters knobs, Scale scale, ExecutionMode where) {
+    boolean images = cell.scenario().equals(IMAGES);
+    if (!images && !Set.of(ADMISSION, COST).contains(cell.scenario())) {
+      throw new IllegalArgumentException("there is no scenario " + cell.scenario());
+    }
+    int clients = images ? CLIENTS : SITES;
+    List<String> keys =
+        new ArrayList<>(
+            List.of(
+                "cohort.size=" + clients,
+                "cohort.min-available=" + clients,
+                "training.method="
+                    + (cell.method().equals(PersonalWorkload.ALONE) ? FEDAVG : cell.method())));
+    keys.addAll(images ? List.of() : List.of("training.batch-size=64", "training.momentum=0.9"));
+    return new ConfiguredSettings(
+        cell.method(),
+        keys,
+        cell.scenario(),
+        cell.seed(),
+        images ? scale.rounds() : (2 * scale.rounds() + 4) / 5,
+        knobs.learningRate(),
+        where);
+  }
+
+  @Override
+  public Workload workload(ConfiguredSettings settings, FederatedDataset images)
+      throws IOException {
+    if (settings.scenario().equals(IMAGES)) {
+      ValidationSplit part =
+          ValidationSplit.of(images, settings.cell().tunes() ? 0.5 : 1, settings.seed());
+      return new PersonalWorkload(
+          settings, part.shares(IMAGES, CLIENTS, settings.seed()), part.measured());
+    }
+    Hospital years = settings.scenario().equals(COST) ? Hospital.byCost() : Hospital.shipped();
+    return new PersonalWorkload(
+        settings,
+        new ValidationSplit(years.train(), years.test()).shares("natural", SITES, settings.seed()),
+        years.test());
+  }
+
+  @Override
+  public List<String> columns() {
+    return List.of(
+        "method",
+        "scenario",
+        "seed",
+        "accuracy",
+        PersonalWorkload.PERSONAL,
+        PersonalWorkload.COMMON,
+        "uplinkBytes");
+  }
+
+  private static List<Double> figures(Map<Long, Run<ConfiguredSettings>> row, String figure) {
+    return row.values().stream().map(run -> run.figures().get(figure)).toList();
+  }
+
+  /**
+   * Of a method's personal models over the one of the three plain ways that is best in the mean.
+   */
+  private static List<Double> gains(Runs<ConfiguredSettings> runs, String method, String scenario) {
+    return Stream.of(
+            Map.entry(FEDAVG, PersonalWorkload.PERSONAL),
+            Map.entry(FEDAVG, PersonalWorkload.COMMON),
+            Map.entry(PersonalWorkload.ALONE, PersonalWorkload.PERSONAL))
+        .map(
+            plain ->
+                runs.of(method, scenario).entrySet().stream()
+                    .flatMap(
+                        run ->
+                            runs.of(new Cell(plain.getKey(), scenario, run.getKey())).stream()
+                                .map(
+                                    other ->
+                                        run.getValue().figures().get(PersonalWorkload.PERSONAL)
+                                            - other.figures().get(plain.getValue())))
+                    .toList())
+        .filter(gains -> !gains.isEmpty())
+        .min(Comparator.comparingDouble(gains -> Runs.mean(gains, gain -> gain)))
+        .orElse(List.of());
+  }
+
+  @Override
+  public Optional<String> conclusion(Runs<ConfiguredSettings> runs) {
+    return Optional.of(runs.differences(TOP_K, FEDAVG, IMAGES))
+        .filter(common -> !common.isEmpty())
+        .map(
+            common ->
+                Page.format(
+                    "On images, personalised top-k differs by %s points from the best plain way to a model of one's own, and its common model by %s from FedAvg's.",
+                    Page.plusMinus("%+.2f", gains(runs, TOP_K, IMAGES)),
+                    Page.plusMinus("%+.2f", common)));
+  }
+
+  @Override
+  public Map<String, CurvePlot> plots(Runs<ConfiguredSettings> runs) {
+    return runs.scenarios().contains(IMAGES)
+        ? Map.of("common", runs.plot(Cost.ROUNDS, runs.methods(IMAGES), IMAGES))
+        : Map.of();
+  }
+
+  @Override
+  public void write(Page page, Runs<ConfiguredSettings> runs, Map<String, CurvePlot> plots) {
+    page.header(
+        "data",
+        "`training.method`",
+        "seeds",
+        "own model",
+        "common model",
+        "own beside the best plain way",
+        "common on all tests, beside FedAvg",
+        "MB up");
+    for (String scenario : runs.scenarios()) {
+      for (String method : runs.methods(scenario)) {
+        var row = runs.of(method, scenario);
+        boolean alone = method.equals(PersonalWorkload.ALONE);
+        page.row(
+            List.of(
+                scenario,
+                method,
+                "" + row.size(),
+                Page.plusMinus("%.2f", figures(row, PersonalWorkload.PERSONAL)),
+                alone
+                    ? Page.NOTHING
+                    : Page.plusMinus("%.2f", figures(row, PersonalWorkload.COMMON)),
+                Page.bounded(gains(runs, method, scenario)),
+                alone || method.equals(FEDAVG)
+                    ? Page.NOTHING
+                    : Page.bounded(runs.differences(method, FEDAVG, scenario)),
+                alone
+                    ? Page.NOTHING
+                    : Page.format(
+                        "%.2f", Runs.mean(row.values(), Run::uplinkBytes) / Page.MEGABYTE)));
+      }
+    }
+    page.line(
+        """
+
+        ```
+        ./anabranch experiment personal
+        ```
+
+        Forty clients with Fashion-MNIST for %d rounds, each tested on its own mix of labels; six hospitals for two fifths of that, each tested on
+        its own people: admission by the AUC, the year's cost in five classes by accuracy. All in percent, after the last round, as means over
+        clients. The own model of `fedavg` is the common one with a local epoch after it; that, the common model and training alone are
+        the plain ways. ± is the standard deviation over seeds, and in parentheses stands what a paired difference is above with 95 %% confidence.
+        Every method has its defaults, and all have one learning rate. The plot shows the common models.
+        """,
+        runs.scale().rounds());
+    page.images(plots);
+    runs.tellTwins(page);
+  }
+}

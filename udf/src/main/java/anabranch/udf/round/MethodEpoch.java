@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.udf.round;
+
+import anabranch.protocol.message.MethodTerms;
+import anabranch.protocol.message.Mixing;
+import anabranch.protocol.message.TrainingSettings;
+import anabranch.udf.message.Fields;
+import anabranch.udf.round.method.TrainingMethod.Continuity;
+import anabranch.udf.round.method.TrainingMethods;
+import java.io.DataInput;
+import java.io.DataOutput;
+import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.TreeMap;
+
+/**
+ * Rounds in a row that the same clients have completed with the same weights, none of them having
+ * lost count.
+ */
+final class MethodEpoch {
+
+  private final Map<String, Long> weights = new TreeMap<>();
+  private String settings = "";
+  private long step;
+
+  /** What a plan for this cohort says: with other clients or settings the next epoch begins. */
+  TrainingSettings begin(TrainingSettings training, List<String> cohort, String now) {
+    if (!settings.equals(now)
+        || cohort.size() != weights.size()
+        || !weights.keySet().containsAll(cohort)) {
+      end();
+    }
+    settings = now;
+    return continuity(training) == Continuity.NONE
+        ? training
+        : training.withExtra(MethodTerms.STEP, Long.toString(step));
+  }
+
+  void end() {
+    weights.clear();
+    step = 0;
+  }
+
+  /** Takes a round that has its quorum; returns why it is void all the same, or nothing. */
+  String close(OpenRound round) {
+    Continuity continuity = continuity(round.plan().training());
+    if (continuity == Continuity.NONE) {
+      return "";
+    }
+    long planned = MethodTerms.of(round.plan().training()).step();
+    Map<String, Long> inStep = new TreeMap<>();
+    round
+        .submissions()
+        .forEach(
+            (client, update) -> {
+              if (update.complete()
+                  && (planned == 0
+                      || update.metrics().getOrDefault(MethodTerms.STEP, 0.0) == planned)) {
+                inStep.put(client, update.weight());
+              }
+            });
+    if (planned == 0 || planned == step && inStep.equals(weights)) {
+      weights.putAll(inStep);
+      step++;
+      return "";
+    }
+    String who =
+        weights.keySet().stream()
+            .filter(client -> !weights.get(client).equals(inStep.get(client)))
+            .findFirst()
+            .orElse("a record");
+    end();
+    return continuity == Continuity.SUMMED
+        ? "%s is missing or out of step: the sum of innovations begins anew".formatted(who)
+        : "";
+  }
+
+  /** How the sum of innovations goes on, where there is one; 0 would say that there is none. */
+  static Optional<Mixing> mixing(TrainingSettings training) {
+    return continuity(training) == Continuity.SUMMED
+        ? Optional.of(new Mixing(1, 0, MethodTerms.of(training).step() == 0 ? Double.MIN_VALUE : 1))
+        : Optional.empty();
+  }
+
+  private static Continuity continuity(TrainingSettings training) {
+    return TrainingMethods.of(training).continuity();
+  }
+
+  void write(DataOutput out) throws IOException {
+    Fields.writeArray(settings.getBytes(StandardCharsets.UTF_8), out);
+    out.writeLong(step);
+    out.writeInt(weights.size());
+    for (Map.Entry<String, Long> each : weights.entrySet()) {
+      out.writeUTF(each.getKey());
+      out.writeLong(each.getValue());
+    }
+  }
+
+  void read(DataInput in) throws IOException {
+    settings = new String(Fields.readArray(in), StandardCharsets.UTF_8);
+    step = in.readLong();
+    for (int left = in.readInt(); left > 0; left--) {
+      weights.put(in.readUTF(), in.readLong());
+    }
+  }
+}

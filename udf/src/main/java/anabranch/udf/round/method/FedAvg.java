@@ -1,0 +1,12 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.udf.round.method;
+
+import anabranch.udf.choice.Choice;
+
+/** Plain training; plans say nothing of it. */
+@Choice(
+    name = "fedavg",
+    purpose =
+        "Clients train the model that they get, and keep nothing but what their encoding asks for.",
+    source = "McMahan et al., arXiv 1602.05629")
+public record FedAvg() implements TrainingMethod {}

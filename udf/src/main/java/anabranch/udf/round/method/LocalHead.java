@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.udf.round.method;
+
+import anabranch.udf.choice.Choice;
+import java.util.List;
+
+/** FedPer. */
+@Choice(
+    name = "local-head",
+    purpose =
+        "The last block stays with each client, so the federation's model alone is of no use. In "
+            + "Python it is `publish(…, local=…)`.",
+    source = "Arivazhagan et al., arXiv 1912.00818")
+public record LocalHead() implements TrainingMethod {
+
+  @Override
+  public List<String> requires() {
+    return List.of("encoding.reference=delta");
+  }
+}

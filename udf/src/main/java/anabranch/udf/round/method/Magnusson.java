@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.udf.round.method;
+
+import anabranch.protocol.message.TrainingSettings;
+import anabranch.udf.choice.Choice;
+import anabranch.udf.choice.Parameter;
+import anabranch.udf.round.method.TrainingMethod.Continuity;
+import java.util.List;
+
+/**
+ * @param bits of a value
+ * @param rate ρ by which the grid shrinks in each round
+ * @param smoothness L of the loss
+ * @param convexity μ of the loss, 0 if it is not known
+ */
+@Choice(
+    name = "magnusson",
+    purpose =
+        "Differences on a grid that shrinks by a fixed rate, so that a few bits keep the linear "
+            + "convergence of gradient descent. Given the smoothness and convexity of the loss, settings "
+            + "without that guarantee are refused; reports say `saturated` where the grid was too small.",
+    source = "Magnússon et al., arXiv 1902.11163")
+public record Magnusson(
+    @Parameter(fallback = 4, from = 1, to = 16) int bits,
+    @Parameter(fallback = 0.99, above = true, to = 1) double rate,
+    @Parameter(fallback = 0) double smoothness,
+    @Parameter(fallback = 0) double convexity)
+    implements TrainingMethod {
+
+  @Override
+  public List<String> requires() {
+    return List.of(
+        "encoding.index=dense",
+        "encoding.transform=none",
+        "encoding.error-feedback=false",
+        "encoding.value=affine",
+        "encoding.bits=" + bits);
+  }
+
+  @Override
+  public List<String> suggests() {
+    return List.of("training.steps=1");
+  }
+
+  @Override
+  public Continuity continuity() {
+    return Continuity.SUMMED;
+  }
+
+  /** σ + ηL(1 + ρ)·e/(ρ − e) ≤ ρ, with σ the contraction of gradient descent and e = √d/2^bits. */
+  @Override
+  public void requireFits(long parameters, TrainingSettings training) {
+    double step = training.learningRate();
+    double contraction = Math.max(Math.abs(1 - step * convexity), Math.abs(1 - step * smoothness));
+    double error = Math.scalb(Math.sqrt(parameters), -bits);
+    boolean guaranteed =
+        smoothness >= convexity
+            && error < rate
+            && contraction + step * smoothness * (1 + rate) * error / (rate - error) <= rate;
+    if (convexity > 0 && !guaranteed) {
+      throw new IllegalArgumentException(
+          ("training.method: gradient descent contracts by %.5f, and %d bits for %d parameters do not"
+                  + " guarantee the rate %s: give more bits, a rate nearer to 1, or no convexity")
+              .formatted(contraction, bits, parameters, rate));
+    }
+  }
+}
