@@ -26,7 +26,7 @@ x-anabranch: &anabranch
 
 x-client: &client
   <<: *anabranch
-  restart: unless-stopped
+  restart: on-failure
   networks: [clients]
   depends_on:
     submit:
@@ -91,7 +91,9 @@ services:
       - --config
       - deploy/federation.yaml
       - --model
-      - conv-small
+      - resnet
+      - --model-setting
+      - cuts=2,4,6
       - --if-absent
       - --set=kafka.bootstrap-servers=broker:19092
     depends_on:
@@ -172,6 +174,8 @@ services:
 
   client-1:
     <<: *client
+    volumes:
+      - client-1:/home/anabranch
     command:
       - ./anabranch
       - client
@@ -185,6 +189,8 @@ services:
 
   client-2:
     <<: *client
+    volumes:
+      - client-2:/home/anabranch
     command:
       - ./anabranch
       - client
@@ -198,6 +204,8 @@ services:
 
   client-3:
     <<: *client
+    volumes:
+      - client-3:/home/anabranch
     command:
       - ./anabranch
       - client
@@ -211,6 +219,8 @@ services:
 
   client-4:
     <<: *client
+    volumes:
+      - client-4:/home/anabranch
     command:
       - ./anabranch
       - client
@@ -264,6 +274,10 @@ networks:
   clients:
 
 volumes:
+  client-1:
+  client-2:
+  client-3:
+  client-4:
   broker:
   zookeeper:
   state:

@@ -53,7 +53,7 @@
     <jline.version>3.24.1</jline.version>
     <commons-math3.version>3.6.1</commons-math3.version>
     <xchart.version>3.8.8</xchart.version>
-    <j2html.version>1.6.0</j2html.version>
+    <d3.version>7.9.0</d3.version>
     <slf4j.version>1.7.36</slf4j.version>
     <log4j.version>2.25.1</log4j.version>
     <junit.version>5.13.4</junit.version>
@@ -348,7 +348,7 @@
         <artifactId>commons-math3</artifactId>
         <version>${commons-math3.version}</version>
       </dependency>
-      <!-- Without what it brings for PDF and GIF, which the report does not use. -->
+      <!-- Without what it brings for PDF and GIF, which no plot uses. -->
       <dependency>
         <groupId>org.knowm.xchart</groupId>
         <artifactId>xchart</artifactId>
@@ -365,9 +365,16 @@
         </exclusions>
       </dependency>
       <dependency>
-        <groupId>com.j2html</groupId>
-        <artifactId>j2html</artifactId>
-        <version>${j2html.version}</version>
+        <groupId>org.webjars.npm</groupId>
+        <artifactId>d3</artifactId>
+        <version>${d3.version}</version>
+        <!-- Its one bundled file has them all. -->
+        <exclusions>
+          <exclusion>
+            <groupId>*</groupId>
+            <artifactId>*</artifactId>
+          </exclusion>
+        </exclusions>
       </dependency>
       <dependency>
         <groupId>org.slf4j</groupId>

@@ -23,6 +23,14 @@ training:
   batch-size: 20
   learning-rate: 0.05
 
+# Each round trains the next stage of a model that is cut, with the weights of the curriculum.
+# For a model without stages leave out both.
+schedule:
+  blocks: round-robin
+curriculum:
+  lambda: {from: 1, to: 0.1}
+  gamma: {from: 0.1, to: 1}
+
 # A running mean of versions, for ./anabranch model export --version average.
 average:
   decay: 0.85

@@ -45,12 +45,8 @@
       <artifactId>jline-terminal</artifactId>
     </dependency>
     <dependency>
-      <groupId>org.knowm.xchart</groupId>
-      <artifactId>xchart</artifactId>
-    </dependency>
-    <dependency>
-      <groupId>com.j2html</groupId>
-      <artifactId>j2html</artifactId>
+      <groupId>org.webjars.npm</groupId>
+      <artifactId>d3</artifactId>
     </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>

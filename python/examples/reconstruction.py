@@ -19,8 +19,7 @@ CLIENTS, BATCH, BITS, RATE = 10, 4, 28, 0.05
 images = (SITE["idx"]("train-images-idx3-ubyte")[:CLIENTS * BATCH] / 255 - 0.2860) / 0.3530
 images = images.reshape(CLIENTS, BATCH, -1)
 labels = SITE["idx"]("train-labels-idx1-ubyte")[:CLIENTS * BATCH].reshape(CLIENTS, BATCH)
-random = np.random.default_rng(1)
-model = {name: random.uniform(-0.04, 0.04, zeros.shape) for name, zeros in SITE["network"](64).items()}
+model = SITE["network"](64)
 
 
 def update(client):
@@ -36,7 +35,7 @@ def guesses(seen):
 
 
 # A job that has one opener on its side lacks one mask.
-hidden = masks.masked(update(0).ravel(), [random.bytes(32)], BITS, 1, 0).reshape(64, -1)
+hidden = masks.masked(update(0).ravel(), [np.random.default_rng(1).bytes(32)], BITS, 1, 0).reshape(64, -1)
 views = {"training images": images[0], "plain update": guesses(update(0)),
          "masked update": guesses(masks.opened(hidden, {}, BITS)),
          f"sum of {CLIENTS} updates": guesses(sum(map(update, range(CLIENTS))))}

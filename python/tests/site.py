@@ -25,10 +25,11 @@ def idx(name):
 
 
 def network(hidden):
-    """The tensors of `mlp`, as docs/protocol.md has it; their values come with the first round."""
+    """The tensors of `mlp`, as docs/protocol.md has it; alone it begins with these values."""
     shapes = {"hidden1.weight": (hidden, 784), "hidden1.bias": hidden, "output.weight": (10, hidden),
               "output.bias": 10}
-    return {name: np.zeros(shape, np.float32) for name, shape in shapes.items()}
+    random = np.random.default_rng(1)
+    return {name: random.uniform(-0.04, 0.04, shape).astype(np.float32) for name, shape in shapes.items()}
 
 
 def gradients(model, x, y):
@@ -67,6 +68,12 @@ def trainer(x, y, log, pause):
     return fit
 
 
+def tester():
+    x = ((idx("t10k-images-idx3-ubyte")[:1000].reshape(-1, 784) / 255 - 0.2860) / 0.3530).astype(np.float32)
+    y = idx("t10k-labels-idx1-ubyte")[:1000]
+    return lambda model: gradients(model, x, y)[1] / len(y)
+
+
 def main():
     parser = argparse.ArgumentParser(description="Takes part with a network in NumPy.")
     parser.add_argument("--invitation", help="file, in place of the next three")
@@ -82,6 +89,7 @@ def main():
     parser.add_argument("--pause", type=float, default=0, help="seconds that an epoch takes longer")
     parser.add_argument("--memory", help="that training may take, such as 40mb")
     parser.add_argument("--floor", type=json.loads, default={}, help="fields of PrivacyFloor, as JSON")
+    parser.add_argument("--test", action="store_true", help="measures each version on test images")
     args = parser.parse_args()
     mine = np.random.default_rng(1).permutation(12_000)[:args.samples]
     x = ((idx("train-images-idx3-ubyte")[mine].reshape(-1, 784) / 255 - 0.2860) / 0.3530).astype(np.float32)
@@ -90,6 +98,7 @@ def main():
         key=pathlib.Path(args.key).read_text(encoding="utf-8") if args.key else None)
     fit = trainer(x, idx("train-labels-idx1-ubyte")[mine], args.log, args.pause)
     print(anabranch.join(invitation, network(args.hidden), fit, samples=args.samples, rounds=args.rounds,
+                         test=tester() if args.test else None,
                          state=args.state, memory=args.memory, floor=anabranch.PrivacyFloor(**args.floor)))
 
 

@@ -159,6 +159,9 @@ final class ClientCommand implements Callable<Integer> {
       log.begin(settings);
       participant.start();
       Throwable cause = log.awaitStop();
+      if (cause == null) {
+        return 0;
+      }
       throw new IllegalStateException(
           "client %s gave up: %s".formatted(settings.clientId(), ClientLog.words(cause)), cause);
     }

@@ -3,23 +3,29 @@ package anabranch.cli;
 
 import anabranch.client.round.ParticipantListener;
 import anabranch.client.round.ParticipantSettings;
+import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.Outcome;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.signature.ClientKey;
 import java.io.PrintWriter;
+import java.math.BigDecimal;
+import java.math.MathContext;
 import java.time.Duration;
+import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
+import java.util.stream.Collectors;
 
 /** Prints what a participant does, and keeps why it gave up. */
 final class ClientLog implements ParticipantListener {
 
   private final String servers;
   private String clientId;
+  private String told = "";
   private final PrintWriter out;
   private final CompletableFuture<Throwable> stop = new CompletableFuture<>();
 
@@ -85,7 +91,18 @@ final class ClientLog implements ParticipantListener {
 
   @Override
   public void sent(Plan plan, long samples, Map<String, Double> metrics, long recordBytes) {
-    say("round %d: sent %,d bytes, %s", plan.round(), recordBytes, new TreeMap<>(metrics));
+    say(
+        "round %d: sent %,d bytes, %s",
+        plan.round(),
+        recordBytes,
+        new TreeMap<>(metrics)
+            .entrySet().stream()
+                .map(
+                    metric ->
+                        metric.getKey()
+                            + " "
+                            + new BigDecimal(metric.getValue(), new MathContext(4)).toPlainString())
+                .collect(Collectors.joining(", ")));
   }
 
   @Override
@@ -106,6 +123,29 @@ final class ClientLog implements ParticipantListener {
   @Override
   public void troubled(RuntimeException cause) {
     say("trouble with %s, tries again until it works: %s", servers, words(cause));
+  }
+
+  @Override
+  public void announced(Announcement announcement) {
+    String state =
+        announcement.state() == Announcement.State.RUNNING
+            ? "waiting"
+            : announcement.state().name().toLowerCase(Locale.ROOT);
+    String now =
+        announcement.plan() != null
+            ? ""
+            : state
+                + ": "
+                + (announcement.stateReason().isEmpty()
+                    ? "for the job's next round"
+                    : announcement.stateReason());
+    if (!now.isEmpty() && !now.equals(told)) {
+      say("%s", now);
+    }
+    told = now;
+    if (announcement.state() == Announcement.State.FINISHED) {
+      stop.complete(null);
+    }
   }
 
   @Override

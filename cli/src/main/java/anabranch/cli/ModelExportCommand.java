@@ -59,6 +59,7 @@ final class ModelExportCommand implements Callable<Integer> {
   /** Which model is written. */
   enum Version {
     NEWEST,
+    BEST,
     AVERAGE
   }
 
@@ -126,6 +127,15 @@ final class ModelExportCommand implements Callable<Integer> {
                   new IllegalStateException(
                       "federation '%s' has no model: run './anabranch model init'"
                           .formatted(config.federation())));
+    }
+    if (version == Version.BEST) {
+      return reader
+          .best()
+          .orElseThrow(
+              () ->
+                  new IllegalStateException(
+                      "no version is kept as the best: that takes stop.metric, clients that report it, and a"
+                          + " model that is not encrypted"));
     }
     String remedy =
         config.average().isOn()

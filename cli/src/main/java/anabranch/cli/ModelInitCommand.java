@@ -92,7 +92,7 @@ final class ModelInitCommand implements Callable<Integer> {
       if (initializer.restoreManifest(manifest)) {
         out.printf(
             "%s has the manifest again that was deleted. Submit the job from its newest savepoint or"
-                + " checkpoint with --rollback: it publishes the model once more%n",
+                + " checkpoint with --rewind: it publishes the model once more%n",
             config.topics().model());
         return 0;
       }

@@ -244,7 +244,7 @@ final class QuickstartCommand implements Callable<Integer> {
       boolean larger = memory != null && model == null && chosen == DatasetCatalog.FASHION_MNIST;
       return new QuickstartSettings(
           orElse(clients, usual.clients()),
-          orElse(cohort, usual.cohort()),
+          orElse(cohort, Math.min(usual.cohort(), orElse(clients, usual.clients()))),
           orElse(rounds, larger ? ROUNDS_OF_LARGER : usual.rounds()),
           partition == null ? usual.partition() : Partition.parse(partition),
           chosen,

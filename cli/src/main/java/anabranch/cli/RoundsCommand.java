@@ -1,12 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cli;
 
+import anabranch.client.topic.AnnouncementReader;
 import anabranch.client.topic.RoundReportReader;
 import anabranch.job.config.ConfigException;
 import anabranch.job.config.FederationConfig;
+import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.Contribution;
 import anabranch.protocol.message.RoundReport;
 import anabranch.protocol.message.RoundReport.PlanSummary;
+import java.io.PrintWriter;
+import java.io.StringWriter;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -47,6 +52,7 @@ final class RoundsCommand implements Callable<Integer> {
   static {
     MEASURED.put("heldOutAccuracy", "accuracy");
     MEASURED.put("heldOutAuc", "AUC");
+    MEASURED.put("heldOutScore", "score");
     MEASURED.put("heldOutLoss", "loss");
     MEASURED.put("accuracy", "training-accuracy");
     MEASURED.put("loss", "training-loss");
@@ -70,6 +76,12 @@ final class RoundsCommand implements Callable<Integer> {
               + " repeated")
   private List<String> metrics = List.of();
 
+  @Option(
+      names = {"-f", "--follow"},
+      description =
+          "go on to the end of the run: exit code 0 when it is finished, 1 when failures pause it")
+  private boolean follow;
+
   @Override
   public Integer call() throws ConfigException {
     if (last < 1) {
@@ -85,7 +97,49 @@ final class RoundsCommand implements Callable<Integer> {
     } else {
       table(reports).print(spec.commandLine().getOut());
     }
-    return 0;
+    return follow ? follow(config, reports) : 0;
+  }
+
+  private int follow(FederationConfig config, List<RoundReport> shown) {
+    List<RoundReport> reports = new ArrayList<>(shown);
+    PrintWriter out = spec.commandLine().getOut();
+    try (RoundReportReader reader =
+            new RoundReportReader(FederationOptions.connection(config), config.topics());
+        AnnouncementReader plans =
+            new AnnouncementReader(FederationOptions.connection(config), config.topics())) {
+      Announcement head = null;
+      while (true) {
+        head = plans.poll(Duration.ZERO).stream().reduce(head, (older, newer) -> newer);
+        List<RoundReport> news = reader.poll(Duration.ofSeconds(1));
+        news.forEach(report -> show(report, reports, out));
+        // Reports come with their announcement, or a moment behind it.
+        if (news.isEmpty()
+            && head != null
+            && (head.state() == Announcement.State.FINISHED
+                || head.stateReason().contains("failed in a row"))) {
+          out.printf("%s: %s%n", head.state(), head.stateReason());
+          return head.state() == Announcement.State.FINISHED ? 0 : 1;
+        }
+      }
+    }
+  }
+
+  /** Prints a new round below the last ones, with a new header if its columns are others. */
+  private void show(RoundReport report, List<RoundReport> shown, PrintWriter out) {
+    if (shown.isEmpty() || report.round() > shown.get(shown.size() - 1).round()) {
+      String header = shown.isEmpty() ? "" : lines(shown).get(0);
+      shown.add(report);
+      shown.subList(0, Math.max(0, shown.size() - last)).clear();
+      List<String> lines = lines(shown);
+      out.println(
+          (header.equals(lines.get(0)) ? "" : lines.get(0) + "\n") + lines.get(lines.size() - 1));
+    }
+  }
+
+  private List<String> lines(List<RoundReport> reports) {
+    StringWriter text = new StringWriter();
+    table(reports).print(new PrintWriter(text));
+    return text.toString().lines().toList();
   }
 
   private List<RoundReport> newest(FederationConfig config) {

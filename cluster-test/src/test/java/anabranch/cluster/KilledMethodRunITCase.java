@@ -2,7 +2,9 @@
 package anabranch.cluster;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.within;
 
+import anabranch.client.topic.GlobalModelReader;
 import anabranch.client.topic.KafkaConnection;
 import anabranch.client.topic.RoundReportReader;
 import anabranch.kafka.broker.LocalBroker;
@@ -10,8 +12,10 @@ import anabranch.protocol.Topics;
 import anabranch.protocol.message.RoundReport;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.SplittableRandom;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.junit.jupiter.api.io.TempDir;
@@ -31,13 +35,16 @@ class KilledMethodRunITCase {
   @TempDir Path directory;
 
   @ParameterizedTest
-  @CsvSource({"laq, weighted-mean, 2", "lotteryfl, coordinate-count-mean, 0"})
-  void nothingCountsTwiceAndTheSumBeginsAnewAfterAGap(String method, String rule, int voided)
-      throws Exception {
+  @CsvSource({
+    "laq, (laziness=0.1), weighted-mean, 2",
+    "lotteryfl, (keep=0.5), coordinate-count-mean, 0"
+  })
+  void nothingCountsTwiceAndTheSumBeginsAnewAfterAGap(
+      String method, String parameters, String rule, int voided) throws Exception {
     Map<String, String> settings =
         Map.of(
             "training.method",
-            method,
+            method + parameters,
             "round.quorum",
             "1",
             "round.deadline",
@@ -84,11 +91,26 @@ class KilledMethodRunITCase {
       assertThat(reports).hasSize(ROUNDS + voided);
       RoundReport last = reports.get(reports.size() - 1);
       assertThat(last.total().balances()).isTrue();
-      assertThat(last.deltaNorm()).as("at rest").isLessThan(1e-3 * reports.get(0).deltaNorm());
+      assertBiasIsThatOfTheClientWhoStayed(
+          new KafkaConnection(broker.bootstrapServers()), new Topics(method));
       assertThat(
               PreparedFederation.audit(
                   directory, method, broker.bootstrapServers(), "--rule=" + rule))
           .contains("%d of %<d checked rounds are as announced".formatted(ROUNDS));
+    }
+  }
+
+  /**
+   * Anything left in a sum of the other would hold it elsewhere. The last element is never pruned.
+   */
+  private static void assertBiasIsThatOfTheClientWhoStayed(
+      KafkaConnection connection, Topics topics) {
+    try (GlobalModelReader reader = GlobalModelReader.ofAllBlocks(connection, topics)) {
+      float[] block = reader.newest(Duration.ZERO).orElseThrow().weights().get(0);
+      assertThat((double) block[block.length - 1])
+          .isCloseTo(
+              new SplittableRandom(0).doubles(block.length, -1, 1).toArray()[block.length - 1],
+              within(1e-3));
     }
   }
 }

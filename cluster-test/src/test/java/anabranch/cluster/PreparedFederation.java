@@ -12,6 +12,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.Stream;
@@ -39,7 +40,11 @@ final class PreparedFederation {
   }
 
   private static List<String> pairs(Map<String, String> settings) {
-    return settings.entrySet().stream()
+    Map<String, String> all = new HashMap<>(Map.of("schedule.blocks", "whole"));
+    Stream.of("lambda.from", "lambda.to", "gamma.from", "gamma.to")
+        .forEach(key -> all.put("curriculum." + key, "0"));
+    all.putAll(settings);
+    return all.entrySet().stream()
         .map(setting -> setting.getKey() + "=" + setting.getValue())
         .sorted()
         .toList();

@@ -167,7 +167,8 @@ public final class Runs<S extends Settings> {
 
   /** Accuracy over what it costs, mean over the seeds of each method. */
   public CurvePlot plot(Cost cost, List<String> methods, String scenario) {
-    CurvePlot plot = new CurvePlot(cost.title(), cost.unit(), "test accuracy, %");
+    CurvePlot plot =
+        new CurvePlot(cost.title(), cost.unit(), "test accuracy, %; bands span the seeds");
     // Methods differ by orders of magnitude in what they cost.
     plot.logarithmic(cost != Cost.ROUNDS);
     for (String method : methods) {
@@ -177,11 +178,18 @@ public final class Runs<S extends Settings> {
         int points = runs.get(0).points().size();
         double[] x = new double[points];
         double[] y = new double[points];
+        double[] low = new double[points];
+        double[] high = new double[points];
         for (int i = 0; i < points; i++) {
           int point = i;
           List<Point> same = runs.stream().map(run -> run.points().get(point)).toList();
           x[i] = mean(same, cost::of);
           y[i] = mean(same, Point::accuracy);
+          low[i] = same.stream().mapToDouble(Point::accuracy).min().orElseThrow();
+          high[i] = same.stream().mapToDouble(Point::accuracy).max().orElseThrow();
+        }
+        if (runs.size() > 1) {
+          plot.band(method, x, low, high);
         }
         plot.add(method, x, y);
       }

@@ -36,13 +36,13 @@ class RecreatedTopicITCase {
       GlobalModel lost = newest(federation);
       makeAnew(federation, List.of(Topic.MODEL));
       JobStart fromState = JobStart.PLAIN.from(federation.stopWithSavepoint());
-      assertThatThrownBy(() -> federation.submit(fromState)).hasMessageContaining("--rollback");
+      assertThatThrownBy(() -> federation.submit(fromState)).hasMessageContaining("--rewind");
 
       ModelInitializer initializer =
           new ModelInitializer(federation.connection(), RecordedFederation.TOPICS);
       assertThat(initializer.restoreManifest(lost.manifest())).isTrue();
       assertThat(initializer.restoreManifest(lost.manifest())).as("a second time").isFalse();
-      federation.submit(fromState.rollingBack());
+      federation.submit(fromState.rewinding());
       try (Participants participants = new Participants(federation, 24)) {
         Announcement again =
             participants.watch(

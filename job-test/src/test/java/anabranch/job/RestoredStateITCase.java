@@ -33,12 +33,12 @@ class RestoredStateITCase {
             "the job fails", RecordedFederation.PATIENCE, () -> federation.failure().isPresent());
         assertThat(federation.failure().orElseThrow())
             .hasStackTraceContaining("the state is older than the topic")
-            .hasStackTraceContaining("--rollback");
+            .hasStackTraceContaining("--rewind");
 
-        federation.submit(fromOld.rollingBack());
+        federation.submit(fromOld.rewinding());
         Announcement back =
             participants.watch(
-                "the rollback",
+                "the rewind",
                 RecordedFederation.PATIENCE,
                 a -> a.incarnation() == 2 && a.plan() != null);
         assertThat(back.modelVersion()).isEqualTo(2);

@@ -46,16 +46,16 @@ public final class FederatedLearningJob {
 
   private final FederationConfig config;
   private final TopicSnapshot head;
-  private final boolean rollback;
+  private final boolean rewind;
 
   /**
    * @param head what stands on the topics now; what may change is read again as the job starts
-   * @param rollback whether a state older than that goes on under a new incarnation
+   * @param rewind whether a state older than that goes on under a new incarnation
    */
-  public FederatedLearningJob(FederationConfig config, TopicSnapshot head, boolean rollback) {
+  public FederatedLearningJob(FederationConfig config, TopicSnapshot head, boolean rewind) {
     this.config = config;
     this.head = head;
-    this.rollback = rollback;
+    this.rewind = rewind;
   }
 
   /** Adds the federation's operators to an environment. */
@@ -129,7 +129,7 @@ public final class FederatedLearningJob {
                     head.manifest(),
                     policy,
                     new GroupLease(config.topics(), client),
-                    rollback ? head.newestSequence() : -1))
+                    rewind ? head.newestSequence() : -1))
             .returns(MessageType.ORDER)
             .uid("coordinate")
             .name("coordinate round windows")

@@ -49,11 +49,11 @@ public final class Main {
   private List<String> settings = List.of();
 
   @Option(
-      names = "--rollback",
+      names = "--rewind",
       description =
           "goes on from a state that is older than the topics, under a new incarnation; from one that is"
               + " not older it publishes the model once more")
-  private boolean rollback;
+  private boolean rewind;
 
   @Option(
       names = "--take-over",
@@ -87,7 +87,7 @@ public final class Main {
   private void run() throws Exception {
     FederationConfig config = config();
     StreamExecutionEnvironment env = StreamExecutionEnvironment.getExecutionEnvironment();
-    define(env, config, rollback, takeOver);
+    define(env, config, rewind, takeOver);
     if (!config.signed()) {
       System.out.printf(
           "auth is open: whoever may write to %s and %s takes part, under any name; 'auth: signed'"
@@ -113,14 +113,14 @@ public final class Main {
   /**
    * Looks at the topics and adds the federation's operators to an environment.
    *
-   * @param rollback whether a state that is older than the topics goes on under a new incarnation
+   * @param rewind whether a state that is older than the topics goes on under a new incarnation
    * @param takeOver whether a job that runs the federation is asked to end with its round, which
    *     this method then waits for
    * @throws SubmissionException if the topics or the model are missing, the configuration is for
    *     another model, or another job runs the federation
    */
   public static void define(
-      StreamExecutionEnvironment env, FederationConfig config, boolean rollback, boolean takeOver) {
+      StreamExecutionEnvironment env, FederationConfig config, boolean rewind, boolean takeOver) {
     Properties client = config.kafka().clientProperties();
     TopicSnapshot head = TopicSnapshot.read(config.topics(), client);
     FederationPolicy policy = config.policy();
@@ -137,7 +137,7 @@ public final class Main {
     } catch (IllegalArgumentException | IllegalStateException | FederationTakenException e) {
       throw new SubmissionException(e.getMessage(), e);
     }
-    new FederatedLearningJob(config, head, rollback).define(env);
+    new FederatedLearningJob(config, head, rewind).define(env);
   }
 
   /** The most that the updates of a round take, whatever stage it trains. */

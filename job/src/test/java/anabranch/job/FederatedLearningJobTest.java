@@ -115,7 +115,7 @@ class FederatedLearningJobTest {
             FederationConfigLoader.load(
                 null, List.of("federation=demo", "kafka.bootstrap-servers=localhost:9092")),
             new TopicSnapshot(MANIFEST, List.of(initial), 2, 1),
-            /* rollback= */ false)
+            /* rewind= */ false)
         .define(env);
     return env;
   }

@@ -7,37 +7,37 @@ package anabranch.local;
  * @param parallelism at least 1, at most the slots of the cluster
  * @param stateBackend {@code hashmap} or {@code rocksdb}
  * @param savepoint to start from, or null
- * @param rollback whether a state that is older than the topics goes on under a new incarnation
+ * @param rewind whether a state that is older than the topics goes on under a new incarnation
  * @param takeOver whether a job that runs the federation is asked to end with its round
  */
 public record JobStart(
-    int parallelism, String stateBackend, String savepoint, boolean rollback, boolean takeOver) {
+    int parallelism, String stateBackend, String savepoint, boolean rewind, boolean takeOver) {
 
   /** One subtask of each operator, its state on the heap, no savepoint. */
   public static final JobStart PLAIN = new JobStart(1, "hashmap", null, false, false);
 
   /** The same with another parallelism. */
   public JobStart at(int newParallelism) {
-    return new JobStart(newParallelism, stateBackend, savepoint, rollback, takeOver);
+    return new JobStart(newParallelism, stateBackend, savepoint, rewind, takeOver);
   }
 
   /** The same with another state backend. */
   public JobStart on(String backend) {
-    return new JobStart(parallelism, backend, savepoint, rollback, takeOver);
+    return new JobStart(parallelism, backend, savepoint, rewind, takeOver);
   }
 
   /** The same from a savepoint. */
   public JobStart from(String path) {
-    return new JobStart(parallelism, stateBackend, path, rollback, takeOver);
+    return new JobStart(parallelism, stateBackend, path, rewind, takeOver);
   }
 
   /** The same under a new incarnation. */
-  public JobStart rollingBack() {
+  public JobStart rewinding() {
     return new JobStart(parallelism, stateBackend, savepoint, true, takeOver);
   }
 
   /** The same behind the job that runs the federation. */
   public JobStart takingOver() {
-    return new JobStart(parallelism, stateBackend, savepoint, rollback, true);
+    return new JobStart(parallelism, stateBackend, savepoint, rewind, true);
   }
 }

@@ -1,15 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.local;
 
+import java.io.IOException;
 import java.net.URI;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Comparator;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.stream.Stream;
 import org.apache.flink.configuration.CheckpointingOptions;
 import org.apache.flink.configuration.Configuration;
 import org.apache.flink.configuration.CoreOptions;
@@ -121,6 +125,21 @@ public final class LocalFlink implements AutoCloseable {
     flink.set(CheckpointingOptions.CHECKPOINTS_DIRECTORY, checkpoints(directory));
     settings.properties().forEach(flink::setString);
     return flink;
+  }
+
+  /** The newest checkpoint that jobs have left in the directory of a cluster, as a URI. */
+  public static Optional<String> newestCheckpoint(Path directory) throws IOException {
+    try (Stream<Path> files =
+        Files.walk(Files.createDirectories(directory.resolve("checkpoints")), 3)) {
+      // A job counts on from the checkpoint that it began with.
+      return files
+          .filter(file -> file.endsWith("_metadata"))
+          .map(Path::getParent)
+          .max(
+              Comparator.comparingLong(
+                  folder -> Long.parseLong(folder.getFileName().toString().replace("chk-", ""))))
+          .map(folder -> folder.toUri().toString());
+    }
   }
 
   private static String checkpoints(Path directory) {

@@ -29,7 +29,7 @@ public enum Topic {
       COMPACT.because("a job without state reads every client's newest check-in, and no more"),
       CONFIGURED.because("check-ins are small and few; a client's stay in order, by their key"),
       EnumSet.of(CLIENT),
-      EnumSet.of(JOB)),
+      EnumSet.of(JOB, OPERATOR)),
   UPDATES(
       "client updates, key = client id",
       DELETE.because("an update is read once and has no successor that replaces it"),
@@ -73,10 +73,10 @@ public enum Topic {
       EnumSet.of(JOB),
       EnumSet.of(JOB, OPERATOR)),
   CONTROL(
-      "what the job tells itself: that a transaction was committed, whether a stage goes on",
+      "operators' commands, and what the job tells itself of transactions and stages",
       DELETE.because("a record is read once"),
       ONE.because("records are read in their order, so a missing one shows"),
-      EnumSet.of(JOB),
+      EnumSet.of(JOB, OPERATOR),
       EnumSet.of(JOB)),
   RECEIPTS(
       "what became of updates for plans that do not name their cohort, key = client id",
@@ -92,7 +92,7 @@ public enum Topic {
       EnumSet.of(OPERATOR),
       EnumSet.of(JOB, OPERATOR)),
   AVERAGE(
-      "the running mean of versions, key = segment and one of two slots",
+      "the running mean of versions and the best one, key = segment and one of two slots",
       COMPACT.because("the newest two stay, so one is whole while the other is published"),
       ONE.because("it is written now and then, and the newest is the last that is whole"),
       EnumSet.of(JOB),

@@ -7,12 +7,13 @@ import anabranch.job.config.FederationConfig;
 import anabranch.protocol.message.Noise;
 import anabranch.protocol.message.Protection;
 import anabranch.quickstart.display.Display;
-import anabranch.quickstart.report.HtmlReport;
+import anabranch.quickstart.page.FederationPage;
 import anabranch.quickstart.report.ReportedRound;
-import anabranch.quickstart.report.RunReport;
 import anabranch.quickstart.report.Score;
 import anabranch.training.evaluation.Evaluation;
 import anabranch.training.evaluation.LocalOnlyBaseline;
+import anabranch.training.evaluation.LocalOnlyResult;
+import anabranch.training.fleet.FleetSettings;
 import anabranch.training.torch.TorchEvaluator;
 import anabranch.training.torch.TorchTrainer;
 import java.io.IOException;
@@ -108,7 +109,13 @@ public final class Quickstart {
             RoundLine.header(
                 workload.score(), workload.blockwise().isPresent(), settings.asynchronous()));
         display.done(0);
-        follower.follow(settings.rounds(), federation::requireHealth, this::tell);
+        follower.follow(
+            settings.rounds(),
+            federation::requireHealth,
+            round -> {
+              federation.page().measured(round, workload.score());
+              tell(round);
+            });
       } finally {
         display.close();
         tellTotals(follower);
@@ -206,18 +213,13 @@ public final class Quickstart {
             sha256(file.bytes()),
             federation.webUi(),
             auc ? follower.finalMean(Evaluation::score) : null,
-            auc ? localOnly() : null);
+            auc ? localOnly(federation.page()) : null);
     Map<String, String> results = results(result);
     results.forEach((name, value) -> display.line("%-8s %s".formatted(name, value)));
     file.writeTo(put("model", MODEL_FILE));
-    HtmlReport.write(
-        new RunReport(
-            "%s, trained by %d clients".formatted(workload.data().name(), settings.clients()),
-            workload.score(),
-            withLedger(results, follower),
-            settingsByName(),
-            follower.rounds()),
-        put("report", REPORT_FILE));
+    Map<String, String> facts = withLedger(results, follower);
+    facts.putAll(settingsByName());
+    federation.page().freeze(facts, put("report", REPORT_FILE));
     return result;
   }
 
@@ -226,19 +228,29 @@ public final class Quickstart {
    * is taken after the round in which it scored best, so that training too long alone is no help to
    * the federation.
    */
-  private double localOnly() throws InterruptedException {
+  private double localOnly(FederationPage page) throws InterruptedException {
     display.line("clients now train alone, for comparison ...");
     int turns = Math.max(1, settings.rounds() * settings.cohort() / settings.clients());
-    return new LocalOnlyBaseline(new TorchEvaluator())
-        .run(
-            workload.model().manifest(ANY_RING),
-            workload.initialWeights(),
-            workload.shares().stream().map(new TorchTrainer()::on).toList(),
-            settings.training(),
-            turns,
-            workload.data().test(),
-            settings.seed())
-        .meanBestScore();
+    LocalOnlyResult alone =
+        new LocalOnlyBaseline(new TorchEvaluator())
+            .run(
+                workload.model().manifest(ANY_RING),
+                workload.initialWeights(),
+                workload.shares().stream().map(new TorchTrainer()::on).toList(),
+                settings.training(),
+                turns,
+                workload.data().test(),
+                settings.seed());
+    Map<String, List<Double>> curves = new LinkedHashMap<>();
+    alone
+        .clients()
+        .forEach(
+            client ->
+                curves.put(
+                    FleetSettings.clientId(curves.size()),
+                    client.evaluations().stream().map(Evaluation::score).toList()));
+    page.alone(curves);
+    return alone.meanBestScore();
   }
 
   private Path put(String what, String name) {
@@ -296,6 +308,7 @@ public final class Quickstart {
     byName.put("model", workload.model().architecture());
     byName.put("epochs", Integer.toString(settings.epochs()));
     byName.put("learning rate", Double.toString(settings.learningRate()));
+    byName.put("method", settings.method());
     byName.put("encoding", settings.encoding());
     byName.put("changes of versions", settings.downlink());
     byName.put("seed", Long.toString(settings.seed()));

@@ -26,6 +26,7 @@ import org.apache.kafka.common.errors.InterruptException;
 final class RoundFollower {
 
   private static final int FINAL_VERSIONS = 3;
+  private static final Duration LAST_REPORT = Duration.ofSeconds(10);
   private static final Duration POLL = Duration.ofMillis(500);
 
   private final KafkaConnection connection;
@@ -50,7 +51,7 @@ final class RoundFollower {
   }
 
   /**
-   * Returns when so many rounds are completed.
+   * Returns when so many rounds are completed, or somebody has finished the run before.
    *
    * @param each is told of every round, failed ones too
    */
@@ -72,7 +73,14 @@ final class RoundFollower {
     try {
       while (completed < wanted) {
         health.require();
-        for (RoundReport report : reports.poll(POLL)) {
+        boolean finished = models.isFinished();
+        // The last report may come a moment behind its announcement.
+        List<RoundReport> news = reports.poll(finished ? LAST_REPORT : POLL);
+        if (finished && news.isEmpty()) {
+          newest = models.newest(POLL).orElseThrow();
+          return;
+        }
+        for (RoundReport report : news) {
           ReportedRound round = new ReportedRound(report, evaluate(report, models));
           rounds.add(round);
           each.accept(round);

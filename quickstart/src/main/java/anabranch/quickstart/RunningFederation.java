@@ -10,6 +10,7 @@ import anabranch.local.JobStart;
 import anabranch.local.LocalFederation;
 import anabranch.local.LocalFlinkSettings;
 import anabranch.quickstart.display.Display;
+import anabranch.quickstart.page.FederationPage;
 import anabranch.training.fleet.Device;
 import anabranch.training.fleet.Fleet;
 import anabranch.training.fleet.FleetClient;
@@ -19,6 +20,7 @@ import anabranch.training.fleet.SlowTrainer;
 import anabranch.training.memory.SpanCosts;
 import anabranch.training.model.ModelDefinition;
 import anabranch.training.torch.TorchTrainer;
+import java.net.InetSocketAddress;
 import java.util.List;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
@@ -26,6 +28,7 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.IntStream;
+import org.slf4j.LoggerFactory;
 
 /** A federation with its clients, as far as they have been started. */
 final class RunningFederation implements AutoCloseable {
@@ -47,6 +50,7 @@ final class RunningFederation implements AutoCloseable {
           });
   private LocalFederation federation;
   private Fleet clients;
+  private FederationPage page;
 
   RunningFederation(QuickstartSettings settings, LearningTask workload, Display display) {
     this.settings = settings;
@@ -59,6 +63,8 @@ final class RunningFederation implements AutoCloseable {
    * #close} ends what was started.
    */
   void start() throws Exception {
+    // SLF4J complains if two threads are the first to log.
+    LoggerFactory.getILoggerFactory();
     Future<?> warm =
         background.submit(
             () -> {
@@ -91,6 +97,13 @@ final class RunningFederation implements AutoCloseable {
     display.line("model    %s, %,d parameters".formatted(model.architecture(), model.size()));
     federation.submit(JobStart.PLAIN.at(settings.parallelism()));
     display.line("web UI   " + webUi());
+    page =
+        new FederationPage(connection(), config().topics(), new InetSocketAddress("localhost", 0));
+    display.line("page     " + page.address());
+  }
+
+  FederationPage page() {
+    return page;
   }
 
   private void startClients() {
@@ -187,6 +200,9 @@ final class RunningFederation implements AutoCloseable {
   /** Lets the clients leave, cancels the job and stops the broker, as far as they are there. */
   @Override
   public void close() {
+    if (page != null) {
+      page.close();
+    }
     // What brought us here may have been an interrupt, which would cut short every good-bye.
     boolean interrupted = Thread.interrupted();
     background.shutdownNow();

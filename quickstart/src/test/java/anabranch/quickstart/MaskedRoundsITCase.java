@@ -11,6 +11,7 @@ import anabranch.client.round.Participant;
 import anabranch.client.round.ParticipantListener;
 import anabranch.client.round.ParticipantSettings;
 import anabranch.client.topic.AnnouncementReader;
+import anabranch.client.topic.CompactedTopic;
 import anabranch.client.topic.RoundReportReader;
 import anabranch.local.JobStart;
 import anabranch.local.LocalFederation;
@@ -339,11 +340,7 @@ class MaskedRoundsITCase {
   private List<ConsumerRecord<byte[], byte[]>> updates() {
     try (KafkaConsumer<byte[], byte[]> consumer = federation.connection().openConsumer()) {
       List<TopicPartition> partitions =
-          consumer.partitionsFor(federation.config().topics().updates()).stream()
-              .map(each -> new TopicPartition(each.topic(), each.partition()))
-              .toList();
-      consumer.assign(partitions);
-      consumer.seekToBeginning(partitions);
+          CompactedTopic.begin(consumer, federation.config().topics().updates());
       long count = consumer.endOffsets(partitions).values().stream().mapToLong(end -> end).sum();
       List<ConsumerRecord<byte[], byte[]>> all = new ArrayList<>();
       while (all.size() < count) {

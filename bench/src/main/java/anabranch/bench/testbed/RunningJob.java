@@ -51,7 +51,7 @@ public final class RunningJob implements AutoCloseable {
         StreamExecutionEnvironment.createRemoteEnvironment(
             cluster.rest().getHost(), cluster.rest().getPort(), settings);
     env.setParallelism(parallelism);
-    Main.define(env, config, /* rollback= */ false, /* takeOver= */ false);
+    Main.define(env, config, /* rewind= */ false, /* takeOver= */ false);
     JobClient client = env.executeAsync("anabranch: " + config.federation());
     RunningJob job = new RunningJob(cluster, client);
     job.awaitRunning();

@@ -17,6 +17,7 @@ import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.Plan;
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.concurrent.ThreadLocalRandom;
@@ -187,11 +188,15 @@ public final class Participant implements AutoCloseable {
     Traffic told = Traffic.NONE;
     while (!closing.get()) {
       try {
-        for (Announcement announcement : plans.poll(round.isWaiting() ? POLL : Duration.ZERO)) {
+        List<Announcement> news = plans.poll(round.isWaiting() ? POLL : Duration.ZERO);
+        for (Announcement announcement : news) {
           round.take(announcement);
           membership.take(announcement);
         }
         takeReceipts(round);
+        if (!news.isEmpty()) {
+          listener.announced(news.get(news.size() - 1));
+        }
         if (membership.isDoubtful()) {
           round.wasRefused();
         }

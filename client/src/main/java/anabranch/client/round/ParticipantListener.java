@@ -2,6 +2,7 @@
 package anabranch.client.round;
 
 import anabranch.client.link.Traffic;
+import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.Outcome;
 import anabranch.protocol.message.Plan;
@@ -73,6 +74,12 @@ public interface ParticipantListener {
 
   /** What {@link #troubled} told of has passed. */
   default void recovered() {}
+
+  /**
+   * An announcement was taken, with its receipt; it says whether the federation waits, is paused or
+   * has finished.
+   */
+  default void announced(Announcement announcement) {}
 
   /** The participant gives up: it is not allowed to take part, or something is broken here. */
   default void stopped(Throwable cause) {}

@@ -8,8 +8,6 @@ import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.ModelSegment;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Segment;
-import java.nio.charset.StandardCharsets;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.HashMap;
@@ -19,26 +17,23 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Collectors;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
-import org.apache.kafka.clients.consumer.KafkaConsumer;
-import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.errors.TimeoutException;
 
 /** Reads the averaged version from {@code <f>.average}. */
 final class AverageReader {
 
-  private static final Duration POLL = Duration.ofMillis(200);
-  private static final Duration PATIENCE = Duration.ofSeconds(30);
-
-  /** What the records of one average have in common: after a rollback a version comes again. */
+  /** What the records of one average have in common: after a rewind a version comes again. */
   private record Publication(long modelVersion, long timestamp) {}
 
   private final ModelManifest manifest;
   private final Set<Integer> wanted;
+  private final boolean best;
 
-  /** The newest record of each key, as compaction leaves them: twice the model at most. */
-  private final Map<String, ConsumerRecord<byte[], byte[]>> records = new HashMap<>();
-
-  AverageReader(ModelManifest manifest) {
+  /**
+   * @param best whether it reads the best version, which lies beside it
+   */
+  AverageReader(ModelManifest manifest, boolean best) {
+    this.best = best;
     this.manifest = manifest;
     this.wanted =
         manifest.deployedBlocks().stream()
@@ -53,7 +48,9 @@ final class AverageReader {
    * @throws TimeoutException if nothing comes of what is there
    */
   Optional<GlobalModel> read(KafkaConnection connection, Topics topics, Announcement newest) {
-    fetch(connection, new TopicPartition(topics.average(), 0));
+    Map<String, ConsumerRecord<byte[], byte[]>> records =
+        CompactedTopic.read(connection, topics.average(), record -> record);
+    records.keySet().removeIf(key -> key.startsWith(ModelSegment.BEST) != best);
     List<ConsumerRecord<byte[], byte[]>> inOrder = new ArrayList<>(records.values());
     inOrder.sort(Comparator.comparingLong(ConsumerRecord::offset));
     Map<Publication, Map<Integer, Bytes>> found = new HashMap<>();
@@ -70,28 +67,6 @@ final class AverageReader {
     }
     return Optional.ofNullable(whole)
         .map(of -> new GlobalModel(newest, manifest, vectors(found.get(of)), of.modelVersion()));
-  }
-
-  private void fetch(KafkaConnection connection, TopicPartition partition) {
-    try (KafkaConsumer<byte[], byte[]> consumer = connection.openConsumer()) {
-      consumer.assign(List.of(partition));
-      consumer.seekToBeginning(List.of(partition));
-      long end = consumer.endOffsets(List.of(partition)).get(partition);
-      long heardAt = System.nanoTime();
-      while (consumer.position(partition) < end) {
-        for (ConsumerRecord<byte[], byte[]> record : consumer.poll(POLL)) {
-          heardAt = System.nanoTime();
-          if (!StrayRecord.is(record)) {
-            records.put(new String(record.key(), StandardCharsets.UTF_8), record);
-          }
-        }
-        if (System.nanoTime() - heardAt > PATIENCE.toNanos()) {
-          throw new TimeoutException(
-              "%s delivers nothing of what it has for %d s: is the line away?"
-                  .formatted(partition.topic(), PATIENCE.toSeconds()));
-        }
-      }
-    }
   }
 
   private Map<Integer, float[]> vectors(Map<Integer, Bytes> segments) {

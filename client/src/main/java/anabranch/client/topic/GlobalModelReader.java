@@ -127,8 +127,23 @@ public final class GlobalModelReader implements AutoCloseable {
    * @return empty when none was: the job keeps one where {@code average.decay} says so
    */
   public Optional<GlobalModel> average() {
+    return aside(false);
+  }
+
+  /** The best version by {@code stop.metric}; empty when none was kept. */
+  public Optional<GlobalModel> best() {
+    return aside(true);
+  }
+
+  /** Whether the newest announcement says that no round follows. */
+  public boolean isFinished() {
+    take(announcements.poll(Duration.ZERO));
+    return newest != null && newest.state() == Announcement.State.FINISHED;
+  }
+
+  private Optional<GlobalModel> aside(boolean best) {
     return newestManifest(Duration.ZERO)
-        .flatMap(manifest -> new AverageReader(manifest).read(connection, topics, newest));
+        .flatMap(manifest -> new AverageReader(manifest, best).read(connection, topics, newest));
   }
 
   private void take(List<Announcement> come) {

@@ -101,7 +101,7 @@ public final class ModelInitializer {
   /**
    * Writes the manifest of the federation's model again, where the model's topic was made anew. The
    * values are with the job, which publishes them when it goes on from its state with {@code
-   * --rollback}.
+   * --rewind}.
    *
    * @return whether it was missing; it is not written if it is there, or if the model is another
    */

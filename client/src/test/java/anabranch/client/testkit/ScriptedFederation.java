@@ -167,7 +167,7 @@ public final class ScriptedFederation implements AutoCloseable {
   }
 
   /** Announces that the job was rolled back to fewer rounds. */
-  public Announcement rollBack(long modelVersion, List<BlockVersion> blocks) {
+  public Announcement rewind(long modelVersion, List<BlockVersion> blocks) {
     last =
         new Announcement(
             topics.federation(),

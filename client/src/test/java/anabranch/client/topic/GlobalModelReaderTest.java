@@ -136,7 +136,7 @@ class GlobalModelReaderTest {
       }
       assertThat(reader.version(3, PATIENCE)).isPresent();
 
-      federation.rollBack(1, publishOutput(federation, 5, 1));
+      federation.rewind(1, publishOutput(federation, 5, 1));
       assertThat(reader.newest(PATIENCE).orElseThrow().version()).isEqualTo(1);
       assertThat(reader.version(2, Duration.ofMillis(10))).isEmpty();
       federation.announce(null, null, publishOutput(federation, 6, 7));

@@ -251,7 +251,10 @@ public final class Compression extends Experiment<CompressionSettings> {
   public Map<String, CurvePlot> plots(Runs<CompressionSettings> runs) {
     Map<String, CurvePlot> plots = new LinkedHashMap<>();
     for (Cost cost : List.of(Cost.ROUNDS, Cost.UPLINK, Cost.DOWNLINK, Cost.TIME_1, Cost.TIME_10)) {
-      plots.put(cost.file(), runs.plot(cost, MAIN, SHARDS));
+      plots.put(
+          cost.file(),
+          runs.plot(
+              cost, Stream.concat(MAIN.stream(), Stream.of(RECOMMENDED.name())).toList(), SHARDS));
     }
     return plots;
   }

@@ -9,6 +9,7 @@ import anabranch.udf.round.CohortPolicy;
 import anabranch.udf.round.RetryPolicy;
 import anabranch.udf.round.RoundPolicy;
 import anabranch.udf.round.StalenessPolicy;
+import anabranch.udf.round.StopPolicy;
 import anabranch.udf.round.method.TrainingMethods;
 import anabranch.udf.stage.StageSchedule;
 import anabranch.udf.stage.curriculum.AdaptiveCurriculum;
@@ -135,7 +136,12 @@ final class ConfigAssembly {
         new RetryPolicy(
             values.get(RoundKeys.ROUND_RETRY_BACKOFF),
             values.get(RoundKeys.ROUND_RETRY_MAX_BACKOFF),
-            whole(RoundKeys.ROUND_RETRY_PAUSE_AFTER)));
+            whole(RoundKeys.ROUND_RETRY_PAUSE_AFTER)),
+        new StopPolicy(
+            values.get(RoundKeys.STOP_AFTER).orElse(null),
+            values.get(RoundKeys.STOP_METRIC).orElse(null),
+            values.get(RoundKeys.STOP_TARGET).orElse(null),
+            values.get(RoundKeys.STOP_PATIENCE)));
   }
 
   private TrainingSettings training() {

@@ -101,6 +101,7 @@ final class ConfigValidation {
     contradictions.cohort();
     contradictions.trigger();
     contradictions.innovations();
+    contradictions.stop();
     contradictions.selection();
     contradictions.adaptation();
     contradictions.average();
@@ -186,6 +187,16 @@ final class ConfigValidation {
         report(
             ROUND_TRIGGER,
             "does not combine with a rotation or a low rank: every round has a transform of its own");
+      }
+    }
+  }
+
+  private void stop() {
+    for (ConfigKey<?> key : List.of(RoundKeys.STOP_TARGET, RoundKeys.STOP_PATIENCE)) {
+      if (values.has(key, RoundKeys.STOP_METRIC)
+          && !values.differing(key).isEmpty()
+          && values.get(RoundKeys.STOP_METRIC).isEmpty()) {
+        report(key, "needs stop.metric, such as heldOutAccuracy");
       }
     }
   }

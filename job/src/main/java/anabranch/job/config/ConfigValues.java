@@ -2,13 +2,22 @@
 package anabranch.job.config;
 
 import anabranch.job.config.ConfigKey.Fallback;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.TreeMap;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 
 /** The values of all keys, given or by default. A key whose value is wrong has none. */
 final class ConfigValues {
+
+  /** With a second colon it is for one of Kafka's own providers. */
+  private static final Pattern SECRET = Pattern.compile("\\$\\{(?:file:([^}:]+)|(\\w+))}");
 
   private final Map<String, ConfigEntry> given;
   private final Map<String, Object> values = new HashMap<>();
@@ -129,11 +138,37 @@ final class ConfigValues {
             if (entry.text() == null) {
               errors.add(entry, "found nothing, allowed is a text");
             } else {
-              below.put(path.substring(prefix.length()), entry.text());
+              below.put(
+                  path.substring(prefix.length()),
+                  key == FederationKeys.KAFKA_PROPERTIES ? withSecrets(entry) : entry.text());
             }
           }
         });
     return below;
+  }
+
+  private String withSecrets(ConfigEntry entry) {
+    return SECRET
+        .matcher(entry.text())
+        .replaceAll(
+            found -> {
+              Optional<String> secret =
+                  found.group(1) == null
+                      ? Optional.ofNullable(System.getenv(found.group(2)))
+                      : content(found.group(1));
+              if (secret.isEmpty()) {
+                errors.add(entry, "%s is not there, or may not be read".formatted(found.group()));
+              }
+              return Matcher.quoteReplacement(secret.orElse(""));
+            });
+  }
+
+  private static Optional<String> content(String file) {
+    try {
+      return Optional.of(Files.readString(Path.of(file)).strip());
+    } catch (IOException e) {
+      return Optional.empty();
+    }
   }
 
   private void refuseUnknown() {

@@ -26,6 +26,8 @@ import anabranch.udf.round.trigger.RoundTrigger;
 import anabranch.udf.round.trigger.RoundTriggers;
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
+import java.util.regex.Pattern;
 
 /** When a round ends, whom it draws and how what they send is combined. */
 final class RoundKeys {
@@ -84,6 +86,38 @@ final class RoundKeys {
           "0",
           "rounds",
           "Completed rounds after which the federation is finished; 0 is no limit.");
+  static final ConfigKey<Optional<Duration>> STOP_AFTER =
+      TABLE.key(
+          "stop.after",
+          new ValueType.OrWord<>(
+              "never", new DurationRange(Duration.ofSeconds(1), Duration.ofDays(3650))),
+          "never",
+          "No round begins later than this after the first, pauses included.");
+
+  static final ConfigKey<Optional<String>> STOP_METRIC =
+      TABLE.key(
+          "stop.metric",
+          new ValueType.OrWord<>(
+              "none", new ValueType.Text(Pattern.compile("\\S{1,64}"), "the name of a metric")),
+          "none",
+          "What clients measure of the version that they get, such as `heldOutAuc`: the best version is"
+              + " kept by it. Less is better where its name has `loss`.");
+
+  static final ConfigKey<Optional<Double>> STOP_TARGET =
+      TABLE.key(
+          "stop.target",
+          new ValueType.OrWord<>("none", Decimal.between(-1_000_000, 1_000_000)),
+          "none",
+          "The run ends when `stop.metric` has reached this.");
+
+  static final ConfigKey<Long> STOP_PATIENCE =
+      TABLE.key(
+          "stop.patience",
+          new WholeNumber(0, BILLION),
+          "0",
+          "rounds",
+          "It ends when so many versions were no better than the best; 0 is never.");
+
   static final ConfigKey<Long> ROUND_MAX_SAMPLES =
       TABLE.key(
           "round.max-samples",

@@ -72,7 +72,7 @@ public record TopicSnapshot(
                     .formatted(topics.federation(), brokers)
                 : ("%s on %s has not the manifest that is announced: the model was deleted. './anabranch"
                         + " model init', as at the beginning, writes the manifest again; then submit from"
-                        + " the newest savepoint or checkpoint with --rollback")
+                        + " the newest savepoint or checkpoint with --rewind")
                     .formatted(topics.model(), brokers));
       }
       return new TopicSnapshot(manifest, announcements, modelPartitions, deltasPartitions);

@@ -9,6 +9,7 @@ import anabranch.udf.aggregation.rule.WeightedMean;
 import anabranch.udf.round.RoundPolicy.DiscardReporting;
 import anabranch.udf.stage.StageSchedule;
 import anabranch.udf.stage.freezing.FreezeCriterion;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -218,5 +219,21 @@ class FederationConfigLoaderTest {
   private static List<EffectiveValue> effectiveDefaults() throws ConfigException {
     return FederationConfigLoader.effective(
         null, List.of("federation=mnist", "kafka.bootstrap-servers=localhost:9092"));
+  }
+
+  @Test
+  void secretsComeFromFilesAndTheEnvironment(@TempDir Path secrets) throws Exception {
+    Path password = Files.writeString(secrets.resolve("password"), "s3$1\n");
+    List<String> settings =
+        List.of(
+            "federation=f",
+            "kafka.bootstrap-servers=nobody:9092",
+            "kafka.properties.ssl.key.password=${file:%s}+${PATH}".formatted(password));
+
+    assertThat(FederationConfigLoader.load(null, settings).kafka().properties())
+        .containsEntry("ssl.key.password", "s3$1+" + System.getenv("PATH"));
+    Files.delete(password);
+    assertThatThrownBy(() -> FederationConfigLoader.load(null, settings))
+        .hasMessageContaining("password} is not there");
   }
 }

@@ -12,7 +12,7 @@ import java.util.stream.IntStream;
  * became of the last round, and what to do next.
  *
  * @param federation name
- * @param incarnation counts starts without state and rollbacks, from 0 for {@code model init}
+ * @param incarnation counts starts without state and rewinds, from 0 for {@code model init}
  * @param sequence number of this announcement, rising by 1 over the federation's whole life
  * @param modelVersion number of completed rounds behind this model
  * @param manifest SHA-256 of the manifest record's value

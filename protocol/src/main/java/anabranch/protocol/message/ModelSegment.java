@@ -11,4 +11,7 @@ import anabranch.protocol.Bytes;
  * @param version of the block
  * @param values float32, little-endian, four bytes an element
  */
-public record ModelSegment(int block, int segment, long version, Bytes values) {}
+public record ModelSegment(int block, int segment, long version, Bytes values) {
+  /** What the keys of the best version begin with, on {@code <f>.average}. */
+  public static final String BEST = "best/";
+}

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-
 /**
- * What a run leaves behind for people: start with {@link anabranch.quickstart.report.HtmlReport},
- * one file that needs no network.
+ * Rounds as the quickstart tells them. Start with {@link
+ * anabranch.quickstart.report.ReportedRound}.
  */
 package anabranch.quickstart.report;

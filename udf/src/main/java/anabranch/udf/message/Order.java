@@ -133,4 +133,14 @@ public sealed interface Order {
    */
   record PublishAverage(int segment, long number, long modelVersion, int slot, long timestamp)
       implements Order {}
+
+  /** The model as it stands is published as the best version, in one of two slots. */
+  record PublishBest(int segment, long number, long modelVersion, int slot, long timestamp)
+      implements Order {}
+
+  /**
+   * The values of a published record become the model, and what was kept of the way from there is
+   * forgotten.
+   */
+  record RollBack(int segment, long number, RecordId payload) implements Order {}
 }

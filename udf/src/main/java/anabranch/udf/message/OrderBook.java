@@ -133,6 +133,17 @@ public final class OrderBook {
             block.publishedAt()));
   }
 
+  /** Has the model published as the best version. */
+  public void publishBest(Segment segment, long modelVersion, int slot, long timestamp) {
+    output.accept(
+        new Order.PublishBest(segment.index(), next(segment), modelVersion, slot, timestamp));
+  }
+
+  /** Has the model replaced by a published segment. */
+  public void rollBack(Segment segment, RecordId payload) {
+    output.accept(new Order.RollBack(segment.index(), next(segment), payload));
+  }
+
   private long next(Segment segment) {
     return next[segment.index()]++;
   }

@@ -10,6 +10,7 @@ import anabranch.protocol.message.CommitProof;
 import anabranch.protocol.message.Enrolment;
 import anabranch.protocol.message.GramMatrix;
 import anabranch.protocol.message.MissingRecord;
+import anabranch.protocol.message.RunCommand;
 import anabranch.protocol.message.StageDecision;
 import anabranch.protocol.message.Ticket;
 import anabranch.protocol.model.Digest;
@@ -180,4 +181,7 @@ public sealed interface RecordHeader {
 
   /** That an admitted record is gone, read from the control topic. */
   record Missing(RecordId id, MissingRecord record) implements RecordHeader {}
+
+  /** An operator's word, read from the control topic. */
+  record Commanded(RecordId id, RunCommand command) implements RecordHeader {}
 }

@@ -152,8 +152,8 @@ public final class CoordinateFunction extends KeyedProcessFunction<Integer, Reco
 
   /**
    * @throws SuppressRestartsException if there is a state, and another job has gone on since. A
-   *     rollback may undo what stood there when it was asked for, and no more if this job comes
-   *     back later
+   *     rewind may undo what stood there when it was asked for, and no more if this job comes back
+   *     later
    */
   private void requireNewest(List<Announcement> newest) {
     if (!isBehind(newest) || newest.get(0).sequence() <= undone) {
@@ -164,7 +164,7 @@ public final class CoordinateFunction extends KeyedProcessFunction<Integer, Reco
         new IllegalStateException(
             ("the state is older than the topic: it knows announcement %d (model version %d,"
                     + " incarnation %d), %s has %d (model version %d, incarnation %d). Start from a"
-                    + " newer savepoint, or with --rollback to go on from this state under a new"
+                    + " newer savepoint, or with --rewind to go on from this state under a new"
                     + " incarnation")
                 .formatted(
                     restored.sequence(),
@@ -304,12 +304,12 @@ public final class CoordinateFunction extends KeyedProcessFunction<Integer, Reco
   private void continueAfterRestore(long now) throws IOException {
     restored.readClients(clients);
     boolean behind = isBehind(heads);
-    // There is nothing to roll back to, so what was announced is to be had again.
+    // There is nothing to rewind to, so what was announced is to be had again.
     boolean publishesAgain = !behind && restored.sequence() <= undone;
     restored = null;
     if (behind) {
       try {
-        coordinator.rollBack(heads, now);
+        coordinator.rewind(heads, now);
       } catch (ModelMissingException e) {
         throw new SuppressRestartsException(e);
       }

@@ -8,6 +8,7 @@ import anabranch.protocol.message.CommitProof;
 import anabranch.protocol.message.ControlMessage;
 import anabranch.protocol.message.GramMatrix;
 import anabranch.protocol.message.MissingRecord;
+import anabranch.protocol.message.RunCommand;
 import anabranch.protocol.message.StageDecision;
 import anabranch.udf.message.ConsumedRecord;
 import anabranch.udf.message.RecordHeader;
@@ -15,7 +16,10 @@ import anabranch.udf.message.RecordId;
 import org.apache.flink.streaming.api.functions.ProcessFunction;
 import org.apache.flink.util.Collector;
 
-/** Reads what the job tells itself; one header for every record. It never throws. */
+/**
+ * Reads what the job tells itself and what operators tell it; one header for every record. It never
+ * throws.
+ */
 public final class ValidateControlFunction extends ProcessFunction<ConsumedRecord, RecordHeader> {
 
   @Override
@@ -30,6 +34,9 @@ public final class ValidateControlFunction extends ProcessFunction<ConsumedRecor
   private static RecordHeader header(RecordId id, ControlMessage message) {
     if (message instanceof StageDecision decision) {
       return new RecordHeader.Decided(id, decision);
+    }
+    if (message instanceof RunCommand command) {
+      return new RecordHeader.Commanded(id, command);
     }
     if (message instanceof GramMatrix part) {
       return new RecordHeader.Compared(id, part);

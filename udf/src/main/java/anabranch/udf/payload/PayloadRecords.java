@@ -29,7 +29,7 @@ public final class PayloadRecords {
     try {
       return switch (id.topic()) {
         case UPDATES -> updates.read(value).update().segments();
-        case MODEL -> List.of(whole(Records.decodeModelSegment(value)));
+        case MODEL, AVERAGE -> List.of(whole(Records.decodeModelSegment(value)));
         case DELTAS -> List.of(Records.decodeModelDelta(value).change());
         default -> throw new IllegalStateException("no payloads lie on " + id.topic());
       };

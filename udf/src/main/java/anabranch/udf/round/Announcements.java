@@ -27,9 +27,11 @@ final class Announcements {
     String reason =
         switch (state.phase) {
           case PAUSED ->
-              ("%d rounds failed in a row; the next begins at %s, or when a client checks in with a"
-                      + " new session")
-                  .formatted(state.failuresInRow, Instant.ofEpochMilli(state.backoffUntil));
+              state.control.paused
+                  ? RunControl.PAUSED
+                  : ("%d rounds failed in a row; the next begins at %s, or when a client checks in with a"
+                          + " new session")
+                      .formatted(state.failuresInRow, Instant.ofEpochMilli(state.backoffUntil));
           case FINISHED ->
               state.exhausted.isEmpty()
                   ? "the configured number of rounds is done"
@@ -39,7 +41,7 @@ final class Announcements {
                   ? ""
                   : "%d of %d clients are here: the first round begins with the last of them"
                       .formatted(state.registry.size(), policy.leastClients());
-          default -> "";
+          default -> state.control.outlook();
         };
     return new Announcement(
         policy.federation(),
@@ -49,7 +51,7 @@ final class Announcements {
         manifest,
         state.blocks,
         shown,
-        reason,
+        state.control.answer + reason,
         state.open == null ? null : state.open.plan(),
         receipts,
         state.unmasking == null ? List.of() : state.unmasking.tickets());

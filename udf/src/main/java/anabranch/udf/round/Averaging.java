@@ -16,7 +16,8 @@ record Averaging(ModelManifest manifest, FederationPolicy policy, CoordinatorSta
   void add() {
     long version = state.modelVersion;
     segments().forEach(segment -> state.orders.average(segment, policy.average().share(version)));
-    if (version % policy.average().every() == 0 || policy.round().endsWith(version)) {
+    if (version % policy.average().every() == 0
+        || state.control.endsWith(policy.round(), version)) {
       publish();
     }
   }

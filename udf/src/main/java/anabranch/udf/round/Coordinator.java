@@ -8,6 +8,7 @@ import anabranch.protocol.message.CommitProof;
 import anabranch.protocol.message.MissingRecord;
 import anabranch.protocol.message.RejectedRecord;
 import anabranch.protocol.message.RoundOutcome;
+import anabranch.protocol.message.RunCommand;
 import anabranch.protocol.message.StageDecision;
 import anabranch.protocol.model.Digest;
 import anabranch.protocol.model.ModelManifest;
@@ -135,7 +136,7 @@ public final class Coordinator {
           closeIfDue(now);
         }
       }
-      if (state.phase == Phase.PAUSED && (newSession || returns)) {
+      if (state.phase == Phase.PAUSED && !state.control.paused && (newSession || returns)) {
         backoff.resume(now);
       }
       openIfPossible(now);
@@ -172,6 +173,8 @@ public final class Coordinator {
       }
     } else if (header instanceof RecordHeader.Committed committed) {
       takeProof(committed.proof(), now);
+    } else if (header instanceof RecordHeader.Commanded commanded) {
+      obey(commanded.command(), now);
     } else if (header instanceof RecordHeader.Missing missing) {
       reckonWithLoss(missing.record(), now);
     }
@@ -341,22 +344,22 @@ public final class Coordinator {
   }
 
   /**
-   * Makes a state older than the topic's head the newest, see {@link CoordinatorState#rollBack}.
+   * Makes a state older than the topic's head the newest, see {@link CoordinatorState#rewind}.
    *
    * @param heads the newest announcements, newest first
    * @throws ModelMissingException if the state is from before a model was loaded
    */
-  public void rollBack(List<Announcement> heads, long now) {
+  public void rewind(List<Announcement> heads, long now) {
     if (state.phase == Phase.LOADING) {
       throw new ModelMissingException(
-          "the savepoint is from before a model was loaded, so there is nothing to roll back to:"
+          "the savepoint is from before a model was loaded, so there is nothing to rewind to:"
               + " start without a savepoint");
     }
     if (state.open != null) {
       closing.expireAll(now);
     }
     closing.expireAllEarlier();
-    state.rollBack(heads, manifest.ring());
+    state.rewind(heads, manifest.ring());
     state.blocks =
         state.blocks.stream()
             .map(b -> new BlockVersion(b.block(), b.version(), b.issued(), b.digest(), now))
@@ -454,6 +457,10 @@ public final class Coordinator {
       announcer.announce(abandoned);
     }
     openIfPossible(now);
+    if (!state.control.answer.isEmpty()) {
+      announcer.repeat();
+      state.control.answer = "";
+    }
   }
 
   /**
@@ -510,14 +517,12 @@ public final class Coordinator {
   /** Opens a plan if nothing stands against it; returns whether there is something to announce. */
   private boolean open(long now) {
     boolean between = state.phase == Phase.WAITING || state.phase == Phase.PAUSED;
-    if (!between || retiring || state.backoffUntil > now) {
+    if (!between || retiring) {
       return false;
     }
-    state.exhausted = eligibility.whyFinished(manifest);
-    if (!state.exhausted.isEmpty()) {
-      state.phase = Phase.FINISHED;
-      new Averaging(manifest, policy, state).publish();
-      return true;
+    Phase before = state.phase;
+    if (halts(now) || state.backoffUntil > now) {
+      return state.phase != before;
     }
     Eligibility.Fit fit = eligibility.next();
     if (fit == null) {
@@ -526,6 +531,7 @@ public final class Coordinator {
     state.stages.skipTo(fit.position());
     admission.giveUpBeyond(opening.mostAnswering(fit) - policy.round().quorum());
     state.open = opening.open(fit, now);
+    state.control.roundBegins(now);
     state.newestPlan = state.open.plan();
     state.round = state.newestPlan.round();
     state.phase = Phase.OPEN;
@@ -535,6 +541,48 @@ public final class Coordinator {
     }
     admission.joinComplete();
     return true;
+  }
+
+  /** Between two rounds: finishes or pauses, if there is a reason to. */
+  private boolean halts(long now) {
+    state.exhausted =
+        Notes.join(
+            eligibility.whyFinished(manifest),
+            state.control.whyFinished(policy.round().stop(), now));
+    if (!state.exhausted.isEmpty()) {
+      state.phase = Phase.FINISHED;
+      closing.expireAllEarlier();
+      new Averaging(manifest, policy, state).publish();
+    } else if (state.control.paused) {
+      state.phase = Phase.PAUSED;
+    }
+    return state.phase == Phase.FINISHED || state.control.paused;
+  }
+
+  private void obey(RunCommand command, long now) {
+    if (!state.control.isFor(command)) {
+      return;
+    }
+    state.control.take(command, policy.round(), state.modelVersion);
+    if (state.phase == Phase.LOADING) {
+      state.control.answer = command.action().answer();
+      return;
+    }
+    boolean back = command.action() == RunCommand.Action.ROLLBACK;
+    String refusal = back ? Rollback.order(command, manifest, state, now) : "";
+    state.control.answer =
+        command.action().answer() + (refusal.isEmpty() ? "" : RunCommand.REFUSED + refusal + "; ");
+    if (back && refusal.isEmpty()) {
+      closing.expireAllEarlier();
+      announcer.republishAll(null);
+    } else {
+      if (state.open == null) {
+        backoff.resume(now);
+        open(now);
+      }
+      announcer.repeat();
+    }
+    state.control.answer = "";
   }
 
   private void close(long now) {
@@ -564,6 +612,7 @@ public final class Coordinator {
       open(now);
     } else {
       backoff.beginAfterFailure(now);
+      halts(now);
     }
     announcer.announce(closed);
   }

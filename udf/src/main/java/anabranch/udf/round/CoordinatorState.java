@@ -116,6 +116,7 @@ public final class CoordinatorState {
   InnovationTerms innovation;
 
   final MethodEpoch epoch = new MethodEpoch();
+  final RunControl control = new RunControl();
 
   /** How many times the cohort is doubled, since clients of failed rounds did not answer. */
   int doublings;
@@ -194,6 +195,7 @@ public final class CoordinatorState {
       }
     }
     releases.inherit(round);
+    control.inherit(head);
     if (head.plan() != null) {
       lastPlanId = head.plan().planId();
       abandoned = head;
@@ -245,7 +247,7 @@ public final class CoordinatorState {
    *
    * @param heads the newest announcements, newest first
    */
-  void rollBack(List<Announcement> heads, int ring) {
+  void rewind(List<Announcement> heads, int ring) {
     List<BlockVersion> own = blocks;
     beginIncarnation(heads, ring);
     blocks =
@@ -340,6 +342,7 @@ public final class CoordinatorState {
     pulls.write(out);
     out.writeDouble(work);
     epoch.write(out);
+    control.write(out);
     out.writeBoolean(innovation != null);
     if (innovation != null) {
       Layout.of(InnovationTerms.class).write(innovation, out);
@@ -412,6 +415,7 @@ public final class CoordinatorState {
     state.pulls = RecentPulls.read(in);
     state.work = in.readDouble();
     state.epoch.read(in);
+    state.control.read(in);
     state.innovation = in.readBoolean() ? Layout.of(InnovationTerms.class).read(in) : null;
     state.releases = Releases.read(in);
     state.noise = JobNoise.read(in);

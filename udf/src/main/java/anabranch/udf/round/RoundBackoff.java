@@ -16,7 +16,9 @@ final class RoundBackoff {
 
   /** The next round may open at once, unless the configured number of rounds is done. */
   void begin(long now) {
-    state.phase = policy.endsWith(state.modelVersion) ? Phase.FINISHED : Phase.WAITING;
+    state.exhausted = "";
+    state.phase =
+        state.control.endsWith(policy, state.modelVersion) ? Phase.FINISHED : Phase.WAITING;
     state.waitUntil = now + policy.deadline().toMillis();
   }
 

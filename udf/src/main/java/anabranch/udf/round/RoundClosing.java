@@ -27,6 +27,7 @@ import java.util.ArrayList;
 import java.util.BitSet;
 import java.util.Comparator;
 import java.util.List;
+import java.util.OptionalInt;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.Function;
@@ -161,7 +162,7 @@ final class RoundClosing {
     TreeMap<String, Submission> folded = new TreeMap<>();
     // Behind the last round there is none in which an answer could count.
     int mostStaleness =
-        success && policy.round().endsWith(state.modelVersion + 1)
+        success && state.control.endsWith(policy.round(), state.modelVersion + 1)
             ? 0
             : policy.round().trigger().mostStaleness();
     if (mostStaleness > 0) {
@@ -202,6 +203,7 @@ final class RoundClosing {
             ? Contributions.of(folded, plan, manifest, policy.similarity())
             : Contributions.NONE;
     if (success) {
+      keepIfBest(plan, contributions, now);
       state.modelVersion++;
       state.updates += completed;
       state.releases.folded(plan, folded.keySet());
@@ -252,6 +254,25 @@ final class RoundClosing {
             plan.planId(), plan.round(), outcome, receipts, earlier, plan.draw() != null),
         report,
         awaited);
+  }
+
+  /**
+   * Before the step: clients have measured the version that they got, and only the last stage's
+   * network is the model.
+   */
+  private void keepIfBest(Plan plan, Contributions contributions, long now) {
+    if (plan.assignment().stage() == policy.schedule().stages(manifest).size()) {
+      OptionalInt slot =
+          state.control.measured(
+              policy.round().stop(), state.modelVersion, contributions.metrics());
+      if (slot.isPresent() && manifest.encryption() == null) {
+        manifest
+            .segments()
+            .forEach(
+                segment ->
+                    state.orders.publishBest(segment, state.modelVersion, slot.getAsInt(), now));
+      }
+    }
   }
 
   /** Plain words alone, since clients choose them. */
@@ -395,7 +416,7 @@ final class RoundClosing {
   private List<Integer> publishVersions(OpenRound round, Mixing mixing, long now) {
     Plan plan = round.plan();
     DownlinkPolicy downlink = policy.downlink();
-    boolean last = policy.round().endsWith(state.modelVersion);
+    boolean last = state.control.endsWith(policy.round(), state.modelVersion);
     Function<Segment, Order.Perturbation> noise =
         state.noise.close(round, manifest, policy.privacy().adaptiveClip());
     TreeSet<Integer> published = new TreeSet<>(plan.assignment().trainBlocks());

@@ -21,6 +21,7 @@ import java.time.Duration;
  * @param surplus what happens to a surplus record
  * @param duplicate what happens to a duplicate record
  * @param retry what follows a failed round
+ * @param stop what else ends the run
  */
 public record RoundPolicy(
     RoundTrigger trigger,
@@ -34,13 +35,9 @@ public record RoundPolicy(
     DiscardReporting late,
     DiscardReporting surplus,
     DiscardReporting duplicate,
-    RetryPolicy retry)
+    RetryPolicy retry,
+    StopPolicy stop)
     implements Serializable {
-
-  /** Whether a model's version is that of the last round. */
-  boolean endsWith(long modelVersion) {
-    return limit > 0 && modelVersion >= limit;
-  }
 
   /** What happens to a sound record that is not used. */
   public enum DiscardReporting {

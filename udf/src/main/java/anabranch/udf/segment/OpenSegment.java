@@ -160,17 +160,40 @@ final class OpenSegment {
       // A job that began without state has none, and must not replace the one that was published.
       Optional.ofNullable(store.average.get())
           .ifPresent(values -> out.publish(publisher.average(publish, values)));
-    } else if (order instanceof Order.Load && cipher != null) {
-      store.ciphertext.put(Bytes.of(gathering.payload.update().values().toArray()));
+    } else if (order instanceof Order.PublishBest best) {
+      out.publish(publisher.best(best, model.get()));
+    } else if (order instanceof Order.RollBack) {
+      rollBack(gathering.payload);
     } else if (order instanceof Order.Load) {
-      decoder.decodePublished(gathering.payload);
-      DecodedSegment decoded = decoder.decoded();
-      model.set(Arrays.copyOf(decoded.values(), decoded.count()));
+      load(gathering.payload);
     } else if (order instanceof Order.Apply) {
       decoder.decodePublished(gathering.payload);
       float[] values = model.get().clone();
       decoder.decoded().applyTo(gathering.payload.update().reference(), values, 0);
       model.set(values);
+    }
+  }
+
+  private void load(SegmentPayload payload) {
+    if (cipher != null) {
+      store.ciphertext.put(Bytes.of(payload.update().values().toArray()));
+      return;
+    }
+    decoder.decodePublished(payload);
+    DecodedSegment decoded = decoder.decoded();
+    model.set(Arrays.copyOf(decoded.values(), decoded.count()));
+  }
+
+  /** Where the record is gone the segment stays, which the operator sees by the digests. */
+  private void rollBack(SegmentPayload payload) {
+    if (payload != null) {
+      load(payload);
+      moments.set(null);
+      steps = 0;
+      residual.set(null);
+      if (store.average.get() != null) {
+        store.average.put(model.get().clone());
+      }
     }
   }
 

@@ -321,6 +321,8 @@ public final class SegmentAggregator {
     List<RecordId> needed = List.of();
     if (order instanceof Order.Load load) {
       needed = List.of(load.payload());
+    } else if (order instanceof Order.RollBack back) {
+      needed = List.of(back.payload());
     } else if (order instanceof Order.Apply apply) {
       needed = List.of(apply.payload());
     } else if (order instanceof Order.Compare compare) {
@@ -332,7 +334,10 @@ public final class SegmentAggregator {
     if (needed.isEmpty()) {
       return true;
     }
-    boolean light = order instanceof Order.Load || order instanceof Order.Apply;
+    boolean light =
+        order instanceof Order.Load
+            || order instanceof Order.RollBack
+            || order instanceof Order.Apply;
     if (!light && gatheredBytes >= GATHERED_BYTES) {
       turns.add(order.segment());
       return false;
@@ -360,7 +365,7 @@ public final class SegmentAggregator {
   private void gather(Gathering gathering, RecordId id, SegmentPayload payload) {
     if (payload != null) {
       open.gather(gathering, payload);
-    } else if (gathering.order instanceof Order.Step) {
+    } else if (gathering.order instanceof Order.Step || gathering.order instanceof Order.RollBack) {
       gathering.come(id);
       gathering.lost = true;
     } else if (!(gathering.order instanceof Order.Compare)) {

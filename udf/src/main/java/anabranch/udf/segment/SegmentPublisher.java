@@ -50,13 +50,31 @@ final class SegmentPublisher {
   }
 
   OutputRecord average(Order.PublishAverage order, float[] values) {
-    int block = manifest.segments().get(order.segment()).block();
+    return aside(
+        order.segment() + "/" + order.slot(),
+        order.segment(),
+        order.modelVersion(),
+        values,
+        order.timestamp());
+  }
+
+  OutputRecord best(Order.PublishBest order, float[] values) {
+    return aside(
+        ModelSegment.BEST + order.segment() + "/" + order.slot(),
+        order.segment(),
+        order.modelVersion(),
+        values,
+        order.timestamp());
+  }
+
+  private OutputRecord aside(
+      String key, int segment, long modelVersion, float[] values, long timestamp) {
+    int block = manifest.segments().get(segment).block();
     return new OutputRecord(
         Topic.AVERAGE,
         0,
-        (order.segment() + "/" + order.slot()).getBytes(StandardCharsets.UTF_8),
-        Records.encode(
-            new ModelSegment(block, order.segment(), order.modelVersion(), Bytes.ofFloats(values))),
-        order.timestamp());
+        key.getBytes(StandardCharsets.UTF_8),
+        Records.encode(new ModelSegment(block, segment, modelVersion, Bytes.ofFloats(values))),
+        timestamp);
   }
 }

@@ -241,7 +241,7 @@ class CoordinateFunctionTest {
         .rootCause()
         .hasMessageContaining(
             "knows announcement 1 (model version 0, incarnation 1), test has 9 (model version 4,")
-        .hasMessageContaining("--rollback");
+        .hasMessageContaining("--rewind");
     assertThatThrownBy(() -> restore(heads(false, Models.announced(0, 9, 4)), snapshot, start))
         .satisfies(e -> assertThat(e).isInstanceOf(SuppressRestartsException.class));
   }
@@ -269,11 +269,11 @@ class CoordinateFunctionTest {
     OperatorSubtaskState snapshot = harness.snapshot(1, 1);
 
     assertThatThrownBy(() -> restore(heads(false, Models.announced(2, 1, 0)), snapshot, start))
-        .hasStackTraceContaining("--rollback");
+        .hasStackTraceContaining("--rewind");
   }
 
   @Test
-  void rollbackPublishesTheOldModelAsTheNewestVersion() throws Exception {
+  void rewindPublishesTheOldModelAsTheNewestVersion() throws Exception {
     OperatorSubtaskState snapshot = harness.snapshot(1, 1);
 
     restore(heads(true, Models.announced(0, 9, 4)), snapshot, start);
@@ -289,7 +289,7 @@ class CoordinateFunctionTest {
   }
 
   @Test
-  void rollbackToBeforeAModelWasLoadedIsRefused() throws Exception {
+  void rewindToBeforeAModelWasLoadedIsRefused() throws Exception {
     harness.close();
     harness = Harnesses.coordinate(policy, heads(false, Models.initial()), null, start);
     send(Models.loaded(0, 0, 1));
@@ -297,7 +297,7 @@ class CoordinateFunctionTest {
     restore(heads(true, Models.announced(0, 9, 4)), snapshot, start);
 
     assertThatThrownBy(() -> send(Models.loaded(1, 0, 2)))
-        .hasStackTraceContaining("there is nothing to roll back to");
+        .hasStackTraceContaining("there is nothing to rewind to");
   }
 
   @Test
@@ -315,8 +315,8 @@ class CoordinateFunctionTest {
     harness = Harnesses.coordinate(policy, heads, snapshot, now);
   }
 
-  private static Heads heads(boolean rollback, Announcement newest) {
-    return new Heads(newest, rollback);
+  private static Heads heads(boolean rewind, Announcement newest) {
+    return new Heads(newest, rewind);
   }
 
   private void send(RecordHeader header) throws Exception {

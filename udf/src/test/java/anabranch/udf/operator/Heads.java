@@ -14,25 +14,25 @@ import java.util.function.Consumer;
  * @param taken whether somebody else has it
  * @param roster records on the roster topic, from offset 0 on
  */
-record Heads(byte[] newest, boolean rollback, boolean taken, List<ConsumedRecord> roster)
+record Heads(byte[] newest, boolean rewind, boolean taken, List<ConsumedRecord> roster)
     implements FederationLease {
 
-  Heads(Announcement newest, boolean rollback) {
-    this(Records.encode(newest), rollback, false, List.of());
+  Heads(Announcement newest, boolean rewind) {
+    this(Records.encode(newest), rewind, false, List.of());
   }
 
   Heads takenByAnother() {
-    return new Heads(newest, rollback, true, roster);
+    return new Heads(newest, rewind, true, roster);
   }
 
   /** The same with records on the roster topic. */
   Heads withRoster(List<ConsumedRecord> records) {
-    return new Heads(newest, rollback, taken, records);
+    return new Heads(newest, rewind, taken, records);
   }
 
-  /** Up to where a rollback may undo announcements. */
+  /** Up to where a rewind may undo announcements. */
   long undone() {
-    return rollback ? heads().get(0).sequence() : -1;
+    return rewind ? heads().get(0).sequence() : -1;
   }
 
   @Override

@@ -98,7 +98,7 @@ class CoordinatorStormTest {
       assertThatAllHasEnded(storm, plane, changed);
 
       ControlPlane rolledBack = plane.twin();
-      rolledBack.coordinator().rollBack(List.of(plane.announcement()), plane.now());
+      rolledBack.coordinator().rewind(List.of(plane.announcement()), plane.now());
       assertThatAllHasEnded(storm, plane, rolledBack);
     }
   }

@@ -140,13 +140,13 @@ class RestoreTest {
   }
 
   @Test
-  void rollbackMakesTheOldValuesTheNewestVersion() {
+  void rewindMakesTheOldValuesTheNewestVersion() {
     ControlPlane old = plane.twin();
     advance(plane, 2);
     List<Announcement> heads = heads(plane);
     Announcement head = heads.get(0);
 
-    old.coordinator().rollBack(heads, old.now());
+    old.coordinator().rewind(heads, old.now());
 
     List<Order.Publish> orders = old.output.republished();
     assertThat(orders).hasSize(5);
@@ -166,7 +166,7 @@ class RestoreTest {
   }
 
   @Test
-  void rollbackEndsTheRoundOfTheStateAndTellsOfTheOneItAbandons() {
+  void rewindEndsTheRoundOfTheStateAndTellsOfTheOneItAbandons() {
     Plan early = plane.plan();
     plane.send(answer("a", early).part(0, 2, 0, 1));
     ControlPlane old = plane.twin();
@@ -175,7 +175,7 @@ class RestoreTest {
     advance(plane, 1);
     Plan abandoned = plane.plan();
 
-    old.coordinator().rollBack(heads(plane), old.now());
+    old.coordinator().rewind(heads(plane), old.now());
 
     assertThat(old.output.orders(Order.Discard.class)).hasSize(5);
     assertThat(old.lastReport().outcome()).isEqualTo(RoundOutcome.ABANDONED);
@@ -191,12 +191,12 @@ class RestoreTest {
   }
 
   @Test
-  void rollbackGoesOnWithNewRounds() {
+  void rewindGoesOnWithNewRounds() {
     ControlPlane old = plane.twin();
     advance(plane, 3);
     long newestRound = plane.plan().round();
 
-    old.coordinator().rollBack(heads(plane), old.now());
+    old.coordinator().rewind(heads(plane), old.now());
     old.checkIn("a");
 
     assertThat(old.plan().round()).isEqualTo(newestRound + 1);

@@ -16,6 +16,7 @@ import anabranch.udf.round.RetryPolicy;
 import anabranch.udf.round.RoundPolicy;
 import anabranch.udf.round.RoundPolicy.DiscardReporting;
 import anabranch.udf.round.StalenessPolicy;
+import anabranch.udf.round.StopPolicy;
 import anabranch.udf.round.clipping.Clipping;
 import anabranch.udf.round.clipping.Unclipped;
 import anabranch.udf.round.sampling.ClientSampling;
@@ -291,7 +292,8 @@ public final class PolicyBuilder {
             unused,
             unused,
             unused,
-            retry),
+            retry,
+            StopPolicy.NONE),
         schedule,
         curriculum,
         new AggregationPolicy(rule, optimizer, clipping, selection),

@@ -13,7 +13,7 @@ import java.util.List;
     purpose =
         "A client's model is the federation's and a part of its own. The largest tenth of what "
             + "training changes is sent.")
-public record PersonalTopK(@Parameter(fallback = 0.5, to = 1) double own)
+public record PersonalTopK(@Parameter(fallback = 0.25, to = 1) double own)
     implements TrainingMethod {
 
   @Override

@@ -11,6 +11,7 @@ import anabranch.protocol.message.Enrolment;
 import anabranch.protocol.message.GramMatrix;
 import anabranch.protocol.message.MissingRecord;
 import anabranch.protocol.message.Mixing;
+import anabranch.protocol.message.RunCommand;
 import anabranch.protocol.message.StageDecision;
 import anabranch.protocol.message.StageMovement;
 import anabranch.udf.aggregation.optimizer.Sgd;
@@ -140,6 +141,10 @@ final class Messages {
         GramMatrix.of(-7, 3, new double[][] {{1, 0.5}, {0.5, 2}})),
     new RecordHeader.Committed(new RecordId(Topic.CONTROL, 0, 2, 0), new CommitProof(8, 2, true)),
     new RecordHeader.Missing(new RecordId(Topic.CONTROL, 0, 2, 0), new MissingRecord(3, 1L << 40)),
+    new RecordHeader.Commanded(
+        new RecordId(Topic.CONTROL, 0, 2, 0),
+        new RunCommand(
+            4, RunCommand.Action.ROLLBACK, 2, List.of(new RunCommand.Place(true, 0, 7, -1)))),
   };
 
   static final SegmentProgress[] PROGRESS = {

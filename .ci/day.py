@@ -1,0 +1,99 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Types docs/operations.md in an empty folder, with two sites in Python and Chromium at the page."""
+import contextlib
+import pathlib
+import re
+import shutil
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+
+from playwright.sync_api import expect, sync_playwright
+
+ROOT = pathlib.Path(__file__).resolve().parents[1]
+PAGE = (ROOT / "docs/operations.md").read_text(encoding="utf-8")
+SERVE, START, LOOK, STEER, FINISH = re.findall(r"```sh\n(.*?)```", PAGE, re.S)
+PATIENCE = 300  # seconds
+
+
+class Day(contextlib.ExitStack):
+    """Its processes and its folder end with it."""
+
+    def __init__(self):
+        super().__init__()
+        self.folder = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory()))
+        with socket.create_server(("localhost", 0)) as free:
+            config = re.search(r"```yaml\n(.*?)```", PAGE, re.S)[1].replace("9092", str(free.getsockname()[1]))
+        (self.folder / "federation.yaml").write_text(config)
+
+    def type(self, commands):
+        subprocess.run(["sh", "-exc", commands.replace("./anabranch", f"'{ROOT}/anabranch'")],
+                       cwd=self.folder, check=True, timeout=PATIENCE)
+
+    def start(self, name, command, folder):
+        folder.mkdir(exist_ok=True)
+        with open(self.folder / f"{name}.log", "w") as log:
+            process = subprocess.Popen(command, cwd=folder, stdout=log, stderr=log)
+        self.callback(process.wait)
+        self.callback(process.kill)
+        return process
+
+    def serve(self):
+        process = self.start("serve", [ROOT / "anabranch", *SERVE.split()[1:], "--port=0"], self.folder)
+        return process, self.said("serve", r"page +(\S+)\n")[1]
+
+    def site(self, name, samples):
+        return self.start(name, [sys.executable, ROOT / "python/tests/site.py", f"--invitation=../{name}.invite",
+                                 "--state=state", f"--samples={samples}", "--test", "--pause=0.1"],
+                          self.folder / name)
+
+    def said(self, name, pattern):
+        end = time.monotonic() + PATIENCE
+        while not (found := re.search(pattern, text := (self.folder / f"{name}.log").read_text())):
+            assert time.monotonic() < end, f"{name} does not say {pattern}:\n{text}"
+            time.sleep(0.2)
+        return found
+
+
+def press_buttons(address):
+    expect.set_options(timeout=1000 * PATIENCE)
+    with sync_playwright() as playwright:
+        page, errors = playwright.chromium.launch(executable_path=shutil.which("chromium")).new_page(), []
+        page.on("pageerror", lambda error: errors.append(error))
+        page.goto(address)
+        expect(page.locator("#clients")).to_contain_text("bert")
+        page.get_by_role("button", name="Pause").click()
+        expect(page.locator("#state")).to_have_text("paused")
+        version = int(page.locator("#figures b").nth(1).inner_text())
+        page.get_by_role("button", name="Resume").click()
+        expect(page.locator("#rounds")).to_contain_text(f"Round {version + 2} · completed · 2 of 2")
+        expect(page.locator("#ledger")).to_contain_text("✓")
+        page.set_viewport_size({"width": 360, "height": 700})
+        page.wait_for_function("document.documentElement.scrollWidth <= 360")
+        assert not errors, errors
+    print("the browser has paused, resumed, and seen rounds appear")
+
+
+with Day() as day:
+    server, address = day.serve()
+    day.type(START)
+    sites = {"anna": day.site("anna", 100)}
+    day.said("serve", "1 of 2 clients are here")
+    sites["bert"] = day.site("bert", 600)
+    day.said("serve", "version 3,")
+    if shutil.which("chromium"):
+        press_buttons(address)
+    else:
+        print("SKIPPED: the page in a browser, since there is no chromium")
+    server.kill()
+    server.wait()
+    server, _ = day.serve()
+    day.said("serve", r"(?s)round \d+ waits.*round \d+ waits.*version ([2-9]\d|\d{3,}),")
+    day.type(LOOK + STEER + FINISH)
+    for name, site in sites.items():
+        assert site.wait(PATIENCE) == 0
+        print(name, day.said(name, r".* together, .* alone: .*")[0])
+    server.terminate()
+    server.wait(PATIENCE)

@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.cli;
+
+import anabranch.job.config.ConfigException;
+import anabranch.quickstart.page.FederationPage;
+import java.io.IOException;
+import java.util.concurrent.Callable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Spec;
+
+/** {@code anabranch page}. */
+@Command(
+    name = "page",
+    description =
+        "Serves the page of a federation, until Ctrl-C. Who has the address that it prints can press its buttons.")
+final class PageCommand implements Callable<Integer> {
+
+  @Spec private CommandSpec spec;
+  @Mixin private FederationOptions options;
+  @Mixin private PageOptions where;
+
+  @Override
+  public Integer call() throws ConfigException, IOException, InterruptedException {
+    FederationPage page = where.open(options.load(), spec.commandLine().getOut());
+    try (page) {
+      Thread.currentThread().join();
+    }
+    return 0;
+  }
+}

@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.cli;
+
+import anabranch.job.config.FederationConfig;
+import anabranch.quickstart.page.FederationPage;
+import java.io.IOException;
+import java.io.PrintWriter;
+import java.net.InetSocketAddress;
+import picocli.CommandLine.Option;
+
+/** Where a federation's page listens. */
+final class PageOptions {
+
+  @Option(
+      names = "--listen",
+      paramLabel = "HOST",
+      defaultValue = "localhost",
+      description =
+          "address of the page (default: localhost); it is not encrypted, and all who reach it may look")
+  private String host;
+
+  @Option(
+      names = "--port",
+      defaultValue = "8090",
+      description = "of the page, 0 for a free one (default: 8090)")
+  private int port;
+
+  FederationPage open(FederationConfig config, PrintWriter out) throws IOException {
+    FederationPage page =
+        new FederationPage(
+            FederationOptions.reach(config), config.topics(), new InetSocketAddress(host, port));
+    out.println("page     " + page.address());
+    return page;
+  }
+}

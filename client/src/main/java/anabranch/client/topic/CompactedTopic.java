@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.client.topic;
+
+import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.function.Function;
+import org.apache.kafka.clients.consumer.ConsumerRecord;
+import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.common.KafkaException;
+import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.errors.TimeoutException;
+
+/** Reads a topic as compaction leaves it. */
+public final class CompactedTopic {
+
+  private static final Duration POLL = Duration.ofMillis(200);
+  private static final Duration PATIENCE = Duration.ofSeconds(30);
+
+  private CompactedTopic() {}
+
+  /**
+   * What is kept of the newest record of each key.
+   *
+   * @throws TimeoutException if nothing comes of what is there
+   */
+  public static <T> Map<String, T> read(
+      KafkaConnection connection, String topic, Function<ConsumerRecord<byte[], byte[]>, T> kept) {
+    Map<String, T> newest = new HashMap<>();
+    try (KafkaConsumer<byte[], byte[]> consumer = connection.openConsumer()) {
+      Map<TopicPartition, Long> ends = consumer.endOffsets(begin(consumer, topic));
+      long heardAt = System.nanoTime();
+      while (ends.entrySet().stream()
+          .anyMatch(end -> consumer.position(end.getKey()) < end.getValue())) {
+        for (ConsumerRecord<byte[], byte[]> record : consumer.poll(POLL)) {
+          heardAt = System.nanoTime();
+          if (!StrayRecord.is(record)) {
+            newest.put(new String(record.key(), StandardCharsets.UTF_8), kept.apply(record));
+          }
+        }
+        if (System.nanoTime() - heardAt > PATIENCE.toNanos()) {
+          throw new TimeoutException(
+              "%s delivers nothing of what it has for %d s: is the line away?"
+                  .formatted(topic, PATIENCE.toSeconds()));
+        }
+      }
+    }
+    return newest;
+  }
+
+  /**
+   * Has a consumer read all partitions from their beginning.
+   *
+   * @throws KafkaException if there is no such topic
+   */
+  public static List<TopicPartition> begin(KafkaConsumer<?, ?> consumer, String topic) {
+    List<TopicPartition> partitions =
+        consumer.partitionsFor(topic).stream()
+            .map(each -> new TopicPartition(topic, each.partition()))
+            .toList();
+    if (partitions.isEmpty()) {
+      throw new KafkaException(
+          "there is no topic %s: run './anabranch topics create'".formatted(topic));
+    }
+    consumer.assign(partitions);
+    consumer.seekToBeginning(partitions);
+    return partitions;
+  }
+}

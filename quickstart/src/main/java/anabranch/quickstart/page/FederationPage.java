@@ -1,0 +1,200 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.quickstart.page;
+
+import anabranch.client.topic.KafkaConnection;
+import anabranch.local.RemoteControl;
+import anabranch.protocol.Topics;
+import anabranch.protocol.message.RunCommand;
+import anabranch.protocol.privacy.KeyStream;
+import anabranch.quickstart.report.ReportedRound;
+import anabranch.quickstart.report.Score;
+import com.sun.net.httpserver.HttpExchange;
+import com.sun.net.httpserver.HttpServer;
+import java.io.IOException;
+import java.io.InputStream;
+import java.net.HttpURLConnection;
+import java.net.InetSocketAddress;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.security.MessageDigest;
+import java.util.HexFormat;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.TimeUnit;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import org.apache.kafka.common.KafkaException;
+
+/**
+ * Serves the page of a federation. Whoever reaches it may look; its buttons take the token in its
+ * {@link #address}.
+ */
+public final class FederationPage implements AutoCloseable {
+
+  private static final String D3 = "/META-INF/resources/webjars/d3/7.9.0/dist/d3.min.js";
+  private static final Pattern COMMAND =
+      Pattern.compile("/(pause|resume|finish|rollback/(best|\\d{1,18}))");
+  private static final Pattern STATE = Pattern.compile("/state/(\\d{1,18})");
+  private static final Pattern LOCAL = Pattern.compile("(localhost|127\\.[\\d.]+|\\[::1])(:\\d+)?");
+  private static final int THREADS = 8;
+
+  private final String token = HexFormat.of().formatHex(KeyStream.freshKey(), 0, 16);
+  private final ExecutorService threads = Executors.newFixedThreadPool(THREADS);
+  private final Map<Long, Double> scores = new ConcurrentHashMap<>();
+  private final FederationView view;
+  private final RemoteControl job;
+  private final HttpServer server;
+  private final String host;
+
+  /**
+   * @param where it listens; port 0 is a free one
+   * @throws IOException if it cannot
+   */
+  public FederationPage(KafkaConnection connection, Topics topics, InetSocketAddress where)
+      throws IOException {
+    view = new FederationView(connection, topics);
+    job = new RemoteControl(connection, topics);
+    host = where.getHostString();
+    try {
+      server = HttpServer.create(where, 0);
+    } catch (IOException e) {
+      throw new IOException(
+          "the page cannot listen on %s:%d (%s): choose another --port"
+              .formatted(host, where.getPort(), e.getMessage()),
+          e);
+    }
+    server.createContext("/", this::answer);
+    server.setExecutor(threads);
+    server.start();
+    threads.execute(view);
+  }
+
+  /** With the token. */
+  public String address() {
+    return "http://%s:%d/#%s".formatted(host, server.getAddress().getPort(), token);
+  }
+
+  /** Shows how a round's version did on test samples, in place of what clients measure. */
+  public void measured(ReportedRound round, Score score) {
+    view.take(round.report());
+    round.score().ifPresent(value -> scores.put(round.report().modelVersion(), value));
+    view.put("tested", Map.of("name", score.label(), "scores", scores));
+  }
+
+  /** Shows beside that how each client does alone after each of its trainings, by its name. */
+  public void alone(Map<String, List<Double>> curves) {
+    view.put("alone", curves);
+  }
+
+  /**
+   * Writes the page as it stands, with everything in one file.
+   *
+   * @param facts of the run, in order
+   */
+  public void freeze(Map<String, String> facts, Path file) throws IOException {
+    view.put("facts", facts);
+    Files.writeString(file, html(view.json(0)));
+  }
+
+  private static String html(String frozen) throws IOException {
+    return resource("page.html")
+        .replace("/* page.css */", resource("page.css"))
+        .replace("/* page.js */", resource(D3) + resource("page.js"))
+        .replace("/* frozen */", frozen);
+  }
+
+  private static String resource(String name) throws IOException {
+    try (InputStream in = FederationPage.class.getResourceAsStream(name)) {
+      return new String(in.readAllBytes(), StandardCharsets.UTF_8);
+    }
+  }
+
+  private void answer(HttpExchange exchange) throws IOException {
+    String path = exchange.getRequestURI().getPath();
+    Matcher state = STATE.matcher(path);
+    Matcher command = COMMAND.matcher(path);
+    // Else any web site could read along, under a name of its own that leads here.
+    if (server.getAddress().getAddress().isLoopbackAddress()
+        && !LOCAL
+            .matcher(String.valueOf(exchange.getRequestHeaders().getFirst("Host")))
+            .matches()) {
+      send(
+          exchange,
+          HttpURLConnection.HTTP_FORBIDDEN,
+          "text/plain",
+          "this page is called localhost");
+    } else if (path.equals("/")) {
+      send(exchange, HttpURLConnection.HTTP_OK, "text/html", html("null"));
+    } else if (state.matches()) {
+      send(
+          exchange,
+          HttpURLConnection.HTTP_OK,
+          "application/json",
+          view.json(Long.parseLong(state.group(1))));
+    } else if (command.matches() && exchange.getRequestMethod().equals("POST")) {
+      steer(exchange, command);
+    } else {
+      send(exchange, HttpURLConnection.HTTP_NOT_FOUND, "text/plain", "there is no such page");
+    }
+  }
+
+  private void steer(HttpExchange exchange, Matcher command) throws IOException {
+    String shown = String.valueOf(exchange.getRequestHeaders().getFirst("Authorization"));
+    if (!MessageDigest.isEqual(
+        ("Bearer " + token).getBytes(StandardCharsets.UTF_8),
+        shown.getBytes(StandardCharsets.UTF_8))) {
+      send(
+          exchange,
+          HttpURLConnection.HTTP_FORBIDDEN,
+          "text/plain",
+          "this takes the token: open the address that the command has printed");
+      return;
+    }
+    try {
+      send(
+          exchange,
+          HttpURLConnection.HTTP_OK,
+          "text/plain",
+          command.group(2) != null
+              ? job.rollBack(command.group(2))
+              : job.send(RunCommand.Action.valueOf(command.group(1).toUpperCase(Locale.ROOT)), 0));
+    } catch (IllegalStateException | KafkaException e) {
+      send(exchange, HttpURLConnection.HTTP_CONFLICT, "text/plain", String.valueOf(e.getMessage()));
+    }
+  }
+
+  private static void send(HttpExchange exchange, int status, String type, String body)
+      throws IOException {
+    try (exchange) {
+      byte[] bytes = body.getBytes(StandardCharsets.UTF_8);
+      exchange
+          .getResponseHeaders()
+          .putAll(
+              Map.of(
+                  "Content-Type",
+                  List.of(type + "; charset=utf-8"),
+                  "Cache-Control",
+                  List.of("no-store"),
+                  "X-Frame-Options",
+                  List.of("DENY")));
+      exchange.sendResponseHeaders(status, bytes.length);
+      exchange.getResponseBody().write(bytes);
+    }
+  }
+
+  @Override
+  public void close() {
+    server.stop(0);
+    threads.shutdownNow();
+    try {
+      threads.awaitTermination(2, TimeUnit.SECONDS);
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    }
+  }
+}

@@ -1,0 +1,204 @@
+// SPDX-License-Identifier: Apache-2.0
+// Names and notes come from clients: they are only ever set as text.
+
+const ADVICE = {
+  QUORUM_MISSED: "Too few answered in time. See what the clients say, or raise round.deadline.",
+  NO_ELIGIBLE_CLIENTS: "Too few clients are here who can train it. It goes on when they check in.",
+  ALL_REJECTED: "Every update was refused. The topic of rejected records has the reasons.",
+  NOT_OPENED: "Too few openers answered. See what they say.",
+  ABANDONED: "The job has begun anew, or lacks a record or a client. The next round makes up for it.",
+};
+const MEASURES = [
+  ["heldOutAuc", "AUC"], ["heldOutAccuracy", "accuracy"], ["heldOutScore", "score"], ["heldOutLoss", "loss"],
+  ["accuracy", "training accuracy"], ["loss", "training loss"],
+];
+const ENDS = ["folded", "late", "surplus", "duplicate", "rejected", "expired", "open"];
+const LOOK_MILLIS = 700;
+
+const count = d3.format(",");
+const bytes = n => d3.format(".3~s")(n).replace(/[kMGT]?$/, " $&B");
+const words = name => name.toLowerCase().replaceAll("_", " ");
+const measured = points => points.filter(([, y]) => y != null);
+const frozen = JSON.parse(d3.select("#frozen").text());
+let view = frozen ?? { rounds: [], clients: {} };
+
+/** Fills an element with one child for each [figure, caption, class]. */
+function tiles(parent, rows, tag = "div") {
+  const all = d3.select(parent).selectChildren().data(rows)
+    .join(enter => enter.append(tag).html("<b></b><small></small>")).attr("class", row => row[2]);
+  all.select("b").text(row => row[0]);
+  all.select("small").text(row => row[1]);
+  return all;
+}
+
+/** Draws lines {name, points, colour, thin, labelled}, and shades between [x, y, y] of `gain`. */
+function plot(id, height, lines, format, gain = []) {
+  const svg = d3.select(id).attr("height", height).html("");
+  const points = lines.flatMap(line => line.points);
+  if (!points.length) return;
+  const [left, bottom] = [svg.append("g"), svg.append("g")];
+  const right = svg.node().clientWidth - (lines[0].labelled ? 84 : 8);
+  const [low, high] = d3.extent(points, point => point[1]);
+  const margin = Math.max(0, 0.05 - (high - low)) / 2; // else noise would fill the axis
+  const x = d3.scaleLinear(d3.extent(points, point => point[0]), [52, right]);
+  const y = d3.scaleLinear([low - margin, high + margin], [height - 22, 8]).nice(5);
+  left.attr("transform", "translate(52)").call(d3.axisLeft(y).ticks(5).tickFormat(format).tickSize(52 - right));
+  bottom.attr("transform", `translate(0,${height - 18})`)
+    .call(d3.axisBottom(x).tickValues(x.ticks(6).filter(Number.isInteger)).tickFormat(count).tickSize(0));
+  svg.append("path").attr("d", d3.area(p => x(p[0]), p => y(p[1]), p => y(p[2]))(gain))
+    .style("fill", "var(--river)").style("opacity", 0.16);
+  lines.forEach((line, i) => {
+    const colour = `var(--${line.colour})`;
+    svg.append("path").attr("d", d3.line(p => x(p[0]), p => y(p[1]))(line.points))
+      .attr("style", `fill: none; stroke: ${colour}; stroke-linejoin: round`)
+      .style("stroke-width", line.thin ? 1 : 2.5).style("opacity", line.thin ? 0.5 : 1).append("title").text(line.name);
+    svg.append("g").selectAll().data(line.thin ? [] : line.points.slice(-60)).join("circle")
+      .attr("cx", p => x(p[0])).attr("cy", p => y(p[1])).attr("r", 3).style("fill", colour)
+      .append("title").text(p => `${line.name} at ${p[0]}: ${format(p[1])}`);
+    if (line.labelled) svg.append("text").attr("x", right + 10).attr("y", 16 + 18 * i).style("fill", colour).text(line.name);
+  });
+}
+
+/** What the model is judged by: its name, the federation's points, and those of each client. */
+function learning() {
+  if (view.tested) {
+    const points = Object.entries(view.tested.scores).map(([version, score]) => [+version, score]);
+    const own = Object.entries(view.alone ?? {}).map(([name, scores]) =>
+      [name, scores.map((score, i) => [(i + 1) * points.at(-1)[0] / scores.length, score])]);
+    const legend = own.length ? "Thin lines: each client alone. Shaded: the gain over their mean." : "";
+    return { name: view.tested.name, points, own, legend: `On test samples, by version. ${legend}` };
+  }
+  const [key, name] = MEASURES.find(([each]) => view.rounds.some(round => each in round.metrics)) ?? MEASURES[1];
+  const each = view.rounds.flatMap(round => round.contributions.map(c => [round.modelVersion - 1, c.metrics[key], c.clientId]));
+  const points = measured(view.rounds.map(round => [round.modelVersion - 1, round.metrics[key]]));
+  const legend = points.length ? "As clients measure it, by the version that they got. Thin lines: each on its own samples."
+    : "No client has reported a measurement yet.";
+  return { name, points, own: d3.groups(measured(each), point => point[2]).slice(0, 20), legend };
+}
+
+function drawLearning({ name, points, own, legend }, format) {
+  const together = d3.scaleLinear(points.map(p => p[0]), points.map(p => p[1]));
+  const gain = view.alone ? own[0][1].map(([x], i) => {
+    const mean = d3.mean(own, ([, line]) => line[i][1]);
+    return [x, mean, Math.max(mean, together(x))];
+  }) : [];
+  d3.select("#curve-title").text(view.alone ? `${name}, together and alone` : `The model's ${name}`);
+  d3.select("#legend").text(legend);
+  plot("#curve", 300, [...own.map(([client, line]) => ({ name: client, points: line, colour: "soft", thin: true })),
+    { name, points, colour: "river" }], format, gain);
+}
+
+function drawClients(plan, last, format) {
+  const turns = d3.rollup(view.rounds.flatMap(round => round.contributions), all => all.length, c => c.clientId);
+  const names = d3.sort(new Set([...Object.keys(view.clients), ...turns.keys()])).slice(0, 200);
+  tiles("#clients", names.map(name => {
+    const late = last?.cohort.clientIds.includes(name) && !last.contributions.some(c => c.clientId === name);
+    const state = !Object.hasOwn(view.clients, name) ? "left" : late ? "late" : plan.cohort?.includes(name) ? "drawn" : "here";
+    return [name, view.alone?.[name] ? `alone ${format(d3.max(view.alone[name]))} at best`
+      : `${state} · ${turns.get(name) ?? 0} rounds`, state];
+  }), "li");
+}
+
+function drawBlocks(plan, last) {
+  const trained = plan.trained ?? last?.plan?.trainedBlocks ?? [];
+  tiles("#blocks", (view.blocks ?? []).map((block, i) => [block.name, count(block.size), trained.includes(i) ? "trained" : null]));
+  const staged = view.rounds.some(round => round.stage > 1 || round.plan?.lambda || round.plan?.gamma);
+  d3.select("#stage").text(!plan.round ? "In colour: trained in the last round." : `In colour: trained in round ${plan.round}`
+    + (staged ? `, stage ${plan.stage}, λ ${plan.lambda.toFixed(2)}, γ ${plan.gamma.toFixed(2)}.` : "."));
+  plot("#curriculum", 150, !staged ? [] : [
+    ["λ", "river", round => round.plan?.lambda], ["γ", "warn", round => round.plan?.gamma],
+    ["nHSIC(X; Z)", "other", round => round.metrics.nhsicX], ["nHSIC(Y; Z)", "soft", round => round.metrics.nhsicY],
+  ].map(([name, colour, of]) => ({
+    name, colour, labelled: true, points: measured(view.rounds.slice(-60).map(round => [round.round, of(round)])),
+  })), d3.format(".2f"));
+}
+
+function drawLedger(total) {
+  const balances = (total.received ?? 0) === d3.sum(ENDS, end => total[end]);
+  tiles("#ledger", [[count(total.received ?? 0), "received"],
+    ...ENDS.map((end, i) => [`${i ? "+" : "="} ${count(total[end] ?? 0)}`, end, total[end] ? null : "zero"]),
+    balances ? ["✓", "balances", "good"] : ["✗", "does not balance", "bad"]]);
+}
+
+function receipts(round) {
+  const counted = round.contributions.map(c => c.clientId);
+  return [ADVICE[round.outcome], round.note,
+    ...round.contributions.map(c => `${c.clientId}: folded, weight ${count(c.weight)}, ${bytes(c.payloadBytes)}`),
+    ...round.cohort.clientIds.filter(name => !counted.includes(name)).map(name => `${name}: drawn, not in this version`),
+  ].filter(Boolean).join("\n");
+}
+
+function drawRounds() {
+  d3.select("#rounds").selectChildren().data(d3.reverse(view.rounds), round => round.round).join(enter => {
+    const details = enter.append("details").property("open", round => round.outcome in ADVICE);
+    details.append("summary").classed("bad", round => round.outcome in ADVICE).text(round =>
+      `Round ${round.round} · ${words(round.outcome)} · ${round.counted} of ${round.drawn} clients · `
+      + `${((new Date(round.timing.closedAt) - new Date(round.timing.openedAt)) / 1000).toFixed(1)} s`);
+    details.append("p").text(receipts);
+    return details;
+  });
+}
+
+function draw() {
+  const last = view.rounds.at(-1);
+  const now = frozen ? { state: "FINISHED", plan: {}, version: last?.modelVersion }
+    : view.now ?? { state: "WAITING", reason: "The federation has no model yet.", plan: {} };
+  const state = view.trouble ? "unreachable" : now.state === "RUNNING" && !now.plan.round ? "waiting" : words(now.state);
+  document.title = `${view.federation} · Anabranch`;
+  d3.select("h1").text(view.federation);
+  d3.select("#state").attr("class", state).text(state);
+  d3.select("#reason").text(view.trouble ?? now.reason?.replace(/^[a-z-]+: /, ""));
+  d3.select("nav").property("hidden", !!frozen || !location.hash);
+  d3.select("#pause").property("disabled", now.state !== "RUNNING");
+  d3.select("#finish").property("disabled", now.state === "FINISHED");
+
+  const curve = learning();
+  const format = d3.format(curve.name.endsWith("accuracy") ? ".1%" : ".3f");
+  const [sent, dense] = ["payloadBytes", "denseBytes"].map(key => d3.sum(view.rounds, round => round.traffic[key]));
+  tiles("#figures", [
+    [curve.points.length ? format(curve.points.at(-1)[1]) : "–", curve.name], [count(now.version ?? 0), "version"],
+    [count(last?.cohort.eligible ?? Object.keys(view.clients).length), "clients"],
+    last?.epsilon != null ? [last.epsilon.toFixed(2), "ε spent"] : [sent ? `${(dense / sent).toFixed(1)}×` : "–", "compression"],
+  ]);
+  tiles("#bytes", [[bytes(sent), "sent"], [bytes(dense), "as dense float32"]])
+    .style("--share", (row, i) => `${100 * [sent, dense][i] / Math.max(1, sent, dense)}%`);
+  const facts = d3.select("#facts");
+  facts.node().parentNode.hidden = !view.facts;
+  facts.selectChildren().data(Object.entries(view.facts ?? {}).flat())
+    .join(enter => enter.append((text, i) => document.createElement(i % 2 ? "dd" : "dt"))).text(text => text);
+  drawLearning(curve, format);
+  drawClients(now.plan, last, format);
+  drawBlocks(now.plan, last);
+  drawLedger(last?.total ?? {});
+  drawRounds();
+}
+
+async function look(before) {
+  let text;
+  try {
+    text = await d3.text(`state/${view.rounds.at(-1)?.round ?? 0}`);
+    const news = JSON.parse(text);
+    view = { ...news, rounds: [...view.rounds, ...news.rounds] };
+  } catch {
+    view.trouble = view.now?.state === "FINISHED" ? null : "The command that serves this page does not answer.";
+  }
+  setTimeout(look, LOOK_MILLIS, text);
+  if (text !== before) draw();
+}
+
+async function steer({ target: { id } }) {
+  const version = id === "rollback" ? prompt("Pause, and go back to which version? A number, or best.") : "";
+  if (version === null || id === "finish" && !confirm("End the run after this round? Clients end with it.")) return;
+  const answer = d3.select("#answer").classed("bad", false).text("Waiting for the job …");
+  try {
+    const response = await fetch(version ? `${id}/${encodeURIComponent(version.trim())}` : id,
+      { method: "POST", headers: { Authorization: `Bearer ${location.hash.slice(1)}` } });
+    answer.classed("bad", !response.ok).text(response.ok && !version ? "" : await response.text());
+  } catch (problem) {
+    answer.classed("bad", true).text(problem.message);
+  }
+}
+
+d3.selectAll("button").on("click", steer);
+addEventListener("resize", draw);
+if (frozen) draw(); else look();

@@ -1,0 +1,152 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.udf.round;
+
+import anabranch.protocol.message.Announcement;
+import anabranch.protocol.message.RunCommand;
+import java.io.DataInput;
+import java.io.DataOutput;
+import java.io.IOException;
+import java.util.Map;
+import java.util.OptionalInt;
+
+/** What operators have said of the run, and how far it is from its end. */
+final class RunControl {
+
+  static final String PAUSED = "by an operator, until './anabranch resume'";
+  private static final String FINISHED = "an operator has finished it";
+
+  boolean paused;
+  private boolean finished;
+
+  /** Commands for announcements before this one were an earlier job's. */
+  private long since;
+
+  /** An operator's limit of rounds, and the configured one that it replaces; −1 for none. */
+  private long limit;
+
+  private long replaced = -1;
+
+  private long beganAt;
+
+  /** By which the best version is known; empty while there is none. */
+  private String metric = "";
+
+  private double bestMerit;
+  private long bestVersion;
+  private long measuredVersion;
+  private int bestSlot;
+
+  /** To a command, for the announcement that is being drafted. */
+  String answer = "";
+
+  /** An incarnation begins behind this announcement. */
+  void inherit(Announcement head) {
+    since = head.sequence();
+    paused = head.stateReason().endsWith(PAUSED);
+    finished = head.stateReason().endsWith(FINISHED);
+  }
+
+  boolean isFor(RunCommand command) {
+    return command.sequence() >= since;
+  }
+
+  void take(RunCommand command, RoundPolicy policy, long modelVersion) {
+    switch (command.action()) {
+      case PAUSE -> paused = true;
+      case FINISH -> finished = true;
+      case RESUME -> {
+        paused = false;
+        finished = false;
+      }
+      case LIMIT, STOP_AFTER -> {
+        limit = command.number() + (command.action() == RunCommand.Action.LIMIT ? 0 : modelVersion);
+        replaced = policy.limit();
+      }
+      case ROLLBACK -> {}
+    }
+  }
+
+  /** Completed rounds after which the run ends; 0 for no limit. */
+  long limit(RoundPolicy policy) {
+    return replaced == policy.limit() ? limit : policy.limit();
+  }
+
+  /** Whether a model's version is that of the last round. */
+  boolean endsWith(RoundPolicy policy, long modelVersion) {
+    return limit(policy) > 0 && modelVersion >= limit(policy);
+  }
+
+  void roundBegins(long now) {
+    beganAt = beganAt == 0 ? now : beganAt;
+  }
+
+  /**
+   * Takes what clients have measured of a version; returns the slot in which it is to be kept, if
+   * it is the best.
+   */
+  OptionalInt measured(StopPolicy stop, long modelVersion, Map<String, Double> metrics) {
+    if (stop.metric() == null || !metrics.containsKey(stop.metric())) {
+      return OptionalInt.empty();
+    }
+    double merit = stop.merit(metrics.get(stop.metric()));
+    measuredVersion = modelVersion;
+    if (metric.equals(stop.metric()) && merit <= bestMerit) {
+      return OptionalInt.empty();
+    }
+    metric = stop.metric();
+    bestMerit = merit;
+    bestVersion = modelVersion;
+    bestSlot ^= 1;
+    return OptionalInt.of(bestSlot);
+  }
+
+  /** Empty if the run goes on, as far as it is known here. */
+  String whyFinished(StopPolicy stop, long now) {
+    boolean measured = metric.equals(stop.metric());
+    if (measured && stop.target() != null && bestMerit >= stop.merit(stop.target())) {
+      return "version %d has reached stop.target".formatted(bestVersion);
+    }
+    if (measured && stop.patience() > 0 && measuredVersion - bestVersion >= stop.patience()) {
+      return "nothing was better than version %d within stop.patience".formatted(bestVersion);
+    }
+    if (stop.after() != null && beganAt > 0 && now - beganAt >= stop.after().toMillis()) {
+      return "the time of stop.after is over";
+    }
+    return finished ? FINISHED : "";
+  }
+
+  /** What follows the round that is open. */
+  String outlook() {
+    return finished
+        ? "this round is the last: " + FINISHED
+        : paused ? "paused after this round " + PAUSED : "";
+  }
+
+  void write(DataOutput out) throws IOException {
+    out.writeBoolean(paused);
+    out.writeBoolean(finished);
+    out.writeLong(since);
+    out.writeLong(limit);
+    out.writeLong(replaced);
+    out.writeLong(beganAt);
+    out.writeUTF(metric);
+    out.writeDouble(bestMerit);
+    out.writeLong(bestVersion);
+    out.writeLong(measuredVersion);
+    out.writeInt(bestSlot);
+  }
+
+  void read(DataInput in) throws IOException {
+    paused = in.readBoolean();
+    finished = in.readBoolean();
+    since = in.readLong();
+    limit = in.readLong();
+    replaced = in.readLong();
+    beganAt = in.readLong();
+    metric = in.readUTF();
+    bestMerit = in.readDouble();
+    bestVersion = in.readLong();
+    measuredVersion = in.readLong();
+    bestSlot = in.readInt();
+  }
+}
