@@ -48,7 +48,7 @@ abstract class ControlCommand implements Callable<Integer> {
 
   @Command(
       name = "resume",
-      description = "Goes on after pause, finish, or rounds that have failed.")
+      description = "Goes on after pause, finish, stop.patience, or rounds that have failed.")
   static final class Resume extends ControlCommand {
     @Override
     String tell(RemoteControl job) {
@@ -79,7 +79,7 @@ abstract class ControlCommand implements Callable<Integer> {
 
   @Command(
       name = "limit",
-      description = "Sets round.limit of the running job; a finished run goes on up to it.")
+      description = "Sets round.limit of the running job; a run that was at its limit goes on.")
   static final class Limit extends ControlCommand {
     @Parameters(paramLabel = "ROUNDS", description = "0 for no limit")
     private int rounds;
@@ -94,7 +94,7 @@ abstract class ControlCommand implements Callable<Integer> {
       name = "rollback",
       description = "Pauses, and publishes the values of an earlier version as the next.")
   static final class Rollback extends ControlCommand {
-    @Parameters(paramLabel = "VERSION", description = "one of the last model.ring, or best")
+    @Parameters(paramLabel = "VERSION", description = "one of the last few, or best")
     private String version;
 
     @Override

@@ -35,7 +35,8 @@ class WrongArgumentsTest {
         arguments("--clients -3", "--clients must be from 1 to 1000, not -3"),
         arguments("--clients 1001", "--clients must be from 1 to 1000, not 1001"),
         arguments("--clients 99999999999", "is not an int"),
-        arguments("--clients 5", "--cohort 10 is more than --clients 5: draw fewer, or add"),
+        arguments(
+            "--clients 5 --cohort 10", "--cohort 10 is more than --clients 5: draw fewer, or add"),
         arguments("--cohort 0", "--cohort must be from 1 to"),
         arguments("--cohort x", "is not an int"),
         arguments("--rounds 0", "--rounds must be from 1 to"),
@@ -73,7 +74,8 @@ class WrongArgumentsTest {
         arguments("--partition natural", "has no natural groups: divide it by iid"),
         arguments("--partition shard(9999)", "cannot be cut into 199980 shards"),
         arguments("--dataset hospital --clients 7", "6 natural groups cannot be divided among 7"),
-        arguments("--dataset hospital --clients 5", "--cohort 6 is more than --clients 5"),
+        arguments(
+            "--dataset hospital --clients 5 --cohort 6", "--cohort 6 is more than --clients 5"),
         arguments("--dataset hospital --model conv-small", "conv-small"),
         arguments("--no-such-flag", "Unknown option: '--no-such-flag'"),
         arguments("--clients", "Missing required parameter for option '--clients'"),

@@ -211,8 +211,8 @@ public record RemoteControl(KafkaConnection connection, Topics topics) {
       }
     }
     throw new IllegalStateException(
-        "no job has answered within %d s; the command waits for the next that runs"
-            .formatted(patience.toSeconds()));
+        "no job has answered within %d s; the command waits for the next that runs,"
+            + " but a rollback has to be asked for again".formatted(patience.toSeconds()));
   }
 
   private static String words(Announcement answer, RunCommand.Action action) {

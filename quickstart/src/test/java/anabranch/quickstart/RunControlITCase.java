@@ -124,8 +124,10 @@ class RunControlITCase {
     "patience, 3, 6, better than version 2",
     "after, 1s, 1, time"
   })
-  void runEndsByItself(String key, String value, long version, String reason) throws Exception {
-    begin("federation=stop-" + key, "stop.%s=%s".formatted(key, value));
+  void runEndsByItselfAndLeavesItsLastVersionWhole(
+      String key, String value, long version, String reason) throws Exception {
+    begin(
+        "federation=stop-" + key, "downlink.preset=dense-f32", "stop.%s=%s".formatted(key, value));
     while (!turns.hasQueuedThreads()) {
       Thread.sleep(50);
     }
@@ -133,6 +135,10 @@ class RunControlITCase {
     turns.release(100);
 
     assertThat(await(State.FINISHED, version).announcement().stateReason()).contains(reason);
+    while (!models.newest(Duration.ofMillis(100)).orElseThrow().announcement().blocks().stream()
+        .allMatch(block -> block.isWhole() && block.version() > 0)) {
+      federation.requireHealth();
+    }
   }
 
   @Test

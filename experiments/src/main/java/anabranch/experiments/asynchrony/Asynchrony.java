@@ -337,7 +337,7 @@ public final class Asynchrony extends Experiment<AsynchronySettings> {
         - An update takes the median device %.0f s, from the plan to its arrival. Times are log-normal,
           all quantiles of them in every run, so that the middle one of the slowest tenth takes %.0f
           times as long. Clients read what came out of a round %.1f s after its end.
-        - All went through the job's functions in one thread, whose clock shows simulated time.
+        - The first table went through the job's functions in one thread, whose clock shows simulated time.
         - The clients' learning rate and that of the server were chosen for each method among as many
           (%s, then %s) on the seeds %s, with half of the training images and measured on the others.""",
         settings.partition(),

@@ -116,7 +116,7 @@ final class RoundKeys {
           new WholeNumber(0, BILLION),
           "0",
           "rounds",
-          "It ends when so many versions were no better than the best; 0 is never.");
+          "It ends when so many measured versions were no better than the best; 0 is never.");
 
   static final ConfigKey<Long> ROUND_MAX_SAMPLES =
       TABLE.key(

@@ -152,7 +152,7 @@ final class FederationView implements Runnable {
           record.value() == null ? null : Records.decodeClientCheckIn(record.value());
       if (checkIn == null || checkIn.status() != ClientCheckIn.Status.READY) {
         samples.remove(client);
-      } else if (samples.size() < MOST_CLIENTS) {
+      } else if (samples.size() < MOST_CLIENTS && client.equals(checkIn.clientId())) {
         samples.put(checkIn.clientId(), checkIn.samples());
       }
     } catch (MalformedUpdateException e) {

@@ -14,6 +14,7 @@ const MEASURES = [
 ];
 const ENDS = ["folded", "late", "surplus", "duplicate", "rejected", "expired", "open"];
 const LOOK_MILLIS = 700;
+const MOST_CLIENTS = 200; // that are told of
 
 const count = d3.format(",");
 const bytes = n => d3.format(".3~s")(n).replace(/[kMGT]?$/, " $&B");
@@ -68,7 +69,9 @@ function learning() {
     const legend = own.length ? "Thin lines: each client alone. Shaded: the gain over their mean." : "";
     return { name: view.tested.name, points, own, legend: `On test samples, by version. ${legend}` };
   }
-  const [key, name] = MEASURES.find(([each]) => view.rounds.some(round => each in round.metrics)) ?? MEASURES[1];
+  // By a third of the updates at least, so that no single one decides.
+  const reported = view.rounds.flatMap(round => round.contributions.length ? round.contributions : round.counted ? [round] : []);
+  const [key, name] = MEASURES.find(([each]) => d3.mean(reported, one => each in one.metrics) >= 1 / 3) ?? MEASURES[1];
   const each = view.rounds.flatMap(round => round.contributions.map(c => [round.modelVersion - 1, c.metrics[key], c.clientId]));
   const points = measured(view.rounds.map(round => [round.modelVersion - 1, round.metrics[key]]));
   const legend = points.length ? "As clients measure it, by the version that they got. Thin lines: each on its own samples."
@@ -90,10 +93,12 @@ function drawLearning({ name, points, own, legend }, format) {
 
 function drawClients(plan, last, format) {
   const turns = d3.rollup(view.rounds.flatMap(round => round.contributions), all => all.length, c => c.clientId);
-  const names = d3.sort(new Set([...Object.keys(view.clients), ...turns.keys()])).slice(0, 200);
+  const here = Object.keys(view.clients);
+  const names = d3.sort([...new Set([...turns.keys(), ...here])].slice(0, MOST_CLIENTS));
   tiles("#clients", names.map(name => {
     const late = last?.cohort.clientIds.includes(name) && !last.contributions.some(c => c.clientId === name);
-    const state = !Object.hasOwn(view.clients, name) ? "left" : late ? "late" : plan.cohort?.includes(name) ? "drawn" : "here";
+    const left = here.length < MOST_CLIENTS && !here.includes(name);
+    const state = left ? "left" : late ? "late" : plan.cohort?.includes(name) ? "drawn" : "here";
     return [name, view.alone?.[name] ? `alone ${format(d3.max(view.alone[name]))} at best`
       : `${state} · ${turns.get(name) ?? 0} rounds`, state];
   }), "li");

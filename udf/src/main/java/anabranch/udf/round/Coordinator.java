@@ -18,7 +18,6 @@ import anabranch.udf.message.RecordHeader;
 import anabranch.udf.round.CoordinatorState.Phase;
 import anabranch.udf.round.RoundClosing.Closed;
 import anabranch.udf.stage.Spans;
-import anabranch.udf.version.ModelLoad;
 import anabranch.udf.version.ModelMissingException;
 import anabranch.udf.version.Versions;
 import java.util.List;
@@ -65,6 +64,7 @@ public final class Coordinator {
   private final RoundClosing closing;
   private final Announcer announcer;
   private final RoundBackoff backoff;
+  private final IncarnationStart start;
   private final FirstClients firstClients = new FirstClients();
 
   /** Whether no further round is to open, as another job will go on from here. */
@@ -92,6 +92,7 @@ public final class Coordinator {
     Spans spans = policy.spans(manifest);
     CohortPolicy cohort = policy.cohort().requiring(spans.leastMemoryBytes());
     state.registry.connect(cohort);
+    state.control.connect(policy.round());
     state.stages.connect(
         manifest, policy.schedule(), policy.curriculum(), state.modelVersion, state.open == null);
     eligibility = new Eligibility(policy, cohort, state);
@@ -100,6 +101,8 @@ public final class Coordinator {
     closing = new RoundClosing(manifest, policy, state, admission);
     announcer = new Announcer(manifest, policy, manifestDigest, state, output::draft);
     backoff = new RoundBackoff(policy.round(), state);
+    start =
+        new IncarnationStart(manifest, state, closing, announcer, backoff, this::openIfPossible);
   }
 
   public CoordinatorState state() {
@@ -152,12 +155,12 @@ public final class Coordinator {
       admission.forgetIncomplete(expelled.clientId());
       reckonWithDeparture(expelled.clientId(), now);
     } else if (header instanceof RecordHeader.Loaded loaded) {
-      if (readsModel(now) && state.load.take(loaded)) {
-        finishIfWhole(now);
+      if (start.readsModel(now) && state.load.take(loaded)) {
+        start.finishIfWhole(now);
       }
     } else if (header instanceof RecordHeader.LoadedDelta delta) {
-      if (readsModel(now) && state.load.take(delta)) {
-        finishIfWhole(now);
+      if (start.readsModel(now) && state.load.take(delta)) {
+        start.finishIfWhole(now);
       }
     } else if (header instanceof RecordHeader.Decided decided) {
       StageDecision decision = decided.decision();
@@ -218,7 +221,7 @@ public final class Coordinator {
     if (wholeDueAt() <= now) {
       announcer.republish(
           state.blocks.stream()
-              .filter(block -> Versions.wholeDueAt(block, policy.downlink()) <= now)
+              .filter(block -> wholeDueAt(block) <= now)
               .map(BlockVersion::block)
               .toList(),
           List.of(),
@@ -233,7 +236,7 @@ public final class Coordinator {
     switch (state.phase) {
       case LOADING -> {
         if (now >= state.waitUntil + LOAD_TIMEOUT_MILLIS) {
-          fallBack(now);
+          start.fallBack(now);
         }
       }
       case WAITING -> {
@@ -350,23 +353,7 @@ public final class Coordinator {
    * @throws ModelMissingException if the state is from before a model was loaded
    */
   public void rewind(List<Announcement> heads, long now) {
-    if (state.phase == Phase.LOADING) {
-      throw new ModelMissingException(
-          "the savepoint is from before a model was loaded, so there is nothing to rewind to:"
-              + " start without a savepoint");
-    }
-    if (state.open != null) {
-      closing.expireAll(now);
-    }
-    closing.expireAllEarlier();
-    state.rewind(heads, manifest.ring());
-    state.blocks =
-        state.blocks.stream()
-            .map(b -> new BlockVersion(b.block(), b.version(), b.issued(), b.digest(), now))
-            .toList();
-    backoff.begin(now);
-    announcer.republishAll(takeAbandoned(now));
-    openIfPossible(now);
+    start.rewind(heads, now);
   }
 
   private void takeProof(CommitProof proof, long now) {
@@ -386,10 +373,12 @@ public final class Coordinator {
   private long wholeDueAt() {
     return state.phase == Phase.LOADING
         ? Long.MAX_VALUE
-        : state.blocks.stream()
-            .mapToLong(block -> Versions.wholeDueAt(block, policy.downlink()))
-            .min()
-            .orElse(Long.MAX_VALUE);
+        : state.blocks.stream().mapToLong(this::wholeDueAt).min().orElse(Long.MAX_VALUE);
+  }
+
+  /** The last version must outlast its changes, and the job. */
+  private long wholeDueAt(BlockVersion block) {
+    return Versions.wholeDueAt(block, state.phase == Phase.FINISHED ? null : policy.downlink());
   }
 
   private boolean isWaitOver(long now) {
@@ -414,66 +403,6 @@ public final class Coordinator {
     if (state.phase == Phase.OPEN && state.isRoundDue(policy)) {
       close(now);
     }
-  }
-
-  private boolean readsModel(long now) {
-    boolean loading = state.phase == Phase.LOADING;
-    if (loading) {
-      // The topics are still being read: much may be old before the newest version comes.
-      state.waitUntil = now;
-    }
-    return loading;
-  }
-
-  private void finishIfWhole(long now) {
-    ModelLoad.Choice newest = state.load.newestIfWhole();
-    if (newest != null) {
-      finishLoad(newest, now);
-    }
-  }
-
-  private void fallBack(long now) {
-    ModelLoad.Choice choice = state.load.best();
-    if (choice == null) {
-      throw new ModelMissingException(
-          "the model topic has no whole version of every block: %s. Restore the topic, or initialise"
-                  .formatted(state.load.describe())
-              + " a model under a new federation name with './anabranch model init'");
-    }
-    finishLoad(choice, now);
-  }
-
-  private void finishLoad(ModelLoad.Choice choice, long now) {
-    Announcement planned = state.load.newestWithPlan();
-    state.blocks = state.load.finish(choice, state.blocks, now, state.orders);
-    state.load = null;
-    state.modelVersion = choice.announcement().modelVersion();
-    state.stages.begin(state.modelVersion, planned);
-    backoff.begin(now);
-    Closed abandoned = takeAbandoned(now);
-    if (!choice.notWhole().isEmpty()) {
-      announcer.republish(choice.notWhole(), choice.rebuilt(), abandoned);
-    } else if (abandoned != null) {
-      announcer.announce(abandoned);
-    }
-    openIfPossible(now);
-    if (!state.control.answer.isEmpty()) {
-      announcer.repeat();
-      state.control.answer = "";
-    }
-  }
-
-  /**
-   * The round that the start without state ended, or null. The first announcement since has to have
-   * its receipts: a client that sees a later one without them takes its update for lost.
-   */
-  private Closed takeAbandoned(long now) {
-    Announcement abandoned = state.abandoned;
-    state.abandoned = null;
-    return abandoned == null
-        ? null
-        : closing.withoutResult(
-            RoundOutcome.ABANDONED, abandoned.plan(), state.registry.size(), "", now, now);
   }
 
   /**

@@ -63,7 +63,7 @@ public final class CoordinatorGauges {
     gauges.put("cohort", () -> ofOpenRound(state, round -> round.cohort().size()));
     gauges.put("updatesComplete", () -> ofOpenRound(state, OpenRound::completed));
     gauges.put("failuresInRow", () -> state.failuresInRow);
-    gauges.put("paused", () -> state.phase == Phase.PAUSED ? 1 : 0);
+    gauges.put("paused", () -> state.phase == Phase.PAUSED && !state.control.paused ? 1 : 0);
     gauges.put("stage", () -> ofNewestAssignment(state, Assignment::stage));
     gauges.put("lambda", () -> ofNewestAssignment(state, Assignment::lambda));
     gauges.put("gamma", () -> ofNewestAssignment(state, Assignment::gamma));

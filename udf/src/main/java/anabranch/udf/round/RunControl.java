@@ -33,7 +33,7 @@ final class RunControl {
 
   private double bestMerit;
   private long bestVersion;
-  private long measuredVersion;
+  private long noBetter;
   private int bestSlot;
 
   /** To a command, for the announcement that is being drafted. */
@@ -44,6 +44,11 @@ final class RunControl {
     since = head.sequence();
     paused = head.stateReason().endsWith(PAUSED);
     finished = head.stateReason().endsWith(FINISHED);
+  }
+
+  /** A limit that is configured anew takes the place of an operator's. */
+  void connect(RoundPolicy policy) {
+    replaced = replaced == policy.limit() ? replaced : -1;
   }
 
   boolean isFor(RunCommand command) {
@@ -57,12 +62,14 @@ final class RunControl {
       case RESUME -> {
         paused = false;
         finished = false;
+        noBetter = 0;
       }
       case LIMIT, STOP_AFTER -> {
         limit = command.number() + (command.action() == RunCommand.Action.LIMIT ? 0 : modelVersion);
         replaced = policy.limit();
       }
-      case ROLLBACK -> {}
+      // What was measured of the versions that are undone may be why they are.
+      case ROLLBACK -> metric = command.number() < bestVersion ? "" : metric;
     }
   }
 
@@ -89,7 +96,7 @@ final class RunControl {
       return OptionalInt.empty();
     }
     double merit = stop.merit(metrics.get(stop.metric()));
-    measuredVersion = modelVersion;
+    noBetter++;
     if (metric.equals(stop.metric()) && merit <= bestMerit) {
       return OptionalInt.empty();
     }
@@ -97,6 +104,7 @@ final class RunControl {
     bestMerit = merit;
     bestVersion = modelVersion;
     bestSlot ^= 1;
+    noBetter = 0;
     return OptionalInt.of(bestSlot);
   }
 
@@ -106,7 +114,7 @@ final class RunControl {
     if (measured && stop.target() != null && bestMerit >= stop.merit(stop.target())) {
       return "version %d has reached stop.target".formatted(bestVersion);
     }
-    if (measured && stop.patience() > 0 && measuredVersion - bestVersion >= stop.patience()) {
+    if (measured && stop.patience() > 0 && noBetter >= stop.patience()) {
       return "nothing was better than version %d within stop.patience".formatted(bestVersion);
     }
     if (stop.after() != null && beganAt > 0 && now - beganAt >= stop.after().toMillis()) {
@@ -132,7 +140,7 @@ final class RunControl {
     out.writeUTF(metric);
     out.writeDouble(bestMerit);
     out.writeLong(bestVersion);
-    out.writeLong(measuredVersion);
+    out.writeLong(noBetter);
     out.writeInt(bestSlot);
   }
 
@@ -146,7 +154,7 @@ final class RunControl {
     metric = in.readUTF();
     bestMerit = in.readDouble();
     bestVersion = in.readLong();
-    measuredVersion = in.readLong();
+    noBetter = in.readLong();
     bestSlot = in.readInt();
   }
 }

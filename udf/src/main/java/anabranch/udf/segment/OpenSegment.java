@@ -20,6 +20,7 @@ import anabranch.protocol.privacy.Masks;
 import anabranch.udf.aggregation.DownlinkEncoder;
 import anabranch.udf.aggregation.FixedPointGrid;
 import anabranch.udf.aggregation.RunningMean;
+import anabranch.udf.aggregation.optimizer.ControlVariate;
 import anabranch.udf.aggregation.rule.GatheringRule;
 import anabranch.udf.aggregation.rule.SummingRule;
 import anabranch.udf.message.Order;
@@ -188,8 +189,11 @@ final class OpenSegment {
   private void rollBack(SegmentPayload payload) {
     if (payload != null) {
       load(payload);
-      moments.set(null);
-      steps = 0;
+      // Control variates are the sum of what clients keep, and those know of no rollback.
+      if (begin.get() == null || !(terms().optimizer() instanceof ControlVariate)) {
+        moments.set(null);
+        steps = 0;
+      }
       residual.set(null);
       if (store.average.get() != null) {
         store.average.put(model.get().clone());
