@@ -21,6 +21,9 @@
     <Logger name="kafka.server.DefaultAutoTopicCreationManager" level="ERROR"/>
     <!-- Warns of a limit that is not set. -->
     <Logger name="org.apache.flink.shaded.zookeeper3" level="ERROR"/>
+    <!-- A cluster that ends warns of what it had still meant to do. -->
+    <Logger name="org.apache.flink.runtime.rpc.RpcEndpoint$MainThreadExecutor" level="ERROR"/>
+    <Logger name="org.apache.flink.runtime.rpc.RpcEndpoint" level="ERROR"/>
     <Root level="WARN">
       <AppenderRef ref="stderr"/>
     </Root>

@@ -26,6 +26,9 @@ public final class CurvePlot {
   private static final int HEIGHT = 420;
   private static final int BAND_OPACITY = 40;
 
+  /** Names that differ in their last character get hues far apart. */
+  private static final double GOLDEN = (Math.sqrt(5) - 1) / 2;
+
   private final XYChart chart;
 
   /**
@@ -94,7 +97,8 @@ public final class CurvePlot {
     SplittableRandom random = new SplittableRandom(name.hashCode());
     return name.equals("fedavg")
         ? Color.BLACK
-        : Color.getHSBColor(random.nextFloat(), 0.85f, random.nextFloat(0.55f, 0.95f));
+        : Color.getHSBColor(
+            (float) (name.hashCode() * GOLDEN % 1), 0.85f, random.nextFloat(0.55f, 0.95f));
   }
 
   void write(Path file) throws IOException {

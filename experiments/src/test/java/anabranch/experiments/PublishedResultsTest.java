@@ -3,8 +3,15 @@ package anabranch.experiments;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import anabranch.experiments.asynchrony.Asynchrony;
 import anabranch.experiments.compression.Compression;
+import anabranch.experiments.memory.Devices;
+import anabranch.experiments.memory.Memory;
+import anabranch.experiments.method.Innovation;
+import anabranch.experiments.method.Personal;
+import anabranch.experiments.privacy.Privacy;
 import anabranch.experiments.robust.Robust;
+import anabranch.experiments.sampling.Sampling;
 import anabranch.experiments.scalefl.Scalefl;
 import java.io.ByteArrayOutputStream;
 import java.io.PrintStream;
@@ -25,7 +32,17 @@ class PublishedResultsTest {
   @TempDir Path output;
 
   static List<Experiment<?>> experiments() {
-    return List.of(new Compression(), new Scalefl(), new Robust());
+    return List.of(
+        new Compression(),
+        new Scalefl(),
+        new Robust(),
+        new Asynchrony(),
+        new Sampling(),
+        new Memory(),
+        new Devices(),
+        new Privacy(),
+        new Innovation(),
+        new Personal());
   }
 
   /** A component that is added to settings, or a key that is renamed, would lose all runs. */

@@ -8,6 +8,7 @@ import anabranch.client.train.LocalTrainer;
 import anabranch.client.train.TrainingResult;
 import anabranch.client.train.TrainingTask;
 import anabranch.protocol.message.MethodTerms;
+import anabranch.protocol.model.Segment;
 import java.util.Set;
 import java.util.function.BiFunction;
 
@@ -16,6 +17,9 @@ import java.util.function.BiFunction;
  * 1804.03294). After some rounds the greatest weights of the model are trained alone.
  */
 public final class AdmmPruning implements ClientMethod {
+
+  /** What the grid of the job's sums leaves of a pruned weight; to send it would not remove it. */
+  private static final float DUST = 0x1p-26f;
 
   private static final KeptVector DUAL = new KeptVector("admm-dual", WhenLost.KEEP_PREVIOUS);
 
@@ -50,5 +54,12 @@ public final class AdmmPruning implements ClientMethod {
               return anchor;
             },
             terms.get("penalty")));
+  }
+
+  @Override
+  public void beforeEncoding(Segment segment, float[] values, MethodState state) {
+    for (int i = 0; i < segment.length(); i++) {
+      values[i] = Math.abs(values[i]) < DUST ? 0 : values[i];
+    }
   }
 }

@@ -215,7 +215,8 @@ public final class Personal extends Experiment<ConfiguredSettings> {
         its own people: admission by the AUC, the year's cost in five classes by accuracy. All in percent, after the last round, as means over
         clients. The own model of `fedavg` is the common one with a local epoch after it; that, the common model and training alone are
         the plain ways. ± is the standard deviation over seeds, and in parentheses stands what a paired difference is above with 95 %% confidence.
-        Every method has its defaults, and all have one learning rate; the share of `personal-top-k` was chosen on other seeds.
+        Every method has its defaults, and all have one learning rate; the share of `personal-top-k` was lowered from 0.5, which had
+        lost 0.65 on seed 1, after less had done better on two other seeds.
         The plot shows the common models.
         """,
         runs.scale().rounds());

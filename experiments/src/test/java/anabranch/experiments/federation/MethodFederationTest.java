@@ -138,9 +138,13 @@ class MethodFederationTest {
 
   @Test
   void admmEndsWithAModelThatHasItsShareOfWeights() throws Exception {
-    float[] weights = run("admm(0.3, rounds=2)", 4).get(3).weights().get(0);
+    CompletedRound last = run("admm(0.3, rounds=2)", 4, "model.max-exponent.parameters=23").get(3);
+    float[] weights = last.weights().get(0);
 
-    assertThat(IntStream.range(0, 10).filter(i -> weights[i] != 0)).hasSize(3);
+    assertThat(IntStream.range(0, 10).filter(i -> Math.abs(weights[i]) > 1e-7)).hasSize(3);
+    assertThat(last.report().contributions().get(0).payloadBytes())
+        .as("8 values and their index")
+        .isLessThan(40);
   }
 
   @Test
