@@ -92,7 +92,12 @@ class RecreatedTopicITCase {
     String bootstrapServers = federation.connection().bootstrapServers();
     try (Admin admin = Admin.create(Map.of("bootstrap.servers", bootstrapServers));
         TopicSetup setup = TopicSetup.connect(bootstrapServers)) {
-      admin.deleteTopics(lost.stream().map(topics::of).toList()).all().get();
+      List<String> names = lost.stream().map(topics::of).toList();
+      admin.deleteTopics(names).all().get();
+      // The broker learns of it after the controller, and what it still lists would not be created.
+      while (admin.listTopics().names().get().stream().anyMatch(names::contains)) {
+        Thread.sleep(20);
+      }
       setup.create(
           TopicTable.of(topics, TopicParameters.singleBroker().withPartitions(1, 3, 2, 3)));
     }
