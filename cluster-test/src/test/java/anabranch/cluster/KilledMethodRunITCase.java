@@ -34,6 +34,7 @@ class KilledMethodRunITCase {
 
   @TempDir Path directory;
 
+  /** At its usual laziness LAQ has not come to rest in so few rounds. */
   @ParameterizedTest
   @CsvSource({
     "laq, (laziness=0.1), weighted-mean, 2",

@@ -6,12 +6,14 @@ import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.function.Consumer;
 import java.util.function.Function;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.errors.TimeoutException;
+import org.apache.kafka.common.errors.UnknownTopicOrPartitionException;
 
 /** Reads a topic as compaction leaves it. */
 public final class CompactedTopic {
@@ -29,6 +31,20 @@ public final class CompactedTopic {
   public static <T> Map<String, T> read(
       KafkaConnection connection, String topic, Function<ConsumerRecord<byte[], byte[]>, T> kept) {
     Map<String, T> newest = new HashMap<>();
+    forEach(
+        connection,
+        topic,
+        record -> {
+          if (!StrayRecord.is(record)) {
+            newest.put(new String(record.key(), StandardCharsets.UTF_8), kept.apply(record));
+          }
+        });
+    return newest;
+  }
+
+  /** Hands over all records that are there, tombstones too; it fails as {@link #read} does. */
+  static void forEach(
+      KafkaConnection connection, String topic, Consumer<ConsumerRecord<byte[], byte[]>> reader) {
     try (KafkaConsumer<byte[], byte[]> consumer = connection.openConsumer()) {
       Map<TopicPartition, Long> ends = consumer.endOffsets(begin(consumer, topic));
       long heardAt = System.nanoTime();
@@ -36,9 +52,7 @@ public final class CompactedTopic {
           .anyMatch(end -> consumer.position(end.getKey()) < end.getValue())) {
         for (ConsumerRecord<byte[], byte[]> record : consumer.poll(POLL)) {
           heardAt = System.nanoTime();
-          if (!StrayRecord.is(record)) {
-            newest.put(new String(record.key(), StandardCharsets.UTF_8), kept.apply(record));
-          }
+          reader.accept(record);
         }
         if (System.nanoTime() - heardAt > PATIENCE.toNanos()) {
           throw new TimeoutException(
@@ -47,7 +61,6 @@ public final class CompactedTopic {
         }
       }
     }
-    return newest;
   }
 
   /**
@@ -61,8 +74,8 @@ public final class CompactedTopic {
             .map(each -> new TopicPartition(topic, each.partition()))
             .toList();
     if (partitions.isEmpty()) {
-      throw new KafkaException(
-          "there is no topic %s: run './anabranch topics create'".formatted(topic));
+      throw new UnknownTopicOrPartitionException(
+          "topic '%s' does not exist: run './anabranch topics create' first".formatted(topic));
     }
     consumer.assign(partitions);
     consumer.seekToBeginning(partitions);

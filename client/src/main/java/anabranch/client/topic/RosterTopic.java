@@ -6,19 +6,13 @@ import anabranch.protocol.avro.UnreadableRecordException;
 import anabranch.protocol.json.JsonRecords;
 import anabranch.protocol.message.Enrolment;
 import java.nio.charset.StandardCharsets;
-import java.time.Duration;
-import java.util.List;
 import java.util.TreeMap;
 import java.util.concurrent.ExecutionException;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
-import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.KafkaException;
-import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.errors.InterruptException;
-import org.apache.kafka.common.errors.TimeoutException;
-import org.apache.kafka.common.errors.UnknownTopicOrPartitionException;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -26,8 +20,6 @@ import org.slf4j.LoggerFactory;
 public final class RosterTopic {
 
   private static final Logger LOG = LoggerFactory.getLogger(RosterTopic.class);
-  private static final Duration POLL = Duration.ofMillis(200);
-  private static final Duration PATIENCE = Duration.ofSeconds(15);
 
   private final KafkaConnection connection;
   private final String topic;
@@ -44,26 +36,7 @@ public final class RosterTopic {
    */
   public TreeMap<String, Enrolment> read() {
     TreeMap<String, Enrolment> clients = new TreeMap<>();
-    TopicPartition partition = new TopicPartition(topic, 0);
-    try (KafkaConsumer<byte[], byte[]> consumer = connection.openConsumer()) {
-      if (consumer.partitionsFor(topic).isEmpty()) {
-        throw new UnknownTopicOrPartitionException(
-            "topic '%s' does not exist: run './anabranch topics create' first".formatted(topic));
-      }
-      consumer.assign(List.of(partition));
-      consumer.seekToBeginning(List.of(partition));
-      long end = consumer.endOffsets(List.of(partition)).get(partition);
-      long deadline = System.nanoTime() + PATIENCE.toNanos();
-      while (consumer.position(partition) < end) {
-        for (ConsumerRecord<byte[], byte[]> record : consumer.poll(POLL)) {
-          take(record, clients);
-          deadline = System.nanoTime() + PATIENCE.toNanos();
-        }
-        if (System.nanoTime() - deadline > 0) {
-          throw new TimeoutException(partition + " does not deliver what it has");
-        }
-      }
-    }
+    CompactedTopic.forEach(connection, topic, record -> take(record, clients));
     return clients;
   }
 

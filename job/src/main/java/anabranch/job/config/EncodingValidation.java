@@ -168,7 +168,7 @@ final class EncodingValidation {
           "needs encoding.reference delta: it gives a direction, and no weight");
     }
     if (encoding.reference() == Reference.WEIGHTS) {
-      if (sparse && values.has(RoundKeys.AGGREGATION_RULE) && !leavesOutUnlisted() && !prunes()) {
+      if (sparse && values.has(RoundKeys.AGGREGATION_RULE) && !leavesOutUnlisted()) {
         report.accept(
             ENCODING_REFERENCE,
             "weights with a sparse index need aggregation.rule coordinate-count-mean: a weight that"

@@ -29,6 +29,11 @@ final class MethodValidation {
               "aggregation.clipping=none",
               "aggregation.selection=all"));
     }
+    if (method.continuity() == TrainingMethod.Continuity.SUMMED) {
+      keys.addAll(
+          List.of(
+              "encoding.index=dense", "encoding.transform=none", "encoding.error-feedback=false"));
+    }
     return keys;
   }
 

@@ -3,6 +3,7 @@ package anabranch.protocol.privacy;
 
 import anabranch.protocol.avro.Records;
 import anabranch.protocol.codec.Hidden;
+import anabranch.protocol.codec.Seeded;
 import anabranch.protocol.codec.SegmentUpdate;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.BlockVersion;
@@ -160,9 +161,9 @@ public final class Masks {
    */
   public void add(long[] sum, SegmentUpdate update, long factor) {
     long[] numbers = Hidden.unpack(update.values(), update.count(), bits);
-    int[] elements = new Positions(update.indexCode(), sum.length).elements();
+    int[] drawn = update.indexCode() instanceof Seeded seeded ? seeded.draw(sum.length) : null;
     for (int i = 0; i < numbers.length; i++) {
-      sum[elements[i]] += factor * numbers[i] % prime;
+      sum[drawn == null ? i : drawn[i]] += factor * numbers[i] % prime;
     }
   }
 

@@ -203,7 +203,7 @@ final class Admission {
     if (!round.inCohort(update.clientId())) {
       tellNotDrawn(update, round);
       reject(update, Rejection.NOT_IN_COHORT, "plan %x did not draw it", update.planId());
-    } else if (policy.updates().common() != null && update.round() != round.plan().round()) {
+    } else if (update.round() != round.plan().round() && policy.updates().common() != null) {
       // Its positions were checked against those of the round that it names.
       reject(
           update,

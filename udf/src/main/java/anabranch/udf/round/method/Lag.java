@@ -23,11 +23,7 @@ public record Lag(
 
   @Override
   public List<String> requires() {
-    return List.of(
-        "encoding.index=dense",
-        "encoding.transform=none",
-        "encoding.error-feedback=false",
-        "encoding.value=f32");
+    return List.of("encoding.value=f32");
   }
 
   @Override

@@ -25,12 +25,7 @@ public record Laq(
 
   @Override
   public List<String> requires() {
-    return List.of(
-        "encoding.index=dense",
-        "encoding.transform=none",
-        "encoding.error-feedback=false",
-        "encoding.value=affine",
-        "encoding.bits=" + bits);
+    return List.of("encoding.value=affine", "encoding.bits=" + bits);
   }
 
   @Override

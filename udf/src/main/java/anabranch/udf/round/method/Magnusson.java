@@ -29,12 +29,7 @@ public record Magnusson(
 
   @Override
   public List<String> requires() {
-    return List.of(
-        "encoding.index=dense",
-        "encoding.transform=none",
-        "encoding.error-feedback=false",
-        "encoding.value=affine",
-        "encoding.bits=" + bits);
+    return List.of("encoding.value=affine", "encoding.bits=" + bits);
   }
 
   @Override
