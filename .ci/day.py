@@ -14,7 +14,7 @@ from playwright.sync_api import expect, sync_playwright
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 PAGE = (ROOT / "docs/operations.md").read_text(encoding="utf-8")
-SERVE, START, LOOK, STEER, FINISH = re.findall(r"```sh\n(.*?)```", PAGE, re.S)
+SERVE, START, LOOK, STEER, EVALUATE, FINISH = re.findall(r"```sh\n(.*?)```", PAGE, re.S)
 PATIENCE = 300  # seconds
 
 
@@ -66,9 +66,12 @@ def press_buttons(address):
         expect(page.locator("#clients")).to_contain_text("bert")
         page.get_by_role("button", name="Pause").click()
         expect(page.locator("#state")).to_have_text("paused")
-        version = int(page.locator("#figures b").nth(1).inner_text())
+        completed = page.locator("#rounds summary", has_text="completed · 2 of 2")
+        before = completed.count()
         page.get_by_role("button", name="Resume").click()
-        expect(page.locator("#rounds")).to_contain_text(f"Round {version + 2} · completed · 2 of 2")
+        expect(completed.nth(before + 1)).to_be_attached()
+        expect(page.locator("#rounds")).to_contain_text("evaluated · 2 of 2")
+        expect(page.locator("#curve-title")).to_contain_text("together and alone")
         expect(page.locator("#ledger")).to_contain_text("✓")
         page.set_viewport_size({"width": 360, "height": 700})
         page.wait_for_function("document.documentElement.scrollWidth <= 360")
@@ -91,7 +94,7 @@ with Day() as day:
     server.wait()
     server, _ = day.serve()
     day.said("serve", r"(?s)round \d+ waits.*round \d+ waits.*version ([2-9]\d|\d{3,}),")
-    day.type(LOOK + STEER + FINISH)
+    day.type(LOOK + STEER + EVALUATE + FINISH)
     for name, site in sites.items():
         assert site.wait(PATIENCE) == 0
         print(name, day.said(name, r".* together, .* alone: .*")[0])

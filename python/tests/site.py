@@ -98,7 +98,7 @@ def main():
         key=pathlib.Path(args.key).read_text(encoding="utf-8") if args.key else None)
     fit = trainer(x, idx("train-labels-idx1-ubyte")[mine], args.log, args.pause)
     print(anabranch.join(invitation, network(args.hidden), fit, samples=args.samples, rounds=args.rounds,
-                         test=tester() if args.test else None,
+                         test=tester() if args.test else None, alone=args.test and "live",
                          state=args.state, memory=args.memory, floor=anabranch.PrivacyFloor(**args.floor)))
 
 

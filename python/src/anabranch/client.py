@@ -50,6 +50,9 @@ class Trainer(Protocol):
               ) -> Trained:
         """Trains as the announcement's plan asks, or raises SitOut."""
 
+    def evaluate(self, plan: Fields, received: Vectors) -> dict[str, float]:
+        """Measures the model on samples that it does not train on; nothing without any."""
+
 
 class Listener(Protocol):
     """Is told what happens."""
@@ -153,7 +156,7 @@ class Client:
         elif self._open and not self._is_awaited(self._open["plan"]["planId"], receipts):
             self._open = None
             self.check_ins.missed()
-        if receipts and receipts["outcome"] not in ("COMPLETED", "ABANDONED"):
+        if receipts and receipts["outcome"] not in ("COMPLETED", "EVALUATED", "ABANDONED"):
             self.check_ins.missed_by_many()
         self.listener.announced(announcement)
 
@@ -202,7 +205,9 @@ class Client:
             self.check_ins.missed()
         else:
             self.check_ins.known()
-        if self.receipts_left:
+        if update.evaluates:
+            outcome = "EVALUATED" if outcome == "FOLDED" else outcome
+        elif self.receipts_left:
             self.receipts_left -= 1
         self.listener.receipt(update.round, update.metrics, outcome)
 
@@ -301,12 +306,27 @@ class Client:
             plan = within(plan, manifest, self.memory)
             needed = plan["assignment"]["trainBlocks"] + plan["assignment"]["holdBlocks"]
             received = self.bring_up_to_date(announcement, needed)
+            if not plan["assignment"]["trainBlocks"]:
+                self._report(announcement, self.trainer.evaluate(plan, received))
+                return
             encoder = UpdateEncoder(self.me, plan, manifest)
             trained = self.trainer.train({**announcement, "plan": plan}, manifest, received, encoder)
             self._prepare(announcement, plan, encoder, trained)
         except SitOut as reason:
             self._sat_out = plan["planId"]
             self.listener.say(f"round {plan['round']} is sat out: {reason}")
+
+    def _head(self, plan: Fields, samples: int, metrics: dict[str, float]) -> Fields:
+        return {"clientId": self.me, "session": self.state.session, "planId": plan["planId"],
+                "round": plan["round"], "samples": samples, "metrics": metrics}
+
+    def _report(self, announcement: Fields, metrics: dict[str, float]) -> None:
+        """Writes the answer to an evaluation round."""
+        samples = max(1, int(metrics.get("heldOutSamples", self.state.samples)))
+        head = self._head(announcement["plan"], samples, metrics)
+        record = ProtectedUpdate(announcement, head, self.topics, self.uplink.signer).sealed(
+            self.topics.records.encode("ClientUpdate", {**head, "part": 0, "parts": 1, "segments": []}))
+        self.state.prepare(announcement, samples, metrics, [record], {}, evaluates=True)
 
     def _prepare(self, announcement: Fields, plan: Fields, encoder: UpdateEncoder, trained: Trained) -> None:
         metrics = self._protector.release(plan, self.state.samples, trained.metrics)
@@ -320,8 +340,7 @@ class Client:
             coded, kept = encoder.encode(trained.old, trained.new, residual)
         # A round may have trained on fewer than were checked in, which bound what counts.
         samples = min(self.state.samples, max(1, int(metrics.pop("samples", self.state.samples))))
-        update = {"clientId": self.me, "session": self.state.session, "planId": plan["planId"],
-                  "round": plan["round"], "samples": samples, "metrics": metrics}
+        update = self._head(plan, samples, metrics)
         protected = ProtectedUpdate(announcement, update, self.topics, self.uplink.signer)
         records = [protected.sealed(record) for record in split(
             update, protected.protect(coded, encoder, trained.old),

@@ -12,7 +12,7 @@ from anabranch.records import Fields
 OUTCOMES = {
     "FOLDED": "part of the model", "SURPLUS": "not needed: enough others were faster",
     "LATE": "too late", "EXPIRED": "the round failed, or not all of it had come",
-    "REJECTED": "refused by the job", "DUPLICATE": "sent twice",
+    "REJECTED": "refused by the job", "DUPLICATE": "sent twice", "EVALUATED": "measured",
     "NOT LISTED": "too late", "LOST": "nobody knows whether it counted"}
 BAR = 20
 

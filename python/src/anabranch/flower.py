@@ -83,7 +83,7 @@ def join(invite: str | os.PathLike[str] | Invitation, app: Any, model: Any = Non
     if model is None:
         model = announced_model(invited, site.is_numpy, Console(quiet))
     return take_part(invited, model, site.fit, test=test, samples=samples, alone=alone, rounds=rounds,
-                     state=state, quiet=quiet, floor=floor)
+                     evaluate=site.evaluate, state=state, quiet=quiet, floor=floor)
 
 
 class Site:
@@ -115,11 +115,17 @@ class Site:
         load(model, done["arrays"])
         return dict(done["metrics"])
 
+    def evaluate(self, model: Any, ask: Ask) -> dict[str, float]:
+        """Has the app measure the model, in an evaluation round."""
+        return self._evaluate(arrays_of(model), settings_of(ask), self._context(ask))
+
+    def _context(self, ask: Ask) -> Context:
+        return Context(self._run, self._node, dict(self._node_config),
+                       records_of(self._state(ask.round) if ask.round else self._apart),
+                       {**self._project, **settings_of(ask), **self._run_config})
+
     def _train(self, received: ArrayRecord, ask: Ask) -> dict[str, Any]:
-        settings = settings_of(ask)
-        context = Context(self._run, self._node, dict(self._node_config),
-                          records_of(self._state(ask.round) if ask.round else self._apart),
-                          {**self._project, **settings, **self._run_config})
+        settings, context = settings_of(ask), self._context(ask)
         metrics = self._evaluate(received, settings, context) if ask.round else {}
         reply = self._ask("train", received, settings, context)
         if reply is None:

@@ -5,13 +5,14 @@ from __future__ import annotations
 import dataclasses
 import os
 import pathlib
-from typing import Any, Sequence
+from typing import Any, Literal, Sequence
 
+from anabranch.alone import Alone
 from anabranch.client import Client
 from anabranch.console import Console
 from anabranch.errors import AnabranchError, Away
 from anabranch.invitation import Invitation, invitation
-from anabranch.model import Array, Model, model_of
+from anabranch.model import Array, model_of
 from anabranch.privacy.floor import PrivacyFloor
 from anabranch.privacy.model_key import ModelKey
 from anabranch.records import Fields
@@ -58,7 +59,8 @@ class Result:
 
 
 def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, data: Any = None,
-         test: Any = None, samples: int | None = None, alone: bool = True, rounds: int | None = None,
+         test: Any = None, samples: int | None = None, alone: bool | Literal["live"] = True,
+         evaluate: Fit | None = None, rounds: int | None = None,
          state: str | os.PathLike[str] | None = None, quiet: bool = False,
          memory: int | str | None = None, floor: PrivacyFloor = PrivacyFloor()) -> Result:
     """Takes part in a federation until it is finished.
@@ -75,7 +77,10 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
         its score, higher is better
     samples: that fit trains on: how much this client counts. Without it, the length of `data`; without that
         too, fit is called once beforehand, for one epoch, and what it feeds to the model is counted
-    alone: whether to train alone in the end, as often as together, to compare
+    alone: whether to train alone in the end, as often as together, to compare. With "live" that is done
+        round by round, which takes twice as long, and the federation is told the score: its page shows both
+    evaluate: evaluate(model, ask) returns further metrics for evaluation rounds, beside those of `test`;
+        "heldOutSamples" among them is how much they count
     rounds: leave after so many receipts
     state: folder of what is to survive a crash. Whoever calls `join` again with it goes on where it stood,
         inside a round too if fit uses Ask.each_epoch
@@ -101,11 +106,16 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
         fit = behind_ask(fit, given)
     if limit and not samples:
         raise AnabranchError("with `memory`, give `data` or `samples`: counting would train the whole model")
+    if alone == "live" and (limit or test is None):
+        raise AnabranchError('alone="live" needs `test`, and the memory for the whole model')
     folder = pathlib.Path(state) if state else default_folder(invited.federation, invited.client)
     kept = State(folder, invited.federation, invited.client)
     try:
         initial = ours.read()
-        training = Training(ours, fit, test, kept, invited.federation, console)
+        training = Training(ours, fit, test, kept, invited.federation, console, evaluate)
+        apart = Alone(training, initial, kept, console)
+        if alone == "live":
+            training.beside = apart.metrics
         if test is not None:
             training.score()  # what does not work is to be seen now, and not by others who wait
         kept.samples = samples or kept.samples or count_samples(training, initial, kept)
@@ -119,7 +129,7 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
         together = None if test is None else training.score()
         baseline = None
         if alone and not limit and finished and together and kept.rounds and training.asked:
-            baseline = train_alone(ours, training, initial, kept, console)
+            baseline = apart.best()
         return Result(model, kept.rounds, together, baseline, console.rounds, finished)
     finally:
         console.now("")
@@ -177,27 +187,3 @@ def count_samples(training: Training, initial: dict[str, Array], kept: State) ->
         raise AnabranchError("it cannot be seen on how many samples fit trains: say it with "
                              "join(..., samples=len(x))")
     return found
-
-
-def train_alone(model: Model, training: Training, initial: dict[str, Array], kept: State, console: Console
-                ) -> Score | None:
-    """The best score after any of as many rounds as this client was part of, without the others.
-
-    None if a person has not waited for it.
-    """
-    together, best = model.read(), None
-    console.say(f"training alone, {kept.rounds} times, to compare")
-    try:
-        model.write(initial)
-        for round_ in range(1, kept.rounds + 1):
-            console.progress("training alone", round_ - 1, kept.rounds)
-            training.fit(0, round_, frozenset(initial), None, kept.task_folder(f"alone {round_}"))
-            reached = training.score()
-            if best is None or reached.value > best.value:
-                best = reached
-        return best
-    except KeyboardInterrupt:
-        console.say("the comparison was broken off")
-        return None
-    finally:
-        model.write(together)

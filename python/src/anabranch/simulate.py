@@ -134,7 +134,7 @@ def tell(reports: Reader, sites: int, rounds: int, console: Console) -> None:
     """Says what the newest rounds have come to."""
     for record in reports.poll(0.2):
         report = json.loads(record.value or b"{}")
-        if report["outcome"] == "COMPLETED":
+        if report["outcome"] in ("COMPLETED", "EVALUATED"):
             parts = [f"{len(report['contributions'])} of {sites} sites", *measured(report["metrics"])]
         else:
             parts = [report["outcome"], report["note"] or ""]

@@ -32,6 +32,7 @@ class Pending:
     lengths: of its records, which lie one behind the other in `file`; behind them a byte for each, 1 once
         the cluster has it
     residual: what it leaves out of each block: [file, checksum, version of the block]
+    evaluates: whether it has measurements alone
     """
 
     plan_id: int
@@ -45,6 +46,7 @@ class Pending:
     lengths: list[int]
     checksum: int
     residual: dict[str, list[Any]]
+    evaluates: bool = False
 
 
 class State:
@@ -194,7 +196,8 @@ class State:
         return np.frombuffer(content, "<f4")
 
     def prepare(self, announcement: Fields, samples: int, metrics: Mapping[str, float],
-                records: list[bytes], left_out: Mapping[int, Vector], more: Iterable[int] = ()) -> Pending:
+                records: list[bytes], left_out: Mapping[int, Vector], more: Iterable[int] = (),
+                evaluates: bool = False) -> Pending:
         """Keeps an update before it is sent; from now on its plan is answered.
 
         left_out: flat vectors by block
@@ -214,7 +217,7 @@ class State:
         self.pending = Pending(
             plan["planId"], plan["round"], announcement["sequence"], samples, dict(metrics), since, False,
             f"update-{name}.records", [len(record) for record in records],
-            zlib.crc32(b"".join(records)), residual)
+            zlib.crc32(b"".join(records)), residual, evaluates)
         self._answered = plan["planId"]
         self.save()
         shutil.rmtree(self.folder / "training", ignore_errors=True)
@@ -250,7 +253,7 @@ class State:
     def settle(self, folded: bool | None) -> None:
         """The pending update's receipt is there; None: what became of it will never be known."""
         assert self.pending
-        if folded:
+        if folded and not self.pending.evaluates:
             self._residual.update(self.pending.residual)
             self.rounds += 1
         elif folded is None:  # a residual of which an update had carried the most would count twice

@@ -29,12 +29,15 @@ class Training:
     """Trains a user's model by her loop.
 
     asked: the settings of the newest round's training
+    beside: gives further metrics, before a version is measured
     """
 
-    def __init__(self, model: Model, fit: Fit, test: Any, state: State, federation: str, console: Console
-                 ) -> None:
+    def __init__(self, model: Model, fit: Fit, test: Any, state: State, federation: str, console: Console,
+                 evaluate: Fit | None = None) -> None:
         self.model, self._fit, self._test = model, fit, test
         self._state, self._federation, self._console = state, federation, console
+        self._evaluate = evaluate
+        self.beside: Callable[[], dict[str, float]] = dict
         self._layout: Layout | None = None
         self.asked: Fields | None = state.asked
 
@@ -58,6 +61,7 @@ class Training:
         assert self._layout
         layout, plan = self._layout, announcement["plan"]
         blocks = plan["assignment"]["trainBlocks"]
+        beside = self.beside()
         self.receive(received)
         began = self.model.read()  # in the model's own precision
         # What stays with this client is in no block, and is always its own to train.
@@ -76,10 +80,9 @@ class Training:
             return gradients
 
         adjusts = plan["encoding"]["restricted"] or proximal
-        self.asked = {**plan["training"], "lambda": plan["assignment"]["lambda"],
-                      "gamma": plan["assignment"]["gamma"], "stage": plan["assignment"]["stage"]}
+        self.asked = asked_by(plan)
         self._state.asked = self.asked
-        metrics = self.held_out()
+        metrics = {**self.held_out(), **beside}
         measured = self.fit(
             plan["round"], encoder.seed, trained, adjust if adjusts else None,
             self._state.training(announcement))
@@ -90,6 +93,15 @@ class Training:
                 raise SitOut(f"fit has left values in '{name}' that are not finite: a lower learning rate "
                              "may help")
         return Trained(layout.vectors(began, blocks), layout.vectors(now, blocks), {**metrics, **measured})
+
+    def evaluate(self, plan: Fields, received: Vectors) -> dict[str, float]:
+        """Metrics of the federation's model, for a plan that trains nothing."""
+        beside = self.beside()
+        self.receive(received)
+        own = self._evaluate and self._evaluate(self.model.module, self._ask(
+            plan["round"], plan["seed"], frozenset(), None, self._state.task_folder("evaluation"),
+            asked_by(plan)))
+        return {**self.held_out(), **beside, **numbers_of(own)}
 
     def held_out(self) -> dict[str, float]:
         """Metrics of the model as it is, on samples that it does not train on."""
@@ -112,19 +124,7 @@ class Training:
             return dict(returned["metrics"])
         asked = settings or self.asked
         assert asked
-        what = f"round {round_}: training" if round_ else "training"
-        of_epoch = math.ceil(max(1, self._state.samples) / asked["batchSize"])
-        steps = asked.get("steps") or asked["epochs"] * of_epoch
-        noise = asked.get("noise")
-        inside = noise if round_ and noise and noise["by"] == "TRAINING" else {"multiplier": 0, "clip": 0}
-        ask = Ask(round_, math.ceil(steps / of_epoch), asked["batchSize"], asked["learningRate"],
-                  asked["momentum"], asked["proximal"], steps, trained, asked["stage"], asked["lambda"],
-                  asked["gamma"], seed % 2**63, asked["extra"], folder, adjust,
-                  lambda done, of: self._console.progress(what, done, of),
-                  micro_batch_size=asked.get("microBatchSize") or asked["batchSize"],
-                  mask_absent_labels=asked.get("maskAbsentLabels", False),
-                  noise_multiplier=inside["multiplier"], noise_clip=inside["clip"])
-        self._console.now(what)
+        ask = self._ask(round_, seed, trained, adjust, folder, asked)
         start = time.perf_counter()
         with self.model.training(trained, adjust):
             measured = numbers_of(self._fit(self.model.module, ask))
@@ -132,6 +132,27 @@ class Training:
         if round_:
             write(end, {"model": self.model.read(), "random": global_random(), "metrics": metrics})
         return metrics
+
+    def _ask(self, round_: int, seed: int, trained: frozenset[str], adjust: Adjust | None,
+             folder: pathlib.Path, asked: Fields) -> Ask:
+        what = f"round {round_}: training" if round_ else "training"
+        of_epoch = math.ceil(max(1, self._state.samples) / asked["batchSize"])
+        steps = asked.get("steps") or asked["epochs"] * of_epoch
+        noise = asked.get("noise")
+        inside = noise if round_ and noise and noise["by"] == "TRAINING" else {"multiplier": 0, "clip": 0}
+        self._console.now(what)
+        return Ask(round_, math.ceil(steps / of_epoch), asked["batchSize"], asked["learningRate"],
+                   asked["momentum"], asked["proximal"], steps, trained, asked["stage"], asked["lambda"],
+                   asked["gamma"], seed % 2**63, asked["extra"], folder, adjust,
+                   lambda done, of: self._console.progress(what, done, of),
+                   micro_batch_size=asked.get("microBatchSize") or asked["batchSize"],
+                   mask_absent_labels=asked.get("maskAbsentLabels", False),
+                   noise_multiplier=inside["multiplier"], noise_clip=inside["clip"])
+
+
+def asked_by(plan: Fields) -> Fields:
+    """How a plan asks to train."""
+    return {**plan["training"], **{name: plan["assignment"][name] for name in ("lambda", "gamma", "stage")}}
 
 
 def numbers_of(returned: Any) -> dict[str, float]:

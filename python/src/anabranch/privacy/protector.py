@@ -32,6 +32,8 @@ class Protector:
         """SitOut if a plan protects too little: before training, so that it tells nothing of the data."""
         self._floor.require(plan)
         noise, floor = plan["training"]["noise"], self._floor
+        if noise and not plan["assignment"]["trainBlocks"]:
+            raise SitOut("the plan asks for measurements, which no noise covers")
         if has_common_positions(plan) and (plan["encoding"]["index"] not in ("DENSE", "SEEDED")
                                            or is_asked(plan)):
             raise SitOut("the plan has the data choose what is sent")

@@ -36,6 +36,7 @@ import picocli.CommandLine.ScopeType;
       ControlCommand.StopAfter.class,
       ControlCommand.Limit.class,
       ControlCommand.Rollback.class,
+      EvaluateCommand.class,
       SizeCommand.class,
       BenchCommand.class,
       ExperimentCommand.class,

@@ -86,7 +86,12 @@ final class ClientLog implements ParticipantListener {
 
   @Override
   public void drawn(Plan plan) {
-    say("round %d: drawn, trains blocks %s", plan.round(), plan.assignment().trainBlocks());
+    say(
+        "round %d: drawn, %s",
+        plan.round(),
+        plan.evaluates()
+            ? "measures the model"
+            : "trains blocks " + plan.assignment().trainBlocks());
   }
 
   @Override

@@ -7,6 +7,7 @@ import anabranch.job.config.ConfigException;
 import anabranch.job.config.FederationConfig;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.Contribution;
+import anabranch.protocol.message.RoundOutcome;
 import anabranch.protocol.message.RoundReport;
 import anabranch.protocol.message.RoundReport.PlanSummary;
 import java.io.PrintWriter;
@@ -96,6 +97,7 @@ final class RoundsCommand implements Callable<Integer> {
           .printf("federation '%s' has no report of a round yet%n", config.federation());
     } else {
       table(reports).print(spec.commandLine().getOut());
+      reports.stream().map(RoundReport::outcome).distinct().forEach(this::advise);
     }
     return follow ? follow(config, reports) : 0;
   }
@@ -133,6 +135,14 @@ final class RoundsCommand implements Callable<Integer> {
       List<String> lines = lines(shown);
       out.println(
           (header.equals(lines.get(0)) ? "" : lines.get(0) + "\n") + lines.get(lines.size() - 1));
+      advise(report.outcome());
+    }
+  }
+
+  /** Apart from the table, which scripts read. */
+  private void advise(RoundOutcome outcome) {
+    if (!outcome.advice().isEmpty()) {
+      spec.commandLine().getErr().printf("%s: %s%n", outcome, outcome.advice());
     }
   }
 

@@ -25,6 +25,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Properties;
+import java.util.Set;
 import java.util.function.Predicate;
 import java.util.stream.IntStream;
 import java.util.stream.LongStream;
@@ -40,7 +41,7 @@ final class CountedFederation implements AutoCloseable {
 
   static final int CLIENTS = 4;
 
-  private static final String NAME = "counted";
+  static final String NAME = "counted";
   private static final int IN_FIRST_PROCESS = 3;
   private static final Duration PATIENCE = Duration.ofMinutes(5);
   private static final Topics TOPICS = new Topics(NAME);
@@ -148,6 +149,13 @@ final class CountedFederation implements AutoCloseable {
 
   void releaseRound() throws Exception {
     fourth.thaw();
+  }
+
+  /** Names of all topics of the broker. */
+  Set<String> topics() {
+    try (KafkaConsumer<byte[], byte[]> consumer = connection().openConsumer()) {
+      return consumer.listTopics().keySet();
+    }
   }
 
   /** The newest announcement. */

@@ -85,27 +85,6 @@ record FlinkRest(URI address) {
         () -> "job %s is canceled".formatted(job), PATIENCE, () -> "CANCELED".equals(status(job)));
   }
 
-  /** Ends a job and returns its savepoint. */
-  String stopWithSavepoint(String job) throws Exception {
-    String trigger =
-        post("/jobs/" + job + "/stop", Map.of("drain", false)).path("request-id").asText();
-    String[] location = new String[1];
-    Await.until(
-        () -> "job %s has its savepoint".formatted(job),
-        PATIENCE,
-        () -> {
-          JsonNode answer = get("/jobs/" + job + "/savepoints/" + trigger);
-          if (answer.at("/operation/failure-cause").isObject()) {
-            throw new AssertionError(answer.at("/operation/failure-cause/stack-trace").asText());
-          }
-          location[0] = answer.at("/operation/location").asText("");
-          return !location[0].isEmpty();
-        });
-    Await.until(
-        () -> "job %s is finished".formatted(job), PATIENCE, () -> "FINISHED".equals(status(job)));
-    return location[0];
-  }
-
   /** How often the parts of a job were started: the most of all, 1 for a job without a fault. */
   int attempts(String job) throws Exception {
     int most = 0;

@@ -68,6 +68,7 @@ class RealClusterITCase {
   private static Chronicle chronicle;
   private static FlinkCluster cluster;
   private static CountedFederation federation;
+  private static OperationsPage page;
   private static String job;
 
   /** Id of the job's jar on the cluster. */
@@ -79,6 +80,7 @@ class RealClusterITCase {
     chronicle = Chronicle.begin("real-cluster-" + flink.name());
     cluster = FlinkCluster.start(directory.resolve("flink"), 1);
     federation = CountedFederation.begin(directory);
+    page = new OperationsPage(cluster, federation, directory);
     cluster.awaitTaskManagers();
     chronicle.note(
         "Flink %s (%s) with one TaskManager, a broker and %d clients run"
@@ -103,6 +105,9 @@ class RealClusterITCase {
 
   @AfterEach
   void everythingPublishedIsRight() throws Exception {
+    if (federation.topics().stream().noneMatch(topic -> topic.startsWith(CountedFederation.NAME))) {
+      return;
+    }
     chronicle.note("all %d rounds so far were published right".formatted(federation.audit()));
   }
 
@@ -174,11 +179,9 @@ class RealClusterITCase {
     cluster.startTaskManager();
     cluster.awaitTaskManagers();
     Announcement before = federation.head();
-    String savepoint = cluster.rest().stopWithSavepoint(job);
-    chronicle.note("a second TaskManager; stopped with a savepoint, by REST");
-
-    job = cluster.run(List.of("-p", "2", "-s", savepoint), federation.arguments());
-    chronicle.note("flink run: from the savepoint, parallelism 2");
+    job = page.type("Savepoint", job);
+    chronicle.note(
+        "a second TaskManager; flink stop, and flink run from the savepoint at parallelism 2");
 
     Announcement after = federation.awaitRounds(2);
     assertThat(after.incarnation()).isEqualTo(before.incarnation());
@@ -252,9 +255,41 @@ class RealClusterITCase {
     assertJobGoesOnByItself(before);
   }
 
+  @Test
+  @Order(10)
+  void cancelledJobGoesOnFromItsNewestCheckpoint() throws Exception {
+    Announcement before =
+        inMidRound(
+            "flink cancel, and flink run from the checkpoint",
+            () -> job = page.type("Restore", job));
+    federation.releaseRound();
+
+    Announcement after = federation.awaitRounds(2);
+
+    assertThat(after.incarnation()).isEqualTo(before.incarnation());
+    assertNoRoundWasLost(before, after);
+    page.type("A full disk", job);
+  }
+
+  @Test
+  @Order(11)
+  void federationIsRewoundToItsOldSavepointAndDeleted() throws Exception {
+    Announcement before = inMidRound("flink run --rewind", () -> job = page.type("Rewind", job));
+
+    Announcement back =
+        federation.await("the rewind", news -> news.incarnation() > before.incarnation());
+    federation.releaseRound();
+    federation.awaitRounds(1);
+    page.type("Delete", job);
+
+    assertThat(back.modelVersion()).isLessThan(before.modelVersion());
+    assertThat(directory.resolve("MODEL.safetensors")).isNotEmptyFile();
+    assertThat(federation.topics()).noneMatch(topic -> topic.startsWith(CountedFederation.NAME));
+  }
+
   private static void assertJobGoesOnByItself(Announcement before) throws Exception {
     long start = System.nanoTime();
-    cluster.startJobManager();
+    page.type("A lost JobManager", job);
     federation.releaseRound();
     federation.awaitRounds(1);
     chronicle.note(

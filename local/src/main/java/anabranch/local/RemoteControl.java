@@ -7,12 +7,14 @@ import anabranch.client.topic.AnnouncementReader;
 import anabranch.client.topic.CompactedTopic;
 import anabranch.client.topic.KafkaConnection;
 import anabranch.client.topic.ModelCache;
+import anabranch.client.topic.RoundReportReader;
 import anabranch.protocol.Topic;
 import anabranch.protocol.Topics;
 import anabranch.protocol.avro.Records;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.ControlRecord;
 import anabranch.protocol.message.ModelSegment;
+import anabranch.protocol.message.RoundReport;
 import anabranch.protocol.message.RunCommand;
 import anabranch.protocol.model.Digest;
 import anabranch.protocol.model.ModelManifest;
@@ -68,11 +70,7 @@ public record RemoteControl(KafkaConnection connection, Topics topics) {
           send(
               plans, new RunCommand(head(plans).sequence(), RunCommand.Action.PAUSE, 0, List.of()));
       if (head.plan() != null) {
-        head =
-            await(
-                plans,
-                news -> news.plan() == null,
-                PATIENCE.plusMillis(head.plan().durationMillis()));
+        head = await(plans, news -> news.plan() == null, forTwoRounds(head));
       }
       ModelManifest manifest = model.manifest(head);
       Map<String, List<Found>> held = versions(manifest);
@@ -99,6 +97,40 @@ public record RemoteControl(KafkaConnection connection, Topics topics) {
       return "the values of version %d are back; %s"
           .formatted(number, words(answer, RunCommand.Action.ROLLBACK));
     }
+  }
+
+  /**
+   * Has clients measure the newest version, behind the round that is open, and waits for the
+   * report.
+   *
+   * @throws IllegalStateException if the job refuses, or nobody is there to be asked
+   */
+  public RoundReport evaluate() {
+    try (AnnouncementReader plans = new AnnouncementReader(connection, topics);
+        RoundReportReader reports = new RoundReportReader(connection, topics)) {
+      reports.newest(1);
+      Announcement answer =
+          send(
+              plans,
+              new RunCommand(head(plans).sequence(), RunCommand.Action.EVALUATE, 0, List.of()));
+      if (answer.stateReason().contains(RunCommand.REFUSED)) {
+        throw new IllegalStateException(answer.stateReason().split(";")[0]);
+      }
+      long end = System.nanoTime() + forTwoRounds(answer).toNanos();
+      while (System.nanoTime() < end) {
+        for (RoundReport report : reports.poll(POLL)) {
+          if (report.plan() != null && report.plan().trainedBlocks().isEmpty()) {
+            return report;
+          }
+        }
+      }
+      throw new IllegalStateException("no client was free to be asked: see './anabranch rounds'");
+    }
+  }
+
+  /** The one that is open, and an evaluation behind it. */
+  private static Duration forTwoRounds(Announcement head) {
+    return PATIENCE.plusMillis(head.plan() == null ? 0 : 2 * head.plan().durationMillis());
   }
 
   /** All segments of each version that is whole on the topics, by its name. */
@@ -211,8 +243,9 @@ public record RemoteControl(KafkaConnection connection, Topics topics) {
       }
     }
     throw new IllegalStateException(
-        "no job has answered within %d s; the command waits for the next that runs,"
-            + " but a rollback has to be asked for again".formatted(patience.toSeconds()));
+        ("no job has answered within %d s; the command waits for the next that runs,"
+                + " but a rollback has to be asked for again")
+            .formatted(patience.toSeconds()));
   }
 
   private static String words(Announcement answer, RunCommand.Action action) {

@@ -93,6 +93,9 @@ public final class Protector {
     floor.require(plan);
     Noise noise = plan.training().noise();
     Refused.unless(
+        noise == null || !plan.evaluates(),
+        "the plan asks for measurements, which no noise covers");
+    Refused.unless(
         MethodTerms.nameIn(plan.training()).isEmpty()
             || noise == null && !plan.protectionOrPlain().kind().hides(),
         "the plan has a method with memory, which neither sums nor noise cover");

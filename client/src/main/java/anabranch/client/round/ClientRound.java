@@ -297,7 +297,7 @@ public final class ClientRound {
       // the
       // federation was begun anew. Or nobody waits for that update any more.
       state.pending().ifPresent(this::lose);
-      update = train(plan);
+      update = answer(plan);
     }
     if (update.isEmpty()) {
       satOut = plan.planId();
@@ -312,11 +312,13 @@ public final class ClientRound {
   }
 
   /** What was trained is let go before it is sent: only its encoded form is needed. */
-  private Optional<PendingUpdate> train(Plan plan) throws InterruptedException {
+  private Optional<PendingUpdate> answer(Plan plan) throws InterruptedException {
     ModelManifest manifest = model.manifest(open);
     try {
       protector.admit(plan, trainer.samples());
-      memoryLimit.require(plan, () -> trainer.expectedMemory(manifest, plan));
+      memoryLimit.require(
+          plan,
+          () -> plan.evaluates() ? OptionalLong.empty() : trainer.expectedMemory(manifest, plan));
       RoomForPlan.require(plan, manifest, state, Runtime.getRuntime().maxMemory());
     } catch (MemoryLimit.Exceeded | Refused e) {
       // Before anything is fetched: the blocks alone may be too much.
@@ -328,43 +330,20 @@ public final class ClientRound {
     needed.addAll(plan.assignment().holdBlocks());
     Map<Integer, float[]> received = model.bringUpToDate(open, needed);
     listener.drawn(plan);
-    RoundMethods asked = RoundMethods.of(methods, plan, state.methodState(open, manifest));
-    PeakMemory memory = PeakMemory.begin();
     try {
-      UpdateEncoder encoder = new UpdateEncoder(clientId, plan, manifest);
-      TrainingResult trained =
-          asked.train(
-              new TrainingTask(
-                      manifest,
-                      received,
-                      plan.assignment().trainBlocks(),
-                      plan.training(),
-                      plan.round(),
-                      plan.assignment().stage(),
-                      plan.assignment().lambda(),
-                      plan.assignment().gamma(),
-                      ClientSeed.of(plan.seed(), clientId))
-                  .withSubspace(encoder.subspace().orElse(null))
-                  .withProgress(
-                      state.progress(open, trainer.samples(), plan.assignment().trainBlocks()))
-                  .withMemory(memoryLimit.bytes()),
-              trainer);
-      TrainingResult result = protector.release(plan, trainer.samples(), reported(trained, memory));
-      try (EncodedSegments segments = state.newUpdate(head(plan, result))) {
-        ProtectedUpdate update = protector.begin(open, manifest, segments.head());
-        if (update.changesValues()) {
-          update.protect(
-              encoder.encode(received, result.blocks(), asked),
-              received,
-              ClientSeed.of(plan.seed(), clientId),
-              segments::add);
-        } else {
-          encoder.encode(received, result.blocks(), asked, segments::add);
-        }
-        return Optional.of(
-            state.prepare(
-                open, result.samples(), result.metrics(), update.records(segments), asked.state()));
-      }
+      TrainingTask task =
+          new TrainingTask(
+                  manifest,
+                  received,
+                  plan.assignment().trainBlocks(),
+                  plan.training(),
+                  plan.round(),
+                  plan.assignment().stage(),
+                  plan.assignment().lambda(),
+                  plan.assignment().gamma(),
+                  ClientSeed.of(plan.seed(), clientId))
+              .withMemory(memoryLimit.bytes());
+      return Optional.of(plan.evaluates() ? evaluate(plan, task) : train(plan, task));
     } catch (StateException e) {
       throw e;
     } catch (RuntimeException e) {
@@ -372,6 +351,44 @@ public final class ClientRound {
       listener.satOut(plan, e);
       return Optional.empty();
     }
+  }
+
+  private PendingUpdate train(Plan plan, TrainingTask task) throws InterruptedException {
+    RoundMethods asked = RoundMethods.of(methods, plan, state.methodState(open, task.manifest()));
+    PeakMemory memory = PeakMemory.begin();
+    UpdateEncoder encoder = new UpdateEncoder(clientId, plan, task.manifest());
+    TrainingResult trained =
+        asked.train(
+            task.withSubspace(encoder.subspace().orElse(null))
+                .withProgress(state.progress(open, trainer.samples(), task.trainBlocks())),
+            trainer);
+    TrainingResult result =
+        protector.release(plan, trainer.samples(), reported(trained, memory.bytes()));
+    try (EncodedSegments segments = state.newUpdate(head(plan, result))) {
+      ProtectedUpdate update = protector.begin(open, task.manifest(), segments.head());
+      if (update.changesValues()) {
+        update.protect(
+            encoder.encode(task.weights(), result.blocks(), asked),
+            task.weights(),
+            task.seed(),
+            segments::add);
+      } else {
+        encoder.encode(task.weights(), result.blocks(), asked, segments::add);
+      }
+      return state.prepare(
+          open, result.samples(), result.metrics(), update.records(segments), asked.state());
+    }
+  }
+
+  /** What methods keep stays as it is, whatever becomes of the answer. */
+  private PendingUpdate evaluate(Plan plan, TrainingTask task) throws InterruptedException {
+    TrainingResult result = reported(trainer.evaluate(task), OptionalLong.empty());
+    return state.prepare(
+        open,
+        result.samples(),
+        result.metrics(),
+        protector.begin(open, task.manifest(), head(plan, result)).records(List.of()),
+        state.methodState(open, task.manifest()));
   }
 
   /** The update without its segments. */
@@ -389,9 +406,9 @@ public final class ClientRound {
   }
 
   /** A number that is none, or one too many, must not cost the whole update. */
-  private TrainingResult reported(TrainingResult result, PeakMemory memory) {
+  private TrainingResult reported(TrainingResult result, OptionalLong peakMemory) {
     Map<String, Double> metrics = new HashMap<>(result.metrics());
-    memory.bytes().ifPresent(bytes -> metrics.putIfAbsent("peakMemoryBytes", (double) bytes));
+    peakMemory.ifPresent(bytes -> metrics.putIfAbsent("peakMemoryBytes", (double) bytes));
     Map<String, Double> allowed = Records.allowedMetrics(metrics);
     metrics.keySet().removeAll(allowed.keySet());
     if (!metrics.isEmpty()) {

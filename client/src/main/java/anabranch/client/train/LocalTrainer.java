@@ -26,6 +26,18 @@ public interface LocalTrainer {
   TrainingResult train(TrainingTask task) throws InterruptedException;
 
   /**
+   * Measures the task's weights on samples that it does not train on, for an evaluation round.
+   *
+   * @param task with the blocks of the deployed model, of which none is trained
+   * @return no blocks, the number of these samples, and metrics such as {@code heldOutLoss}; by
+   *     default {@link TrainingResult#UNMEASURED}
+   * @throws InterruptedException if interrupted
+   */
+  default TrainingResult evaluate(TrainingTask task) throws InterruptedException {
+    return TrainingResult.UNMEASURED;
+  }
+
+  /**
    * Memory that training a plan is expected to take at least, in bytes beyond what the process has
    * resident when it is idle, Java's heap apart. A client that has declared less sits out the plan.
    * Nothing is fetched yet.

@@ -17,6 +17,9 @@ import java.util.Map;
 public record TrainingResult(
     Map<Integer, float[]> blocks, long samples, Map<String, Double> metrics) {
 
+  /** Of an evaluation without samples: it is answered all the same, so that nobody waits. */
+  public static final TrainingResult UNMEASURED = new TrainingResult(Map.of(), 1, Map.of());
+
   public TrainingResult {
     blocks = Map.copyOf(blocks);
     metrics = Map.copyOf(metrics);

@@ -6,6 +6,7 @@ import anabranch.protocol.message.TrainingSettings;
 import anabranch.udf.aggregation.MagnitudeBounds;
 import anabranch.udf.round.AggregationPolicy;
 import anabranch.udf.round.CohortPolicy;
+import anabranch.udf.round.EvaluationPolicy;
 import anabranch.udf.round.RetryPolicy;
 import anabranch.udf.round.RoundPolicy;
 import anabranch.udf.round.StalenessPolicy;
@@ -141,7 +142,9 @@ final class ConfigAssembly {
             values.get(RoundKeys.STOP_AFTER).orElse(null),
             values.get(RoundKeys.STOP_METRIC).orElse(null),
             values.get(RoundKeys.STOP_TARGET).orElse(null),
-            values.get(RoundKeys.STOP_PATIENCE)));
+            values.get(RoundKeys.STOP_PATIENCE)),
+        new EvaluationPolicy(
+            values.get(RoundKeys.EVALUATION_EVERY), whole(RoundKeys.EVALUATION_SIZE)));
   }
 
   private TrainingSettings training() {

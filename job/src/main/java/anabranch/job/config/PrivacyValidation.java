@@ -224,6 +224,10 @@ final class PrivacyValidation {
       return;
     }
     require(
+        values.get(RoundKeys.EVALUATION_EVERY) == 0,
+        RoundKeys.EVALUATION_EVERY,
+        "no noise covers what clients measure");
+    require(
         !values.get(PrivacyKeys.ADAPTIVE) || noise.by() == Noise.By.JOB && !kind.hides(),
         PrivacyKeys.ADAPTIVE,
         "it takes a job that sees the norms and adds the noise");

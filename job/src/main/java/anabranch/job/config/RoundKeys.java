@@ -13,6 +13,7 @@ import anabranch.udf.aggregation.optimizer.ServerOptimizer;
 import anabranch.udf.aggregation.optimizer.ServerOptimizers;
 import anabranch.udf.aggregation.rule.AggregationRule;
 import anabranch.udf.aggregation.rule.AggregationRules;
+import anabranch.udf.round.EvaluationPolicy;
 import anabranch.udf.round.RoundPolicy.DiscardReporting;
 import anabranch.udf.round.clipping.Clipping;
 import anabranch.udf.round.clipping.Clippings;
@@ -117,6 +118,23 @@ final class RoundKeys {
           "0",
           "rounds",
           "It ends when so many measured versions were no better than the best; 0 is never.");
+
+  static final ConfigKey<Long> EVALUATION_EVERY =
+      TABLE.key(
+          "evaluation.every",
+          new WholeNumber(0, BILLION),
+          "0",
+          "rounds",
+          "After so many completed rounds, and after the last, clients [measure the model](operations.md#evaluate)"
+              + " without training it; `stop.metric` then goes by these rounds alone. 0 is never.");
+
+  static final ConfigKey<Long> EVALUATION_SIZE =
+      TABLE.key(
+          "evaluation.size",
+          new WholeNumber(1, EvaluationPolicy.MOST_CLIENTS),
+          "100",
+          "clients",
+          "An evaluation round asks so many, or all if there are fewer.");
 
   static final ConfigKey<Long> ROUND_MAX_SAMPLES =
       TABLE.key(

@@ -64,7 +64,9 @@ final class ClientRecordRules {
         update.metrics().size(),
         MAX_METRICS);
     update.metrics().forEach(ClientRecordRules::checkMetric);
-    require(!update.segments().isEmpty(), "there are no segments, needed is at least 1");
+    require(
+        update.parts() == 1 || !update.segments().isEmpty(),
+        "there are no segments, each of several parts needs at least 1");
   }
 
   /**

@@ -46,7 +46,7 @@ public final class UpdateParts {
    * The same for an update that may be larger than the heap: one part at a time is put together.
    *
    * @param head the update without its segments, part 0 of 1
-   * @param segments of the update, at least one; they are gone through more than once
+   * @param segments of the update; they are gone through more than once
    * @throws IllegalArgumentException if one segment alone is too large
    */
   public static Iterable<ClientUpdate> split(

@@ -111,4 +111,11 @@ public record Plan(
   public Protection protectionOrPlain() {
     return protection == null ? Protection.PLAIN : protection;
   }
+
+  /**
+   * Whether nothing is trained: clients measure the blocks that they hold, and send metrics alone.
+   */
+  public boolean evaluates() {
+    return assignment.trainBlocks().isEmpty();
+  }
 }

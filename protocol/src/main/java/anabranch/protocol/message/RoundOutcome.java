@@ -17,5 +17,23 @@ public enum RoundOutcome {
    */
   ABANDONED,
   /** Too few openers answered in time for the sum of masked updates; the model does not change. */
-  NOT_OPENED
+  NOT_OPENED,
+  /** Clients have measured the model, and trained nothing; it does not change. */
+  EVALUATED;
+
+  /** What an operator does about it; empty where all went well. */
+  public String advice() {
+    return switch (this) {
+      case COMPLETED, EVALUATED -> "";
+      case QUORUM_MISSED ->
+          "Too few answered in time. See what the clients say, or raise round.deadline.";
+      case NO_ELIGIBLE_CLIENTS ->
+          "Too few clients are here who can train it. It goes on when they check in.";
+      case ALL_REJECTED ->
+          "Every update was refused. The topic of rejected records has the reasons.";
+      case ABANDONED ->
+          "The job has begun anew, or lacks a record or a client. The next round makes up for it.";
+      case NOT_OPENED -> "Too few openers answered. See what they say.";
+    };
+  }
 }

@@ -26,7 +26,7 @@ import java.util.OptionalDouble;
  * @param timing when what happened
  * @param traffic bytes that came
  * @param metrics of the contributions, averaged by weight in client-id order
- * @param contributions of a completed round, by client id
+ * @param contributions of a completed round or an evaluation, by client id
  * @param mixing how far they moved the model; null when it did not change
  * @param deltaNorm Euclidean norm of the model's change; null when it did not change
  * @param movement of the stage, where a stage ends when its blocks have settled; else null

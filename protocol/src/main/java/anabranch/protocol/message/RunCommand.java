@@ -30,7 +30,9 @@ public record RunCommand(long sequence, Action action, long number, List<Place> 
     /** In place of {@code round.limit}, until that is changed. */
     LIMIT,
     /** The values of an earlier version become the next one. */
-    ROLLBACK;
+    ROLLBACK,
+    /** The next round is an evaluation, also while the run is paused. */
+    EVALUATE;
 
     public String answer() {
       return name().toLowerCase(Locale.ROOT).replace('_', '-') + ": ";

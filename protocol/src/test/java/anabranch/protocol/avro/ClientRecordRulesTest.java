@@ -36,7 +36,7 @@ class ClientRecordRulesTest {
     refusesUpdate(update("anna", 1, 1, 2, 2, 1, Map.of(), some), "part is 2 of 2");
     refusesUpdate(update("anna", 1, 1, 0, 0, 1, Map.of(), some), "part is 0 of 0");
     refusesUpdate(update("anna", 1, 1, 0, 1, 0, Map.of(), some), "samples is 0");
-    refusesUpdate(update("anna", 1, 1, 0, 1, 1, Map.of(), List.of()), "no segments");
+    refusesUpdate(update("anna", 1, 1, 0, 2, 1, Map.of(), List.of()), "no segments");
   }
 
   @Test

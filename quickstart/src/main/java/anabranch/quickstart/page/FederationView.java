@@ -132,7 +132,8 @@ final class FederationView implements Runnable {
   void take(RoundReport report) {
     try {
       ObjectNode read = (ObjectNode) JSON.readTree(JsonRecords.encode(report));
-      read.put("counted", report.contributions().size())
+      read.put("advice", report.outcome().advice())
+          .put("counted", report.contributions().size())
           .put("drawn", report.cohort().clientIds().size());
       if (report.cohort().clientIds().size() > MOST_CLIENTS) {
         read.putArray("contributions");

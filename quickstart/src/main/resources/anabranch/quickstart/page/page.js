@@ -1,18 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Names and notes come from clients: they are only ever set as text.
 
-const ADVICE = {
-  QUORUM_MISSED: "Too few answered in time. See what the clients say, or raise round.deadline.",
-  NO_ELIGIBLE_CLIENTS: "Too few clients are here who can train it. It goes on when they check in.",
-  ALL_REJECTED: "Every update was refused. The topic of rejected records has the reasons.",
-  NOT_OPENED: "Too few openers answered. See what they say.",
-  ABANDONED: "The job has begun anew, or lacks a record or a client. The next round makes up for it.",
-};
 const MEASURES = [
   ["heldOutAuc", "AUC"], ["heldOutAccuracy", "accuracy"], ["heldOutScore", "score"], ["heldOutLoss", "loss"],
   ["accuracy", "training accuracy"], ["loss", "training loss"],
 ];
 const ENDS = ["folded", "late", "surplus", "duplicate", "rejected", "expired", "open"];
+const ALONE = "Thin lines: each client alone. Shaded: their mean gain.";
 const LOOK_MILLIS = 700;
 const MOST_CLIENTS = 200; // that are told of
 
@@ -66,26 +60,37 @@ function learning() {
     const points = Object.entries(view.tested.scores).map(([version, score]) => [+version, score]);
     const own = Object.entries(view.alone ?? {}).map(([name, scores]) =>
       [name, scores.map((score, i) => [(i + 1) * points.at(-1)[0] / scores.length, score])]);
-    const legend = own.length ? "Thin lines: each client alone. Shaded: the gain over their mean." : "";
-    return { name: view.tested.name, points, own, legend: `On test samples, by version. ${legend}` };
+    const together = d3.scaleLinear(points.map(p => p[0]), points.map(p => p[1]));
+    const gain = (own[0]?.[1] ?? []).map(([x], i) => {
+      const mean = d3.mean(own, ([, line]) => line[i][1]);
+      return [x, mean, Math.max(mean, together(x))];
+    });
+    return { name: view.tested.name, points, own, gain, legend: `On test samples, by version. ${own.length ? ALONE : ""}` };
   }
   // By a third of the updates at least, so that no single one decides.
   const reported = view.rounds.flatMap(round => round.contributions.length ? round.contributions : round.counted ? [round] : []);
   const [key, name] = MEASURES.find(([each]) => d3.mean(reported, one => each in one.metrics) >= 1 / 3) ?? MEASURES[1];
-  const each = view.rounds.flatMap(round => round.contributions.map(c => [round.modelVersion - 1, c.metrics[key], c.clientId]));
-  const points = measured(view.rounds.map(round => [round.modelVersion - 1, round.metrics[key]]));
-  const legend = points.length ? "As clients measure it, by the version that they got. Thin lines: each on its own samples."
-    : "No client has reported a measurement yet.";
-  return { name, points, own: d3.groups(measured(each), point => point[2]).slice(0, 20), legend };
+  const version = round => round.modelVersion - (round.outcome === "COMPLETED");
+  // An evaluation has asked more clients than the round that trains on from the same version.
+  const rounds = [...d3.rollup(view.rounds.filter(round => key in round.metrics),
+    all => all.findLast(round => round.outcome === "EVALUATED") ?? all[0], version).values()];
+  const ofClients = metric => d3.groups(measured(rounds.flatMap(round =>
+    round.contributions.map(c => [version(round), c.metrics[metric], c.clientId]))), point => point[2]).slice(0, 20);
+  const points = rounds.map(round => [version(round), round.metrics[key]]);
+  const alone = `alone${key.replace("heldOut", "")}`;
+  // Sites differ in how hard their samples are, so only those count that tell both.
+  const gain = rounds.flatMap(round => {
+    const both = round.contributions.filter(c => key in c.metrics && alone in c.metrics);
+    const mean = d3.sum(both, c => c.weight * (c.metrics[key] - c.metrics[alone])) / d3.sum(both, c => c.weight);
+    return both.length ? [[version(round), round.metrics[key] - Math.max(0, mean), round.metrics[key]]] : [];
+  });
+  const legend = !points.length ? "No client has reported a measurement yet."
+    : `As clients measure it, by version. ${gain.length ? ALONE : "Thin lines: each on its own samples."}`;
+  return { name, points, own: ofClients(gain.length ? alone : key), gain, legend };
 }
 
-function drawLearning({ name, points, own, legend }, format) {
-  const together = d3.scaleLinear(points.map(p => p[0]), points.map(p => p[1]));
-  const gain = view.alone ? own[0][1].map(([x], i) => {
-    const mean = d3.mean(own, ([, line]) => line[i][1]);
-    return [x, mean, Math.max(mean, together(x))];
-  }) : [];
-  d3.select("#curve-title").text(view.alone ? `${name}, together and alone` : `The model's ${name}`);
+function drawLearning({ name, points, own, gain, legend }, format) {
+  d3.select("#curve-title").text(gain.length ? `${name}, together and alone` : `The model's ${name}`);
   d3.select("#legend").text(legend);
   plot("#curve", 300, [...own.map(([client, line]) => ({ name: client, points: line, colour: "soft", thin: true })),
     { name, points, colour: "river" }], format, gain);
@@ -107,14 +112,16 @@ function drawClients(plan, last, format) {
 function drawBlocks(plan, last) {
   const trained = plan.trained ?? last?.plan?.trainedBlocks ?? [];
   tiles("#blocks", (view.blocks ?? []).map((block, i) => [block.name, count(block.size), trained.includes(i) ? "trained" : null]));
+  const trainings = view.rounds.filter(round => round.plan?.trainedBlocks.length);
   const staged = view.rounds.some(round => round.stage > 1 || round.plan?.lambda || round.plan?.gamma);
-  d3.select("#stage").text(!plan.round ? "In colour: trained in the last round." : `In colour: trained in round ${plan.round}`
+  d3.select("#stage").text(!plan.round ? "In colour: trained in the last round."
+    : !trained.length ? `Round ${plan.round} measures the model.` : `In colour: trained in round ${plan.round}`
     + (staged ? `, stage ${plan.stage}, λ ${plan.lambda.toFixed(2)}, γ ${plan.gamma.toFixed(2)}.` : "."));
   plot("#curriculum", 150, !staged ? [] : [
-    ["λ", "river", round => round.plan?.lambda], ["γ", "warn", round => round.plan?.gamma],
+    ["λ", "river", round => round.plan.lambda], ["γ", "warn", round => round.plan.gamma],
     ["nHSIC(X; Z)", "other", round => round.metrics.nhsicX], ["nHSIC(Y; Z)", "soft", round => round.metrics.nhsicY],
   ].map(([name, colour, of]) => ({
-    name, colour, labelled: true, points: measured(view.rounds.slice(-60).map(round => [round.round, of(round)])),
+    name, colour, labelled: true, points: measured(trainings.slice(-60).map(round => [round.round, of(round)])),
   })), d3.format(".2f"));
 }
 
@@ -127,16 +134,16 @@ function drawLedger(total) {
 
 function receipts(round) {
   const counted = round.contributions.map(c => c.clientId);
-  return [ADVICE[round.outcome], round.note,
+  return [round.advice, round.note,
     ...round.contributions.map(c => `${c.clientId}: folded, weight ${count(c.weight)}, ${bytes(c.payloadBytes)}`),
-    ...round.cohort.clientIds.filter(name => !counted.includes(name)).map(name => `${name}: drawn, not in this version`),
+    ...round.cohort.clientIds.filter(name => !counted.includes(name)).map(name => `${name}: drawn, not counted`),
   ].filter(Boolean).join("\n");
 }
 
 function drawRounds() {
   d3.select("#rounds").selectChildren().data(d3.reverse(view.rounds), round => round.round).join(enter => {
-    const details = enter.append("details").property("open", round => round.outcome in ADVICE);
-    details.append("summary").classed("bad", round => round.outcome in ADVICE).text(round =>
+    const details = enter.append("details").property("open", round => !!round.advice);
+    details.append("summary").classed("bad", round => !!round.advice).text(round =>
       `Round ${round.round} · ${words(round.outcome)} · ${round.counted} of ${round.drawn} clients · `
       + `${((new Date(round.timing.closedAt) - new Date(round.timing.openedAt)) / 1000).toFixed(1)} s`);
     details.append("p").text(receipts);

@@ -27,4 +27,9 @@ public record SlowTrainer(LocalTrainer trainer, double seconds) implements Local
     TimeUnit.NANOSECONDS.sleep(end - System.nanoTime());
     return result;
   }
+
+  @Override
+  public TrainingResult evaluate(TrainingTask task) throws InterruptedException {
+    return trainer.evaluate(task);
+  }
 }

@@ -24,6 +24,7 @@ import anabranch.training.memory.MemoryNeed;
 import anabranch.training.model.Exit;
 import anabranch.training.model.ModelDefinition;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.DoubleSummaryStatistics;
 import java.util.HashMap;
 import java.util.List;
@@ -101,6 +102,11 @@ public final class TorchTrainer {
     }
 
     @Override
+    public TrainingResult evaluate(TrainingTask task) throws InterruptedException {
+      return trainer.evaluate(task, data);
+    }
+
+    @Override
     public OptionalLong expectedMemory(ModelManifest manifest, Plan plan) {
       return trainer.expectedMemory(manifest, plan, data);
     }
@@ -153,6 +159,18 @@ public final class TorchTrainer {
     }
   }
 
+  private TrainingResult evaluate(TrainingTask task, LocalData data) throws InterruptedException {
+    TURN.lockInterruptibly();
+    try {
+      return new TrainingResult(
+          Map.of(),
+          Math.max(1, data.heldOut().size()),
+          evaluateReceived(task, Exit.ofOne(task.networkBlocks()), data));
+    } finally {
+      TURN.unlock();
+    }
+  }
+
   /** As {@link LocalTrainer#expectedMemory} says. */
   public OptionalLong expectedMemory(ModelManifest manifest, Plan plan, LocalData data) {
     Assignment assignment = plan.assignment();
@@ -178,16 +196,16 @@ public final class TorchTrainer {
       return Math.max(1, batch);
     }
     List<Integer> held = new ArrayList<>(task.networkBlocks());
-    held.removeAll(task.trainBlocks());
+    // An evaluation takes no more than training the last block does.
+    List<Integer> trained =
+        task.trainBlocks().isEmpty() ? List.of(Collections.max(held)) : task.trainBlocks();
+    held.removeAll(trained);
     try {
       MemoryEstimate account =
           exits.size() > 1
               ? MemoryEstimate.together(models.definition(task.manifest()))
               : account(
-                  task.manifest(),
-                  new Stage(task.trainBlocks(), held),
-                  task.lambda() > 0,
-                  task.gamma() > 0);
+                  task.manifest(), new Stage(trained, held), task.lambda() > 0, task.gamma() > 0);
       return need(task.settings(), task.subspace() != null, data)
           .samplesWithin(task.memoryBytes(), account);
     } catch (IllegalArgumentException e) {

@@ -118,6 +118,13 @@ public final class CoordinateFunction extends KeyedProcessFunction<Integer, Reco
     for (byte[] bytes : stored.get()) {
       restored = CoordinatorState.read(manifest, bytes);
     }
+    if (restored != null && !restored.federation().equals(policy.federation())) {
+      // Its sources would read on in the other's topics, and its model be published in these.
+      throw new SuppressRestartsException(
+          new IllegalStateException(
+              "the savepoint is of federation '%s', not of '%s': take one of this, or start without any"
+                  .formatted(restored.federation(), policy.federation())));
+    }
     if (restored != null && !restored.fits(manifest)) {
       throw new SuppressRestartsException(
           new IllegalStateException(

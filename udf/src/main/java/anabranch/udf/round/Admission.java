@@ -295,6 +295,11 @@ final class Admission {
       return;
     }
     state.registry.answered(update.clientId());
+    if (round.plan().evaluates()) {
+      submission.order();
+      round.updateCompleted(true);
+      return;
+    }
     if (round != state.open) {
       joinIfPossible(update.clientId(), round);
       return;
@@ -513,6 +518,9 @@ final class Admission {
    * grid was made for.
    */
   private long weight(RecordHeader.Update update, ClientCheckIn client, OpenRound round) {
+    if (round.plan().evaluates()) {
+      return Math.min(update.samples(), round.maxWeight());
+    }
     long samples =
         Math.min(Math.min(update.samples(), client.samples()), policy.round().maxSamples());
     return Math.min(policy.weight(samples), round.maxWeight());

@@ -60,7 +60,7 @@ final class Announcements {
   /** The numbers of a state in the form of an announcement, to be kept in a snapshot. */
   static Announcement snapshot(CoordinatorState state, Plan open) {
     return new Announcement(
-        "",
+        state.federation,
         state.incarnation,
         state.sequence,
         state.modelVersion,

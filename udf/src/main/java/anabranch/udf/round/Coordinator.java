@@ -62,6 +62,7 @@ public final class Coordinator {
   private final Admission admission;
   private final RoundOpening opening;
   private final RoundClosing closing;
+  private final EvaluationRounds evaluations;
   private final Announcer announcer;
   private final RoundBackoff backoff;
   private final IncarnationStart start;
@@ -86,6 +87,7 @@ public final class Coordinator {
     this.manifest = manifest;
     this.policy = policy;
     this.state = state;
+    state.federation = policy.federation();
     state.manifest = manifestDigest;
     state.orders.connect(output::order);
     policy.requireFits(manifest);
@@ -99,6 +101,7 @@ public final class Coordinator {
     admission = new Admission(manifest, policy, state, output);
     opening = new RoundOpening(manifest, policy, spans, state);
     closing = new RoundClosing(manifest, policy, state, admission);
+    evaluations = new EvaluationRounds(manifest, policy, cohort, state);
     announcer = new Announcer(manifest, policy, manifestDigest, state, output::draft);
     backoff = new RoundBackoff(policy.round(), state);
     start =
@@ -445,12 +448,15 @@ public final class Coordinator {
 
   /** Opens a plan if nothing stands against it; returns whether there is something to announce. */
   private boolean open(long now) {
-    boolean between = state.phase == Phase.WAITING || state.phase == Phase.PAUSED;
-    if (!between || retiring) {
+    if (state.open != null || state.phase == Phase.LOADING || retiring) {
       return false;
     }
     Phase before = state.phase;
-    if (halts(now) || state.backoffUntil > now) {
+    boolean halts = before == Phase.FINISHED || halts(now);
+    if (evaluations.openIfDue(now)) {
+      return true;
+    }
+    if (halts || state.backoffUntil > now) {
       return state.phase != before;
     }
     Eligibility.Fit fit = eligibility.next();
@@ -493,14 +499,17 @@ public final class Coordinator {
       return;
     }
     state.control.take(command, policy.round(), state.modelVersion);
-    if (state.phase == Phase.LOADING) {
-      state.control.answer = command.action().answer();
-      return;
-    }
-    boolean back = command.action() == RunCommand.Action.ROLLBACK;
-    String refusal = back ? Rollback.order(command, manifest, state, now) : "";
+    boolean loading = state.phase == Phase.LOADING;
+    boolean back = command.action() == RunCommand.Action.ROLLBACK && !loading;
+    String refusal =
+        back
+            ? Rollback.order(command, manifest, state, now)
+            : command.action() == RunCommand.Action.EVALUATE ? evaluations.request() : "";
     state.control.answer =
         command.action().answer() + (refusal.isEmpty() ? "" : RunCommand.REFUSED + refusal + "; ");
+    if (loading) {
+      return;
+    }
     if (back && refusal.isEmpty()) {
       closing.expireAllEarlier();
       announcer.republishAll(null);
@@ -515,7 +524,13 @@ public final class Coordinator {
   }
 
   private void close(long now) {
-    if (closing.beginSelection(now)) {
+    if (state.open.plan().evaluates()) {
+      // However it ends, it is no failure of the run.
+      Closed closed = closing.closeEvaluation(now);
+      backoff.begin(now);
+      open(now);
+      announcer.announce(closed);
+    } else if (closing.beginSelection(now)) {
       state.phase = Phase.SELECTING;
       endIfSelected(now);
     } else if (closing.beginUnmasking()) {
@@ -541,7 +556,9 @@ public final class Coordinator {
       open(now);
     } else {
       backoff.beginAfterFailure(now);
-      halts(now);
+      if (halts(now)) {
+        evaluations.openIfDue(now);
+      }
     }
     announcer.announce(closed);
   }

@@ -38,7 +38,7 @@ import java.util.TreeMap;
  */
 public final class CoordinatorState {
 
-  private static final int FORMAT = 3;
+  private static final int FORMAT = 4;
 
   /** What the coordinator is doing. */
   enum Phase {
@@ -60,6 +60,9 @@ public final class CoordinatorState {
     /** The configured number of rounds is done. */
     FINISHED
   }
+
+  /** Whose state it is; empty until a coordinator has it. */
+  String federation = "";
 
   Phase phase = Phase.LOADING;
   int incarnation;
@@ -224,6 +227,10 @@ public final class CoordinatorState {
     return head.sequence() > sequence || head.incarnation() > incarnation;
   }
 
+  public String federation() {
+    return federation;
+  }
+
   public int incarnation() {
     return incarnation;
   }
@@ -379,6 +386,7 @@ public final class CoordinatorState {
     state.round = in.readLong();
     state.lastPlanId = in.readLong();
     Announcement snapshot = Records.decodeAnnouncement(Fields.readArray(in));
+    state.federation = snapshot.federation();
     state.incarnation = snapshot.incarnation();
     state.sequence = snapshot.sequence();
     state.modelVersion = snapshot.modelVersion();

@@ -165,6 +165,11 @@ final class OpenRound {
     }
   }
 
+  /** Answers without which it fails: an evaluation may have asked fewer than a quorum. */
+  int quorum(RoundPolicy policy) {
+    return plan.evaluates() ? Math.min(policy.quorum(), cohort.size()) : policy.quorum();
+  }
+
   /** Segments of the trained blocks. */
   BitSet segments() {
     return segments;
@@ -269,6 +274,9 @@ final class OpenRound {
     int quorum = policy.round().quorum();
     long wanted = (long) policy.cohort().size() << doublings;
     int expected = cohort.size() - unexpected.size();
+    if (plan.evaluates()) {
+      return completed >= expected;
+    }
     if (policy.round().trigger().isContinuous()) {
       expected += joined + answering;
     }

@@ -3,7 +3,6 @@ package anabranch.udf.round;
 
 import anabranch.protocol.message.BlockVersion;
 import anabranch.protocol.message.EarlierReceipt;
-import anabranch.protocol.message.Ledger;
 import anabranch.protocol.message.MethodTerms;
 import anabranch.protocol.message.Mixing;
 import anabranch.protocol.message.Outcome;
@@ -14,7 +13,6 @@ import anabranch.protocol.message.RoundOutcome;
 import anabranch.protocol.message.RoundReceipts;
 import anabranch.protocol.message.RoundReport;
 import anabranch.protocol.message.RoundReport.Cohort;
-import anabranch.protocol.message.RoundReport.PlanSummary;
 import anabranch.protocol.message.RoundReport.Timing;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Role;
@@ -50,6 +48,7 @@ final class RoundClosing {
   private final FederationPolicy policy;
   private final CoordinatorState state;
   private final Admission admission;
+  private final RoundReporter reporter;
 
   RoundClosing(
       ModelManifest manifest,
@@ -60,6 +59,7 @@ final class RoundClosing {
     this.policy = policy;
     this.state = state;
     this.admission = admission;
+    this.reporter = new RoundReporter(policy, state);
   }
 
   /**
@@ -193,10 +193,7 @@ final class RoundClosing {
               }
             });
     round.awaited().forEach(client -> receipts.add(new Receipt(client, Outcome.AWAITED)));
-    round.refused().stream()
-        .filter(client -> !round.submissions().containsKey(client))
-        .forEach(client -> receipts.add(new Receipt(client, Outcome.REJECTED)));
-    receipts.sort(Comparator.comparing(Receipt::clientId));
+    addRefused(round, receipts);
     List<Integer> awaited = List.of();
     Contributions contributions =
         success
@@ -232,17 +229,15 @@ final class RoundClosing {
       expired.forEach(receipt -> letPass(receipt.clientId(), true));
     }
     earlier.addAll(expired);
-    state.closed.add(plan.planId(), plan.round(), byQuota);
-    state.lastPlanId = plan.planId();
     state.lastRoundMillis = now - round.openedAt();
-    state.open = null;
+    forgetOpen(byQuota);
     String clipped =
         tooLarge == 0
             ? ""
             : "%d of %d updates scaled down by aggregation.clipping: too large beside the others"
                 .formatted(tooLarge, completed);
     RoundReport report =
-        report(
+        reporter.report(
             round,
             outcome,
             Notes.join(clipped, unopened, gap, alarms(contributions)),
@@ -256,12 +251,60 @@ final class RoundClosing {
         awaited);
   }
 
+  /** Closes an evaluation round. Who still answers an earlier plan is awaited as before. */
+  Closed closeEvaluation(long now) {
+    admission.judgeAllEarly(now);
+    OpenRound round = state.open;
+    Plan plan = round.plan();
+    boolean byQuota = state.isRoundDue(policy);
+    RoundOutcome outcome = outcome(round, round.completed());
+    boolean success = outcome == RoundOutcome.EVALUATED;
+    reckonWithSilence(round, byQuota);
+    EvaluationRounds.boundWeights(round.complete(), policy.round().maxWeightRatio());
+    List<Receipt> receipts = new ArrayList<>();
+    round
+        .submissions()
+        .forEach((client, answer) -> receipts.add(new Receipt(client, end(answer, success))));
+    addRefused(round, receipts);
+    Contributions contributions = Contributions.NONE;
+    if (success) {
+      contributions =
+          Contributions.of(round.submissions(), plan, manifest, /* similarity= */ false);
+      keepIfBest(plan, contributions, now);
+      state.newestMetrics = new TreeMap<>(state.newestMetrics);
+      state.newestMetrics.putAll(contributions.metrics());
+    }
+    state.control.evaluated(state.modelVersion);
+    forgetOpen(byQuota);
+    String note = success && contributions.metrics().isEmpty() ? "no client holds out samples" : "";
+    return new Closed(
+        new RoundReceipts(plan.planId(), plan.round(), outcome, receipts, List.of(), false),
+        reporter.report(round, outcome, note, contributions, null, now),
+        List.of());
+  }
+
+  /** Completes the receipts of a round, and sorts them. */
+  private static void addRefused(OpenRound round, List<Receipt> receipts) {
+    round.refused().stream()
+        .filter(client -> !round.submissions().containsKey(client))
+        .forEach(client -> receipts.add(new Receipt(client, Outcome.REJECTED)));
+    receipts.sort(Comparator.comparing(Receipt::clientId));
+  }
+
+  private void forgetOpen(boolean byQuota) {
+    Plan plan = state.open.plan();
+    state.closed.add(plan.planId(), plan.round(), byQuota);
+    state.lastPlanId = plan.planId();
+    state.open = null;
+  }
+
   /**
    * Before the step: clients have measured the version that they got, and only the last stage's
-   * network is the model.
+   * network is the model. Rounds of the two kinds ask other clients, so one kind judges.
    */
   private void keepIfBest(Plan plan, Contributions contributions, long now) {
-    if (plan.assignment().stage() == policy.schedule().stages(manifest).size()) {
+    if (plan.assignment().stage() == policy.schedule().stages(manifest).size()
+        && plan.evaluates() == policy.round().evaluation().isRegular()) {
       OptionalInt slot =
           state.control.measured(
               policy.round().stop(), state.modelVersion, contributions.metrics());
@@ -377,10 +420,7 @@ final class RoundClosing {
     admission.judgeAllEarly(now);
     state.open.submissions().values().forEach(submission -> end(submission, false));
     state.open.segments().stream().forEach(state.orders::discard);
-    Plan plan = state.open.plan();
-    state.closed.add(plan.planId(), plan.round(), false);
-    state.lastPlanId = plan.planId();
-    state.open = null;
+    forgetOpen(false);
     state.comparison = null;
     expireAllEarlier();
   }
@@ -393,8 +433,8 @@ final class RoundClosing {
   }
 
   private RoundOutcome outcome(OpenRound round, int completed) {
-    if (completed >= policy.round().quorum()) {
-      return RoundOutcome.COMPLETED;
+    if (completed >= round.quorum(policy.round())) {
+      return round.plan().evaluates() ? RoundOutcome.EVALUATED : RoundOutcome.COMPLETED;
     }
     return round.submissions().isEmpty() && !round.refused().isEmpty()
         ? RoundOutcome.ALL_REJECTED
@@ -442,35 +482,6 @@ final class RoundClosing {
     return List.copyOf(published);
   }
 
-  private RoundReport report(
-      OpenRound round,
-      RoundOutcome outcome,
-      String note,
-      Contributions contributions,
-      Mixing mixing,
-      long now) {
-    Plan plan = round.plan();
-    return report(
-        plan.round(),
-        plan.assignment().stage(),
-        outcome,
-        Notes.join(round.note(), note, contributions.note()),
-        plan,
-        new Cohort(
-            round.eligible(),
-            policy.round().quorum(),
-            CohortLimits.reportable(round.cohort()),
-            state.earlier.clients()),
-        new Timing(
-            Instant.ofEpochMilli(round.openedAt()),
-            ifKnown(round.visibleAt()),
-            ifKnown(round.firstUpdateAt()),
-            Instant.ofEpochMilli(now),
-            null),
-        contributions,
-        mixing);
-  }
-
   /**
    * The report of a round that never opened a plan, or whose plan came to nothing.
    *
@@ -480,7 +491,7 @@ final class RoundClosing {
       RoundOutcome outcome, Plan plan, int eligible, String note, long openedAt, long now) {
     List<EarlierReceipt> earlier = expireEarlier(policy.round().trigger().mostStaleness());
     RoundReport report =
-        report(
+        reporter.report(
             state.round,
             state.stages.current(),
             outcome,
@@ -499,55 +510,5 @@ final class RoundClosing {
         new RoundReceipts(planId, state.round, outcome, List.of(), earlier, false),
         report,
         List.of());
-  }
-
-  private RoundReport report(
-      long round,
-      int stage,
-      RoundOutcome outcome,
-      String note,
-      Plan plan,
-      Cohort cohort,
-      Timing timing,
-      Contributions contributions,
-      Mixing mixing) {
-    return new RoundReport(
-        policy.federation(),
-        state.incarnation,
-        round,
-        stage,
-        outcome,
-        state.modelVersion,
-        note,
-        PlanSummary.of(plan),
-        cohort,
-        timing,
-        new RoundReport.Traffic(
-            takeRecordBytes(), contributions.payloadBytes(), contributions.denseBytes()),
-        contributions.metrics(),
-        contributions.each(),
-        mixing,
-        null,
-        null,
-        state.releases.epsilon(policy.training()),
-        takeLedger(),
-        state.reported);
-  }
-
-  private static Instant ifKnown(long millis) {
-    return millis == 0 ? null : Instant.ofEpochMilli(millis);
-  }
-
-  private Ledger takeLedger() {
-    Ledger total = state.ledger.toLedger();
-    Ledger sinceLast = total.minus(state.reported);
-    state.reported = total;
-    return sinceLast;
-  }
-
-  private long takeRecordBytes() {
-    long sinceLast = state.traffic.recordBytes - state.traffic.reportedRecordBytes;
-    state.traffic.reportedRecordBytes = state.traffic.recordBytes;
-    return sinceLast;
   }
 }

@@ -22,6 +22,7 @@ import java.time.Duration;
  * @param duplicate what happens to a duplicate record
  * @param retry what follows a failed round
  * @param stop what else ends the run
+ * @param evaluation when a round measures the model instead
  */
 public record RoundPolicy(
     RoundTrigger trigger,
@@ -36,7 +37,8 @@ public record RoundPolicy(
     DiscardReporting surplus,
     DiscardReporting duplicate,
     RetryPolicy retry,
-    StopPolicy stop)
+    StopPolicy stop,
+    EvaluationPolicy evaluation)
     implements Serializable {
 
   /** What happens to a sound record that is not used. */

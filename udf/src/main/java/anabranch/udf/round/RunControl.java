@@ -36,12 +36,22 @@ final class RunControl {
   private long noBetter;
   private int bestSlot;
 
+  /** Whether an operator waits for an evaluation round. */
+  boolean evaluationWanted;
+
+  /** The newest version that has had its evaluation round, or needs none. */
+  long evaluatedVersion;
+
+  /** The newest version that was held against the best. */
+  private long judgedVersion = -1;
+
   /** To a command, for the announcement that is being drafted. */
   String answer = "";
 
   /** An incarnation begins behind this announcement. */
   void inherit(Announcement head) {
     since = head.sequence();
+    evaluatedVersion = head.plan() != null && head.plan().evaluates() ? -1 : head.modelVersion();
     paused = head.stateReason().endsWith(PAUSED);
     finished = head.stateReason().endsWith(FINISHED);
   }
@@ -59,6 +69,7 @@ final class RunControl {
     switch (command.action()) {
       case PAUSE -> paused = true;
       case FINISH -> finished = true;
+      case EVALUATE -> {}
       case RESUME -> {
         paused = false;
         finished = false;
@@ -83,6 +94,11 @@ final class RunControl {
     return limit(policy) > 0 && modelVersion >= limit(policy);
   }
 
+  void evaluated(long modelVersion) {
+    evaluatedVersion = modelVersion;
+    evaluationWanted = false;
+  }
+
   void roundBegins(long now) {
     beganAt = beganAt == 0 ? now : beganAt;
   }
@@ -92,10 +108,13 @@ final class RunControl {
    * it is the best.
    */
   OptionalInt measured(StopPolicy stop, long modelVersion, Map<String, Double> metrics) {
-    if (stop.metric() == null || !metrics.containsKey(stop.metric())) {
+    if (stop.metric() == null
+        || !metrics.containsKey(stop.metric())
+        || modelVersion == judgedVersion) {
       return OptionalInt.empty();
     }
     double merit = stop.merit(metrics.get(stop.metric()));
+    judgedVersion = modelVersion;
     noBetter++;
     if (metric.equals(stop.metric()) && merit <= bestMerit) {
       return OptionalInt.empty();
@@ -142,6 +161,9 @@ final class RunControl {
     out.writeLong(bestVersion);
     out.writeLong(noBetter);
     out.writeInt(bestSlot);
+    out.writeBoolean(evaluationWanted);
+    out.writeLong(evaluatedVersion);
+    out.writeLong(judgedVersion);
   }
 
   void read(DataInput in) throws IOException {
@@ -156,5 +178,8 @@ final class RunControl {
     bestVersion = in.readLong();
     noBetter = in.readLong();
     bestSlot = in.readInt();
+    evaluationWanted = in.readBoolean();
+    evaluatedVersion = in.readLong();
+    judgedVersion = in.readLong();
   }
 }

@@ -103,9 +103,12 @@ public final class ModelLoad {
     lacking.set(0, manifest.segments().size());
   }
 
-  /** The newest announcement with a plan, or null. */
+  /** The newest announcement with a plan that trains, or null. */
   public Announcement newestWithPlan() {
-    return candidates.stream().filter(a -> a.plan() != null).findFirst().orElse(null);
+    return candidates.stream()
+        .filter(a -> a.plan() != null && !a.plan().evaluates())
+        .findFirst()
+        .orElse(null);
   }
 
   /**

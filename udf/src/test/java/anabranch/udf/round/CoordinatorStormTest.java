@@ -38,6 +38,10 @@ class CoordinatorStormTest {
                     Stream.of(
                         named("synchronous", order, settings(order)),
                         named(
+                            "evaluated",
+                            order,
+                            settings(order).trigger(new SemiSynchronous(3)).evaluation(2, 3)),
+                        named(
                             "semi-synchronous",
                             order,
                             settings(order).trigger(new SemiSynchronous(3)))));

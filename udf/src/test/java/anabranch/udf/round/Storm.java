@@ -105,7 +105,7 @@ final class Storm {
     // Now and then a replay; and some clients take as long as several rounds.
     int back = dice == 0 ? plans.size() : dice < 4 ? Math.min(5, plans.size()) : 1;
     Plan plan = plans.get(plans.size() - 1 - random.nextInt(back));
-    int[] all = UpdateBuilder.segmentsOf(plan);
+    int[] all = plan.evaluates() ? new int[] {0} : UpdateBuilder.segmentsOf(plan);
     UpdateBuilder update =
         UpdateBuilder.answer(client(), plan)
             .samples(1 + random.nextInt(60))

@@ -11,6 +11,7 @@ import anabranch.udf.aggregation.rule.WeightedMean;
 import anabranch.udf.privacy.PrivacyPolicy;
 import anabranch.udf.round.AggregationPolicy;
 import anabranch.udf.round.CohortPolicy;
+import anabranch.udf.round.EvaluationPolicy;
 import anabranch.udf.round.FederationPolicy;
 import anabranch.udf.round.RetryPolicy;
 import anabranch.udf.round.RoundPolicy;
@@ -49,6 +50,8 @@ public final class PolicyBuilder {
 
   public static final Duration DEADLINE = Duration.ofMinutes(1);
 
+  private StopPolicy stop = StopPolicy.NONE;
+  private EvaluationPolicy evaluation = new EvaluationPolicy(0, 100);
   private long seed = 1;
   private RoundTrigger trigger = new Synchronous();
   private ClientSampling sampling = new Uniform();
@@ -85,6 +88,16 @@ public final class PolicyBuilder {
 
   public static PolicyBuilder policy() {
     return new PolicyBuilder();
+  }
+
+  public PolicyBuilder evaluation(long every, int size) {
+    evaluation = new EvaluationPolicy(every, size);
+    return this;
+  }
+
+  public PolicyBuilder stop(StopPolicy value) {
+    stop = value;
+    return this;
   }
 
   public PolicyBuilder seed(long value) {
@@ -293,7 +306,8 @@ public final class PolicyBuilder {
             unused,
             unused,
             retry,
-            StopPolicy.NONE),
+            stop,
+            evaluation),
         schedule,
         curriculum,
         new AggregationPolicy(rule, optimizer, clipping, selection),

@@ -1,0 +1,57 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a site would have without the others."""
+from __future__ import annotations
+
+from anabranch.ask import global_random, read, set_global_random, write
+from anabranch.console import Console
+from anabranch.model import Array
+from anabranch.score import Score
+from anabranch.state import State
+from anabranch.training import Training
+
+
+class Alone:
+    """A second model, trained as often as the client was part of a round, on its samples alone."""
+
+    def __init__(self, training: Training, initial: dict[str, Array], kept: State, console: Console) -> None:
+        self._training, self._kept, self._console = training, kept, console
+        self._file = kept.folder / "alone"
+        self._newest: Score | None
+        self._best: Score | None
+        self._rounds, self._weights, self._newest, self._best = read(self._file) or (0, initial, None, None)
+
+    def metrics(self) -> dict[str, float]:
+        """Its score now, as `aloneAuc` or the like. A restart goes on from here."""
+        if self._rounds < self._kept.rounds:
+            self._catch_up()
+            write(self._file, (self._rounds, self._weights, self._newest, self._best))
+        measured = self._newest.metrics() if self._newest else {}
+        return {name.replace("heldOut", "alone"): value for name, value in measured.items()
+                if name != "heldOutSamples"}
+
+    def best(self) -> Score | None:
+        """Its best score after any round; None if a person has not waited for it."""
+        if self._rounds < self._kept.rounds:
+            self._console.say(f"training alone, {self._kept.rounds - self._rounds} times, to compare")
+        try:
+            self._catch_up()
+            return self._best
+        except KeyboardInterrupt:
+            self._console.say("the comparison was broken off")
+            return None
+
+    def _catch_up(self) -> None:
+        training, model = self._training, self._training.model
+        together, random = model.read(), global_random()
+        try:
+            model.write(self._weights)
+            for round_ in range(self._rounds + 1, self._kept.rounds + 1):
+                self._console.progress("training alone", round_ - 1, self._kept.rounds)
+                training.fit(0, round_, frozenset(together), None, self._kept.task_folder(f"alone {round_}"))
+                self._newest = training.score()
+                if self._best is None or self._newest.value > self._best.value:
+                    self._best = self._newest
+            self._rounds, self._weights = self._kept.rounds, model.read()
+        finally:
+            model.write(together)
+            set_global_random(random)

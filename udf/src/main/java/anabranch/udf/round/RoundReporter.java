@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.udf.round;
+
+import anabranch.protocol.message.Ledger;
+import anabranch.protocol.message.Mixing;
+import anabranch.protocol.message.Plan;
+import anabranch.protocol.message.RoundOutcome;
+import anabranch.protocol.message.RoundReport;
+import anabranch.protocol.message.RoundReport.Cohort;
+import anabranch.protocol.message.RoundReport.PlanSummary;
+import anabranch.protocol.message.RoundReport.Timing;
+import java.time.Instant;
+
+/** Writes reports of rounds; each has the records and bytes since the one before. */
+record RoundReporter(FederationPolicy policy, CoordinatorState state) {
+
+  RoundReport report(
+      OpenRound round,
+      RoundOutcome outcome,
+      String note,
+      Contributions contributions,
+      Mixing mixing,
+      long now) {
+    Plan plan = round.plan();
+    return report(
+        plan.round(),
+        plan.assignment().stage(),
+        outcome,
+        Notes.join(round.note(), note, contributions.note()),
+        plan,
+        new Cohort(
+            round.eligible(),
+            round.quorum(policy.round()),
+            CohortLimits.reportable(round.cohort()),
+            state.earlier.clients()),
+        new Timing(
+            Instant.ofEpochMilli(round.openedAt()),
+            ifKnown(round.visibleAt()),
+            ifKnown(round.firstUpdateAt()),
+            Instant.ofEpochMilli(now),
+            null),
+        contributions,
+        mixing);
+  }
+
+  RoundReport report(
+      long round,
+      int stage,
+      RoundOutcome outcome,
+      String note,
+      Plan plan,
+      Cohort cohort,
+      Timing timing,
+      Contributions contributions,
+      Mixing mixing) {
+    return new RoundReport(
+        policy.federation(),
+        state.incarnation,
+        round,
+        stage,
+        outcome,
+        state.modelVersion,
+        note,
+        PlanSummary.of(plan),
+        cohort,
+        timing,
+        new RoundReport.Traffic(
+            takeRecordBytes(), contributions.payloadBytes(), contributions.denseBytes()),
+        contributions.metrics(),
+        contributions.each(),
+        mixing,
+        null,
+        null,
+        state.releases.epsilon(policy.training()),
+        takeLedger(),
+        state.reported);
+  }
+
+  private static Instant ifKnown(long millis) {
+    return millis == 0 ? null : Instant.ofEpochMilli(millis);
+  }
+
+  private Ledger takeLedger() {
+    Ledger total = state.ledger.toLedger();
+    Ledger sinceLast = total.minus(state.reported);
+    state.reported = total;
+    return sinceLast;
+  }
+
+  private long takeRecordBytes() {
+    long sinceLast = state.traffic.recordBytes - state.traffic.reportedRecordBytes;
+    state.traffic.reportedRecordBytes = state.traffic.recordBytes;
+    return sinceLast;
+  }
+}
