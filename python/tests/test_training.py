@@ -6,6 +6,7 @@ import unittest
 
 import numpy as np
 
+from anabranch.alone import Alone
 from anabranch.console import Console
 from anabranch.join import TRIAL
 from anabranch.model import model_of
@@ -32,6 +33,24 @@ class TrainingTest(unittest.TestCase):
                 self.assertEqual((measured["loss"], model["w"].tolist()), (0.5, [1, 1]))
             state.close()
         self.assertEqual(calls, [0, 0, 1])
+
+    def test_training_alone_keeps_up_with_the_rounds_through_restarts_and_leaves_the_model_as_it_is(self):
+        calls = []
+
+        def fit(model, ask):
+            calls.append(ask.seed)
+            model["w"] += 1
+
+        with tempfile.TemporaryDirectory() as folder:
+            state = State(pathlib.Path(folder), "f", "anna")
+            state.asked, model = TRIAL, {"w": np.full(1, 50.0)}
+            training = Training(model_of(model), fit, lambda m: -abs(m["w"][0] - 2), state, "f",
+                                Console(True))
+            for state.rounds, score in (1, -1), (1, -1), (4, -2):
+                alone = Alone(training, {"w": np.zeros(1)}, state, Console(True))
+                self.assertEqual(alone.metrics(), {"aloneScore": score})
+            state.close()
+        self.assertEqual((alone.best().value, calls, model["w"][0]), (0, [1, 2, 3, 4], 50))
 
 
 if __name__ == "__main__":

@@ -16,9 +16,8 @@ class Alone:
     def __init__(self, training: Training, initial: dict[str, Array], kept: State, console: Console) -> None:
         self._training, self._kept, self._console = training, kept, console
         self._file = kept.folder / "alone"
-        self._newest: Score | None
-        self._best: Score | None
-        self._rounds, self._weights, self._newest, self._best = read(self._file) or (0, initial, None, None)
+        found: tuple[int, dict[str, Array], Score | None, Score | None] | None = read(self._file)
+        self._rounds, self._weights, self._newest, self._best = found or (0, initial, None, None)
 
     def metrics(self) -> dict[str, float]:
         """Its score now, as `aloneAuc` or the like. A restart goes on from here."""

@@ -238,6 +238,10 @@ class Auditor:
         mean = transform.inverse(np.sign(acc).astype(np.float64) if votes
                                  else np.ldexp(acc.astype(np.float64), q) / np.maximum(omega, 1))
         buffer, mixing = segment["role"] == "BUFFER", report["mixing"]
+        share = sum(weight for weight, _, _ in sent) / sum(c["weight"] for c in report["contributions"])
+        if mixing["damped"] and share < 1:
+            root = np.sqrt(share)
+            mixing = {**mixing, "reach": root * mixing["reach"], "kept": 1 - root * (1 - mixing["kept"])}
         mean = mean * (1.0 - mixing["kept"] if buffer else mixing["reach"])
         if one["reference"] != "DELTA":
             mean = mean + mixing["kept"] * old.astype(np.float64)

@@ -120,7 +120,10 @@ class Client:
 
     def _is_over(self) -> bool:
         assert self.newest
-        return self.receipts_left == 0 or self.newest["state"] == "FINISHED"
+        # Who leaves after so many rounds still measures what has come of the last.
+        evaluates = (self._open and not self._open["plan"]["assignment"]["trainBlocks"]
+                     or self.state.pending and self.state.pending.evaluates)
+        return self.receipts_left == 0 and not evaluates or self.newest["state"] == "FINISHED"
 
     def _require_model(self) -> None:
         raise AnabranchError(

@@ -81,7 +81,7 @@ final class Envelope {
         new ValidateUpdatesFunction(
             MANIFEST,
             BOUNDS,
-            new AggregationPolicy(rule, new Sgd(1), new Unclipped(), new Everybody()),
+            new AggregationPolicy(rule, new Sgd(1), new Unclipped(), new Everybody(), false),
             Transformation.NONE,
             true,
             () -> payloads,

@@ -96,7 +96,7 @@ class ChangedKeysITCase {
       }
       clients.forEach(Participant::start);
       await(federation, news -> news.plan() != null);
-      savepoint = federation.stopWithSavepoint();
+      stop(federation);
     }
   }
 
@@ -141,11 +141,27 @@ class ChangedKeysITCase {
       federation.submit(JobStart.PLAIN.from(savepoint));
       allowed.set(expected);
       await(federation, news -> news.modelVersion() > version && news.plan() != null);
-      savepoint = federation.stopWithSavepoint();
+      stop(federation);
     }
     assertThat(List.of(newest.receipts().round(), newest.modelVersion()))
         .containsExactly(expected, version + 1);
     assertThat(newest.incarnation()).isEqualTo(1);
+  }
+
+  /**
+   * Flink gives up a savepoint that meets the end of a source: those of versions and of changes
+   * have one.
+   */
+  private void stop(LocalFederation federation) throws Exception {
+    Await.until(
+        "the model is read",
+        PATIENCE,
+        () ->
+            federation.execution().getAllVertices().values().stream()
+                    .filter(vertex -> vertex.getAggregateState().isTerminal())
+                    .count()
+                >= 2);
+    savepoint = federation.stopWithSavepoint();
   }
 
   private static LocalFederation.Builder of(List<String> keys, String... more) throws Exception {

@@ -124,7 +124,7 @@ public record RemoteControl(KafkaConnection connection, Topics topics) {
           }
         }
       }
-      throw new IllegalStateException("no client was free to be asked: see './anabranch rounds'");
+      throw new IllegalStateException("the evaluation has not ended yet: see './anabranch rounds'");
     }
   }
 

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import anabranch.client.topic.RoundReportReader;
 import anabranch.kafka.broker.LocalBroker;
 import anabranch.local.LocalFederation;
+import anabranch.protocol.message.Contribution;
 import anabranch.protocol.message.RoundReport;
 import anabranch.quickstart.PythonEnvironment.Ended;
 import anabranch.training.model.Architecture;
@@ -41,6 +42,7 @@ class FlowerClientITCase {
                 "federation=flower",
                 "checkpoint.interval=300ms",
                 "round.limit=" + ROUNDS,
+                "evaluation.every=" + ROUNDS,
                 "round.deadline=10min",
                 "training.epochs=5",
                 "training.learning-rate=0.05",
@@ -59,7 +61,12 @@ class FlowerClientITCase {
       }
       try (RoundReportReader reports =
           new RoundReportReader(federation.connection(), federation.config().topics())) {
-        List<RoundReport> rounds = reports.newest(ROUNDS);
+        List<RoundReport> all = reports.newest(ROUNDS + 1);
+        assertThat(all.get(ROUNDS).contributions())
+            .as("the evaluation")
+            .extracting(Contribution::weight)
+            .containsExactly(200L);
+        List<RoundReport> rounds = all.subList(0, ROUNDS);
         assertThat(rounds)
             .flatExtracting(RoundReport::contributions)
             .allSatisfy(anna -> assertThat(anna.weight()).isEqualTo(60))

@@ -193,6 +193,21 @@ class PythonClientITCase {
     assertThat(audit("spans").output()).contains("2 of 2 checked rounds");
   }
 
+  @Test
+  void dampedBlocksAreTheAuditorsToo() throws Exception {
+    ModelDefinition model = Architecture.MLP.define(Map.of());
+    memory = "33000kb";
+
+    assertThat(
+            play(
+                "damped",
+                ring -> SpanCosts.manifest(model, ring),
+                model,
+                "aggregation.damping=true"))
+        .allMatch(report -> report.mixing().damped());
+    assertThat(audit("damped").output()).contains("2 of 2 checked rounds");
+  }
+
   /** Each of the three makes a version, of weights that are older than the model. */
   @Test
   void weightsThatAreMixedInOneAfterTheOtherMakeTheAuditorsModel() throws Exception {

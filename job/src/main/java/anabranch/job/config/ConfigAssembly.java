@@ -59,7 +59,8 @@ final class ConfigAssembly {
             values.get(RoundKeys.AGGREGATION_RULE),
             values.get(RoundKeys.AGGREGATION_OPTIMIZER),
             values.get(RoundKeys.AGGREGATION_CLIPPING),
-            values.get(RoundKeys.AGGREGATION_SELECTION)),
+            values.get(RoundKeys.AGGREGATION_SELECTION),
+            values.get(RoundKeys.AGGREGATION_DAMPING)),
         training(),
         EncodingChoice.of(values),
         new DownlinkConfig(
@@ -144,7 +145,9 @@ final class ConfigAssembly {
             values.get(RoundKeys.STOP_TARGET).orElse(null),
             values.get(RoundKeys.STOP_PATIENCE)),
         new EvaluationPolicy(
-            values.get(RoundKeys.EVALUATION_EVERY), whole(RoundKeys.EVALUATION_SIZE)));
+            values.get(RoundKeys.EVALUATION_EVERY),
+            whole(RoundKeys.EVALUATION_SIZE),
+            values.get(RoundKeys.EVALUATION_DEADLINE)));
   }
 
   private TrainingSettings training() {

@@ -124,7 +124,12 @@ final class ConfigValues {
     }
     if (report) {
       String found = entry.text() == null ? "nothing" : "'%s'".formatted(entry.text());
-      errors.add(entry, "found %s, allowed is %s".formatted(found, key.type().allowed()));
+      String hint =
+          Optional.ofNullable(entry.text())
+              .flatMap(key.type()::nearest)
+              .map("; the nearest is %s"::formatted)
+              .orElse("");
+      errors.add(entry, "found %s, allowed is %s%s".formatted(found, key.type().allowed(), hint));
     }
     return null;
   }

@@ -126,7 +126,7 @@ final class RoundKeys {
           "0",
           "rounds",
           "After so many completed rounds, and after the last, clients [measure the model](operations.md#evaluate)"
-              + " without training it; `stop.metric` then goes by these rounds alone. 0 is never.");
+              + " without training it. 0 is never.");
 
   static final ConfigKey<Long> EVALUATION_SIZE =
       TABLE.key(
@@ -135,6 +135,13 @@ final class RoundKeys {
           "100",
           "clients",
           "An evaluation round asks so many, or all if there are fewer.");
+
+  static final ConfigKey<Duration> EVALUATION_DEADLINE =
+      TABLE.sameAs(
+          ROUND_DEADLINE,
+          "evaluation.deadline",
+          "",
+          "Time that they have: so long can one of them hold up the training.");
 
   static final ConfigKey<Long> ROUND_MAX_SAMPLES =
       TABLE.key(
@@ -254,6 +261,14 @@ final class RoundKeys {
           "all",
           "Which updates of a round count; see [aggregation.md](aggregation.md). Any but `all` needs"
               + " ND4J in the cluster's `lib/`.");
+
+  static final ConfigKey<Boolean> AGGREGATION_DAMPING =
+      TABLE.key(
+          "aggregation.damping",
+          new Toggle(),
+          "false",
+          "Whether a block that only some of a round have trained moves by their mean times the root of their"
+              + " share of its weight; see [memory.md](memory.md#damping).");
 
   static final ConfigKey<Double> AVERAGE_DECAY =
       TABLE.key(

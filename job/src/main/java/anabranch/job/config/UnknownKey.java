@@ -51,7 +51,7 @@ final class UnknownKey {
   }
 
   /** Levenshtein distance: insertions, deletions and replacements that turn one into the other. */
-  private static int distance(String from, String to) {
+  static int distance(String from, String to) {
     int[] row = new int[to.length() + 1];
     for (int j = 0; j <= to.length(); j++) {
       row[j] = j;

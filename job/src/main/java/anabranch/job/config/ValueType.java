@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.job.config;
 
+import anabranch.job.encoding.EncodingPreset;
 import anabranch.job.encoding.EncodingPresets;
 import anabranch.protocol.codec.EncodingSettings;
 import anabranch.udf.choice.Choices;
 import java.time.Duration;
 import java.util.Arrays;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -31,6 +33,11 @@ sealed interface ValueType<T> {
 
   /** What is allowed, to follow the words "allowed is". */
   String allowed();
+
+  /** What a text that is not allowed may have meant, where names are many. */
+  default Optional<String> nearest(String text) {
+    return Optional.empty();
+  }
 
   /** A whole number, both ends included. */
   record WholeNumber(long low, long high) implements ValueType<Long> {
@@ -253,6 +260,18 @@ sealed interface ValueType<T> {
     public String allowed() {
       return EncodingPresets.signatures();
     }
+
+    @Override
+    public Optional<String> nearest(String text) {
+      String name = text.replaceFirst("\\(.*", "").strip();
+      return EncodingPresets.all().stream()
+          .min(Comparator.comparingInt(preset -> UnknownKey.distance(name, preset.name())))
+          .filter(
+              preset ->
+                  !preset.name().equals(name)
+                      && 2 * UnknownKey.distance(name, preset.name()) <= name.length())
+          .map(EncodingPreset::signature);
+    }
   }
 
   /**
@@ -290,6 +309,11 @@ sealed interface ValueType<T> {
     @Override
     public String allowed() {
       return "%s or %s".formatted(word, type.allowed());
+    }
+
+    @Override
+    public Optional<String> nearest(String text) {
+      return type.nearest(text);
     }
   }
 

@@ -73,14 +73,19 @@ public record AdvertisedBrokers(String clusterId, int controllerId, List<BrokerC
                 /* throttleTimeSensor= */ null,
                 /* clientTelemetrySender= */ null)) {
       metadata.bootstrap(ClientUtils.parseAndValidateAddresses(config));
-      long deadline = System.nanoTime() + PATIENCE.toNanos();
+      String timeout = AdminClientConfig.DEFAULT_API_TIMEOUT_MS_CONFIG;
+      Duration patience =
+          clientProperties.containsKey(timeout)
+              ? Duration.ofMillis(config.getInt(timeout))
+              : PATIENCE;
+      long deadline = System.nanoTime() + patience.toNanos();
       while (metadata.fetch().isBootstrapConfigured()) {
         if (System.nanoTime() > deadline) {
           throw new KafkaException(
               "no Kafka broker answers at %s within %d s"
                   .formatted(
                       clientProperties.get(AdminClientConfig.BOOTSTRAP_SERVERS_CONFIG),
-                      PATIENCE.toSeconds()));
+                      patience.toSeconds()));
         }
         client.poll(POLL_MILLIS, System.currentTimeMillis());
         metadata.maybeThrowAnyException();

@@ -77,7 +77,7 @@ class JsonRecordsTest {
             "traffic":{"recordBytes":600,"payloadBytes":500,"denseBytes":2000},\
             "metrics":{"heldOutAccuracy":0.75,"loss":0.5},\
             "contributions":[{"clientId":"anna","planId":"-8123456789012345676","staleness":3,"weight":600,"scale":0.5,"bufferScale":1.0,"trainedBlocks":[],"payloadBytes":500,"metrics":{"loss":0.5}}],\
-            "mixing":{"reach":1.25,"kept":0.0,"recalled":0.0},\
+            "mixing":{"reach":1.25,"kept":0.0,"recalled":0.0,"damped":false},\
             "deltaNorm":1.5,\
             "movement":{"effectiveMovement":0.5,"change":null,"settled":true},"epsilon":null,\
             "ledger":{"received":9,"folded":1,"late":2,"surplus":1,"duplicate":1,"rejected":1,\

@@ -40,6 +40,11 @@ public record Device(long memoryBytes, double processorShare) {
       }
 
       @Override
+      public TrainingResult evaluate(TrainingTask task) throws InterruptedException {
+        return trainer.evaluate(task);
+      }
+
+      @Override
       public OptionalLong expectedMemory(ModelManifest manifest, Plan plan) {
         return trainer.expectedMemory(manifest, plan);
       }

@@ -16,9 +16,14 @@ import java.io.Serializable;
  * @param optimizer how the result moves the model
  * @param clipping how much one update may change
  * @param selection which updates count
+ * @param damping whether a block moves less where only some have trained it
  */
 public record AggregationPolicy(
-    AggregationRule rule, ServerOptimizer optimizer, Clipping clipping, Selection selection)
+    AggregationRule rule,
+    ServerOptimizer optimizer,
+    Clipping clipping,
+    Selection selection,
+    boolean damping)
     implements Serializable {
 
   /**

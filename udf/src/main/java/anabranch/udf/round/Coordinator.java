@@ -389,7 +389,9 @@ public final class Coordinator {
   }
 
   private long deadline() {
-    return policy.round().deadline().toMillis();
+    return state.open == null
+        ? policy.round().deadline().toMillis()
+        : state.open.plan().durationMillis();
   }
 
   private void reckonWithDeparture(String clientId, long now) {

@@ -4,10 +4,12 @@ package anabranch.udf.round;
 import anabranch.protocol.codec.SplitMix64;
 import anabranch.protocol.message.Assignment;
 import anabranch.protocol.message.ClientCheckIn;
+import anabranch.protocol.message.Draw;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.model.ModelManifest;
-import anabranch.udf.round.sampling.Uniform;
 import java.util.List;
+import java.util.Map;
+import java.util.stream.Stream;
 
 /**
  * Opens rounds in which clients measure the newest version on samples that they hold out. Such a
@@ -24,9 +26,13 @@ record EvaluationRounds(
     if (policy.training().noise() != null) {
       return "no noise covers what clients measure";
     }
-    if (state.phase != CoordinatorState.Phase.LOADING
-        && state.registry.countEligible(requiredMemoryBytes()) == 0) {
-      return "no client is here who can hold the model";
+    if (state.phase != CoordinatorState.Phase.LOADING) {
+      if (state.round == 0 && lacksClients()) {
+        return "the first clients are still awaited";
+      }
+      if (able().findAny().isEmpty()) {
+        return "no client is here who answers and can hold the model";
+      }
     }
     state.control.evaluationWanted = true;
     return "";
@@ -40,23 +46,23 @@ record EvaluationRounds(
     if (!isDue()) {
       return false;
     }
-    List<ClientCheckIn> free =
-        state.registry.eligible(requiredMemoryBytes()).stream()
-            .filter(client -> !state.registry.silent().isDoubted(client.clientId()))
-            .filter(client -> state.earlier.awaiting(client.clientId()) == null)
-            .toList();
+    List<String> free = able().filter(client -> state.earlier.awaiting(client) == null).toList();
     if (free.isEmpty()) {
-      state.control.evaluated(state.modelVersion);
+      state.control.evaluatedVersion = state.modelVersion;
       return false;
     }
-    // By the federation's seed: the same clients each time, so that versions can be compared.
+    // The same clients each time, as far as they are there, so that versions can be compared.
     List<String> drawn =
-        new Uniform()
-                .draw(
-                    free, Math.min(free.size(), policy.round().evaluation().size()), policy.seed())
-                .stream()
-                .sorted()
-                .toList();
+        free.stream()
+            .map(
+                client ->
+                    Map.entry(Draw.ticket(policy.seed(), Draw.Share.EQUAL, client, 1), client))
+            .sorted(Map.Entry.comparingByKey())
+            .limit(policy.round().evaluation().size())
+            .map(Map.Entry::getValue)
+            .sorted()
+            .toList();
+    state.earlier.all().forEach(OpenRound::evaluationPassed);
     state.round++;
     state.phase = CoordinatorState.Phase.OPEN;
     state.open =
@@ -73,13 +79,26 @@ record EvaluationRounds(
     return true;
   }
 
+  private Stream<String> able() {
+    return state.registry.eligible(requiredMemoryBytes()).stream()
+        .map(ClientCheckIn::clientId)
+        .filter(client -> !state.registry.silent().isDoubted(client));
+  }
+
+  /** Nothing trains then either; a job without state may not have read all check-ins yet. */
+  private boolean lacksClients() {
+    return state.registry.size() < policy.leastClients();
+  }
+
   private boolean isDue() {
+    if (state.control.evaluationWanted) {
+      return policy.training().noise() == null && (state.round > 0 || !lacksClients());
+    }
     EvaluationPolicy evaluation = policy.round().evaluation();
-    return state.control.evaluationWanted
-        || evaluation.isRegular()
-            && state.modelVersion != state.control.evaluatedVersion
-            && (state.modelVersion % evaluation.every() == 0
-                || state.phase == CoordinatorState.Phase.FINISHED);
+    return evaluation.isRegular()
+        && state.modelVersion != state.control.evaluatedVersion
+        && (state.phase == CoordinatorState.Phase.FINISHED
+            || state.modelVersion % evaluation.every() == 0 && !lacksClients());
   }
 
   /** Only the last stage's network is the model. */
@@ -100,7 +119,7 @@ record EvaluationRounds(
         drawn,
         new Assignment(List.of(), manifest.deployedBlocks(), stage(), 0, 0, requiredMemoryBytes()),
         SplitMix64.longAt(policy.seed(), state.round),
-        policy.round().deadline().toMillis(),
+        policy.round().evaluation().deadline().toMillis(),
         policy.training(),
         policy.encoding(),
         List.of(),

@@ -51,6 +51,9 @@ final class OpenRound {
   /** Of those that are complete, how many answer earlier plans. */
   private int joined;
 
+  /** Evaluation rounds since it was closed. */
+  private int evaluations;
+
   private long visibleAt;
   private long firstUpdateAt;
 
@@ -158,6 +161,15 @@ final class OpenRound {
     }
   }
 
+  void evaluationPassed() {
+    evaluations++;
+  }
+
+  /** Rounds from this to a later one, without evaluations: they make no answer older. */
+  long roundsTo(long round) {
+    return round - plan.round() - evaluations;
+  }
+
   /** An outage does not count against the deadline. */
   void delay(long millis) {
     if (visibleAt != 0) {
@@ -165,9 +177,9 @@ final class OpenRound {
     }
   }
 
-  /** Answers without which it fails: an evaluation may have asked fewer than a quorum. */
+  /** Answers without which it fails: of an evaluation, which changes nothing, most will do. */
   int quorum(RoundPolicy policy) {
-    return plan.evaluates() ? Math.min(policy.quorum(), cohort.size()) : policy.quorum();
+    return plan.evaluates() ? Math.min(policy.quorum(), cohort.size() / 2 + 1) : policy.quorum();
   }
 
   /** Segments of the trained blocks. */
@@ -211,6 +223,18 @@ final class OpenRound {
   /** The updates that are complete, in the order of client ids. */
   List<Submission> complete() {
     return submissions.values().stream().filter(Submission::complete).toList();
+  }
+
+  /** Of the weight of the complete updates, what those have that bring a block; 0 to 1. */
+  double shareOf(List<Segment> block) {
+    int[] indices = block.stream().mapToInt(Segment::index).toArray();
+    List<Submission> updates = complete();
+    return (double)
+            updates.stream()
+                .filter(update -> update.overlaps(indices))
+                .mapToLong(Submission::weight)
+                .sum()
+        / updates.stream().mapToLong(Submission::weight).sum();
   }
 
   /** Number of updates that are complete. */
@@ -300,6 +324,7 @@ final class OpenRound {
     out.writeUTF(note);
     out.writeLong(visibleAt);
     out.writeLong(firstUpdateAt);
+    out.writeInt(evaluations);
     writeIds(refused, out);
     writeIds(awaited, out);
     out.writeInt(submissions.size());
@@ -323,6 +348,7 @@ final class OpenRound {
             manifest);
     read.visibleAt = in.readLong();
     read.firstUpdateAt = in.readLong();
+    read.evaluations = in.readInt();
     read.refused.addAll(readIds(in));
     read.awaited.addAll(readIds(in));
     int submissions = in.readInt();

@@ -23,6 +23,7 @@ import anabranch.udf.version.Versions;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.BitSet;
+import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
 import java.util.OptionalInt;
@@ -154,7 +155,7 @@ final class RoundClosing {
     String gap = outcome == RoundOutcome.COMPLETED ? state.epoch.close(round) : "";
     outcome = gap.isEmpty() ? outcome : RoundOutcome.ABANDONED;
     boolean success = outcome == RoundOutcome.COMPLETED;
-    Mixing mixing = success ? mix(round) : null;
+    Mixing mixing = success ? mix(round).withDamping(policy.aggregation().damping()) : null;
     int tooLarge = success ? admission.settle(round.complete()) : 0;
     state.admitted = new TreeMap<>();
     List<Receipt> receipts = new ArrayList<>();
@@ -299,12 +300,22 @@ final class RoundClosing {
   }
 
   /**
-   * Before the step: clients have measured the version that they got, and only the last stage's
-   * network is the model. Rounds of the two kinds ask other clients, so one kind judges.
+   * Whether what clients have measured in a round says which version is the best. Only the last
+   * stage's network is the model, once it has been trained. Evaluations ask other clients than
+   * rounds that train, so one kind judges; where some are always at work they ask too few.
    */
+  private boolean judges(Plan plan) {
+    if (policy.round().evaluation().isRegular() && policy.round().trigger().mostStaleness() == 0) {
+      return plan.evaluates()
+          && state.blocks.get(Collections.max(manifest.deployedBlocks())).version() > 0;
+    }
+    return !plan.evaluates()
+        && plan.assignment().stage() == policy.schedule().stages(manifest).size();
+  }
+
+  /** Before the step: clients have measured the version that they got. */
   private void keepIfBest(Plan plan, Contributions contributions, long now) {
-    if (plan.assignment().stage() == policy.schedule().stages(manifest).size()
-        && plan.evaluates() == policy.round().evaluation().isRegular()) {
+    if (judges(plan)) {
       OptionalInt slot =
           state.control.measured(
               policy.round().stop(), state.modelVersion, contributions.metrics());
@@ -404,7 +415,7 @@ final class RoundClosing {
   private List<EarlierReceipt> expireEarlier(int mostStaleness) {
     List<EarlierReceipt> expired = new ArrayList<>();
     for (OpenRound earlier : state.earlier.all()) {
-      if (state.round + 1 - earlier.plan().round() > mostStaleness) {
+      if (earlier.roundsTo(state.round + 1) > mostStaleness) {
         for (String client : List.copyOf(earlier.awaited())) {
           admission.giveUp(client);
           expired.add(new EarlierReceipt(client, earlier.plan().planId(), Outcome.EXPIRED));
@@ -466,7 +477,12 @@ final class RoundClosing {
       BlockVersion next = Versions.next(old, manifest.ring(), downlink, last, now);
       versions.set(block, next);
       state.orders.close(
-          manifest.segmentsOf(block), next, old.version(), mixing, noise, state.sequence + 1);
+          manifest.segmentsOf(block),
+          next,
+          old.version(),
+          mixing.damped() ? mixing.ofBlock(round.shareOf(manifest.segmentsOf(block))) : mixing,
+          noise,
+          state.sequence + 1);
     }
     if (last) {
       // What was not trained is left whole as well: nobody will be there to do it later.

@@ -110,7 +110,7 @@ final class RunControl {
   OptionalInt measured(StopPolicy stop, long modelVersion, Map<String, Double> metrics) {
     if (stop.metric() == null
         || !metrics.containsKey(stop.metric())
-        || modelVersion == judgedVersion) {
+        || modelVersion == judgedVersion && metric.equals(stop.metric())) {
       return OptionalInt.empty();
     }
     double merit = stop.merit(metrics.get(stop.metric()));

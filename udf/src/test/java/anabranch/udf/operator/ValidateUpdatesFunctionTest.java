@@ -82,7 +82,7 @@ class ValidateUpdatesFunctionTest {
         new ValidateUpdatesFunction(
             Models.MANIFEST,
             new MagnitudeBounds(16, 4),
-            new AggregationPolicy(rule, new Sgd(1), clipping, new Everybody()),
+            new AggregationPolicy(rule, new Sgd(1), clipping, new Everybody(), false),
             Transformation.NONE,
             false,
             () -> log,

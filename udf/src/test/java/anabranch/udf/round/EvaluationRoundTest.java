@@ -15,6 +15,7 @@ import anabranch.udf.message.Order;
 import anabranch.udf.message.RecordHeader;
 import anabranch.udf.message.RecordId;
 import anabranch.udf.round.trigger.SemiSynchronous;
+import anabranch.udf.stage.StageSchedule;
 import anabranch.udf.testkit.ControlPlane;
 import anabranch.udf.testkit.PolicyBuilder;
 import anabranch.udf.testkit.UpdateBuilder;
@@ -121,7 +122,8 @@ class EvaluationRoundTest {
   @Test
   void evaluationThatNobodyAnswersDelaysTrainingByItsDeadlineAlone() {
     ControlPlane plane = evaluating(PolicyBuilder.policy(), "a", "b");
-    plane.passDeadline();
+    plane.visible();
+    plane.pass(PolicyBuilder.DEADLINE.dividedBy(2));
     assertThat(plane.lastReport().outcome()).isEqualTo(RoundOutcome.QUORUM_MISSED);
     assertThat(plane.plan().evaluates()).isFalse();
   }
@@ -161,5 +163,63 @@ class EvaluationRoundTest {
     assertThat(plane.lastReport().contributions())
         .extracting(Contribution::planId)
         .containsExactly(first.planId());
+  }
+
+  @Test
+  void evaluationsMakeNoAnswerOlder() {
+    ControlPlane plane =
+        ControlPlane.running(
+            PolicyBuilder.policy()
+                .quorum(1)
+                .minAvailable(2)
+                .trigger(new SemiSynchronous(2))
+                .evaluation(1, 100)
+                .build(),
+            "a",
+            "b");
+    Plan first = plane.plan();
+    for (int round = 0; round < 4; round++) {
+      plane.answer("a");
+    }
+    plane.visible();
+    plane.send(UpdateBuilder.answer("b", first));
+    assertThat(plane.lastReport().contributions())
+        .extracting(Contribution::staleness)
+        .containsExactly(2L);
+  }
+
+  @Test
+  void clientThatLeavesDoesNotTakeTheResultsOfTheOthersAlong() {
+    ControlPlane plane = evaluating(PolicyBuilder.policy().cohort(3), "a", "b", "c");
+    measure(plane, "a", 1, 1);
+    measure(plane, "b", 1, 3);
+    plane.leave("c");
+    assertThat(plane.lastReport().metrics()).containsEntry(LOSS, 2.0);
+  }
+
+  @Test
+  void patienceDoesNotRunOutBeforeTheLastStageIsTrained() {
+    ControlPlane plane =
+        evaluating(
+            PolicyBuilder.policy()
+                .schedule(StageSchedule.Order.SEQUENTIAL, 5)
+                .stop(new StopPolicy(null, LOSS, null, 1)),
+            "a",
+            "b");
+    for (int version = 1; version < 5; version++) {
+      measure(plane, "a", 1, 1);
+      measure(plane, "b", 1, 1);
+      train(plane);
+    }
+    assertThat(plane.output.orders(Order.PublishBest.class)).isEmpty();
+  }
+
+  @Test
+  void operatorWhoAsksTooEarlyDoesNotTurnWaitingIntoFailure() {
+    ControlPlane plane = ControlPlane.running(PolicyBuilder.policy().build(), "a");
+    command(plane, RunCommand.Action.EVALUATE);
+    assertThat(plane.announcement().stateReason()).contains("refused, the first clients");
+    plane.pass(Duration.ofHours(1));
+    assertThat(plane.reports()).isEmpty();
   }
 }

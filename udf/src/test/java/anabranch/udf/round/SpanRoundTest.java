@@ -146,4 +146,17 @@ class SpanRoundTest {
                 .spans())
         .isEmpty();
   }
+
+  @Test
+  void dampedBlockOfAQuarterOfTheWeightMovesHalfAsFar() {
+    long[] memory = {0, 10, 10, 10};
+    ControlPlane plane = with(PolicyBuilder.policy().cohort(4).damping(), memory);
+    for (int i = 0; i < memory.length; i++) {
+      answer(plane, "c" + i, memory[i]);
+    }
+
+    assertThat(plane.output.orders(Order.Step.class))
+        .extracting(step -> step.mixing().reach())
+        .containsExactly(0.5, 0.5, 0.5, 1.0, 1.0);
+  }
 }

@@ -51,7 +51,8 @@ public final class PolicyBuilder {
   public static final Duration DEADLINE = Duration.ofMinutes(1);
 
   private StopPolicy stop = StopPolicy.NONE;
-  private EvaluationPolicy evaluation = new EvaluationPolicy(0, 100);
+  private EvaluationPolicy evaluation = new EvaluationPolicy(0, 100, DEADLINE);
+  private boolean damping;
   private long seed = 1;
   private RoundTrigger trigger = new Synchronous();
   private ClientSampling sampling = new Uniform();
@@ -91,7 +92,7 @@ public final class PolicyBuilder {
   }
 
   public PolicyBuilder evaluation(long every, int size) {
-    evaluation = new EvaluationPolicy(every, size);
+    evaluation = new EvaluationPolicy(every, size, DEADLINE.dividedBy(2));
     return this;
   }
 
@@ -260,6 +261,11 @@ public final class PolicyBuilder {
   }
 
   /** Clients have to sign. */
+  public PolicyBuilder damping() {
+    damping = true;
+    return this;
+  }
+
   public PolicyBuilder signed() {
     signed = true;
     return this;
@@ -310,7 +316,7 @@ public final class PolicyBuilder {
             evaluation),
         schedule,
         curriculum,
-        new AggregationPolicy(rule, optimizer, clipping, selection),
+        new AggregationPolicy(rule, optimizer, clipping, selection, damping),
         new TrainingSettings(epochs, 8, 0.1, 0, 0, extra),
         encoding,
         new MagnitudeBounds(16, 16),

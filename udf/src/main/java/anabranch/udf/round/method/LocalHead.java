@@ -15,6 +15,7 @@ public record LocalHead() implements TrainingMethod {
 
   @Override
   public List<String> requires() {
-    return List.of("encoding.reference=delta");
+    // The common head, which an evaluation would measure, is never trained.
+    return List.of("evaluation.every=0", "encoding.reference=delta");
   }
 }
