@@ -19,6 +19,8 @@
     <!-- The broker warns of its own first start. -->
     <Logger name="org.apache.kafka.controller.QuorumController" level="ERROR"/>
     <Logger name="kafka.server.DefaultAutoTopicCreationManager" level="ERROR"/>
+    <!-- On a busy machine the broker misses its own heartbeats; the next one mends that. -->
+    <Logger name="org.apache.kafka.controller.ReplicationControlManager" level="OFF"/>
     <!-- Warns of a limit that is not set. -->
     <Logger name="org.apache.flink.shaded.zookeeper3" level="ERROR"/>
     <!-- A cluster that ends warns of what it had still meant to do. -->

@@ -16,6 +16,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.Callable;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Model.CommandSpec;
@@ -57,6 +58,12 @@ final class ModelProfileCommand implements Callable<Integer> {
   @Option(names = "--no-measure", description = "only account: no memory and no time is measured")
   private boolean noMeasure;
 
+  @Option(
+      names = "--micro-batches",
+      description =
+          "also memory and time of a step of the whole network, by the samples that pass it at once")
+  private boolean microBatches;
+
   @Option(names = "--json", description = "print the figures as one JSON object in the last line")
   private boolean json;
 
@@ -75,6 +82,9 @@ final class ModelProfileCommand implements Callable<Integer> {
     table(rows).print(out);
     out.println();
     savings(rows, out);
+    if (microBatches) {
+      microBatches(model, rows.get(0).account).print(out);
+    }
     requiredMemory(rows, out);
     if (json) {
       out.println(new ObjectMapper().writeValueAsString(rows.stream().map(this::byKey).toList()));
@@ -90,6 +100,11 @@ final class ModelProfileCommand implements Callable<Integer> {
       if (repeat < 1 || steps < 0) {
         throw new IllegalArgumentException("--repeat must be at least 1, --steps at least 0");
       }
+      if (microBatches
+          && !MemoryEstimate.of(model, MemoryEstimate.whole(model), false).divisible()) {
+        throw new IllegalArgumentException(
+            "batch normalisation has no --micro-batches: add --model-setting norm=group");
+      }
       return model;
     } catch (IllegalArgumentException e) {
       throw new ParameterException(spec.commandLine(), e.getMessage(), e);
@@ -103,7 +118,7 @@ final class ModelProfileCommand implements Callable<Integer> {
     List<Double> seconds =
         noMeasure || steps == 0
             ? List.of()
-            : StepClock.medians(training.workload(model, stages), steps);
+            : StepClock.medians(training.workload(model, stages), steps, List.of(0L));
     MemoryNeed need = training.need();
     List<Row> rows = new ArrayList<>();
     for (int i = 0; i < stages.size(); i++) {
@@ -147,6 +162,29 @@ final class ModelProfileCommand implements Callable<Integer> {
           row.peakBytes == null ? "-" : Mebibytes.of(row.peakBytes),
           "%.2f".formatted(account.trainingOperations() * batch / 1e9),
           row.stepSeconds == null ? "-" : "%.3f".formatted(row.stepSeconds));
+    }
+    return table;
+  }
+
+  private TextTable microBatches(ModelDefinition model, MemoryEstimate whole)
+      throws IOException, InterruptedException {
+    MemoryNeed need = training.need();
+    List<Integer> sizes = Stream.iterate(need.batch(), size -> size > 0, size -> size / 2).toList();
+    List<Long> memories =
+        sizes.stream()
+            .map(size -> new MemoryNeed(size, need.momentum(), need.proximal()).expected(whole))
+            .toList();
+    List<Double> seconds =
+        noMeasure || steps == 0
+            ? List.of()
+            : StepClock.medians(
+                training.workload(model, List.of(MemoryEstimate.whole(model))), steps, memories);
+    TextTable table = new TextTable("at once", "MiB to give", "s/step");
+    for (int i = 0; i < sizes.size(); i++) {
+      table.row(
+          sizes.get(i),
+          Mebibytes.of(memories.get(i)),
+          seconds.isEmpty() ? "-" : "%.3f".formatted(seconds.get(i)));
     }
     return table;
   }

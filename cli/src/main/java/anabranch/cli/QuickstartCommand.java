@@ -131,7 +131,7 @@ final class QuickstartCommand implements Callable<Integer> {
   private Double learningRate;
 
   @Option(
-      names = {"--encoding", "--preset"},
+      names = {"--preset", "--encoding"},
       defaultValue = "dense-f32",
       description = "preset of the updates' encoding, such as dense-f16 or 'stc(1/100)'")
   private String encoding;

@@ -2,6 +2,9 @@
 package anabranch.cli;
 
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.stream.Stream;
+import org.apache.logging.log4j.Level;
+import org.apache.logging.log4j.core.config.Configurator;
 import org.jline.utils.Signals;
 
 /**
@@ -42,6 +45,9 @@ final class StopSignal {
 
   private void take(Kind kind, Thread command) {
     if (caught.compareAndSet(null, kind)) {
+      // Kafka takes the interrupt for a fault, and logs it with its stack.
+      Stream.of("kafka", "org.apache.kafka")
+          .forEach(name -> Configurator.setLevel(name, Level.OFF));
       command.interrupt();
     } else {
       Runtime.getRuntime().halt(FIRST_SIGNAL_CODE + kind.number);

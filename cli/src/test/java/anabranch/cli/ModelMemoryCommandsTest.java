@@ -158,4 +158,15 @@ class ModelMemoryCommandsTest {
         .containsPattern("80.0 MiB +1 +100 % +\\d+  output")
         .contains("clients with 50.0 MiB are not drawn", "nobody trains body1");
   }
+
+  @Test
+  void profileTimesAStepByTheSizeOfItsPartsUnlessBatchesAreNormalised() {
+    String[] profile = {
+      "model", "profile", "--micro-batches", "--batch=2", "--repeat=1", "--steps=1"
+    };
+
+    assertThat(CommandRun.of(and(profile, "--model=mlp")).out())
+        .containsPattern("at once.*\n *2 +[\\d.]+ +[\\d.]+\n *1 +[\\d.]+ +[\\d.]+\n");
+    assertThat(CommandRun.of(and(profile, "--model=resnet-18")).err()).contains("norm=group");
+  }
 }

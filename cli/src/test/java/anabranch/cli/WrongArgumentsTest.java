@@ -60,7 +60,7 @@ class WrongArgumentsTest {
         arguments("--parallelism 1000", "--parallelism must be from 1 to"),
         arguments("--uplink fast", "bandwidth 'fast' is not a number and one of bit"),
         arguments("--uplink 0mbit", "bandwidth '0mbit'"),
-        arguments("--encoding zip", "--encoding"),
+        arguments("--preset topk", "the nearest is top-k(share"),
         arguments("--downlink-preset zip", "--downlink-preset: "),
         arguments(
             "--downlink-preset low-rank(2)", "--downlink-preset: low-rank(2) has a transform"),

@@ -72,7 +72,7 @@ final class QuickstartConfig {
 
   private static String flag(String path) {
     return switch (path) {
-      case "encoding.preset" -> "--encoding";
+      case "encoding.preset" -> "--preset";
       case "training.method" -> "--method";
       case "downlink.preset" -> "--downlink-preset";
       case "training.epochs" -> "--epochs";

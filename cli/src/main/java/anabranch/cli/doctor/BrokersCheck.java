@@ -32,7 +32,7 @@ final class BrokersCheck implements Check {
           name(),
           e.getMessage(),
           "check kafka.bootstrap-servers, that the broker runs, and the security settings in"
-              + " kafka.properties");
+              + " kafka.properties; default.api.timeout.ms there gives a busy broker more time");
     }
     Problems problems = new Problems();
     found.unreachable().forEach(broker -> problems.failed(broker.complaint(), ADVICE));

@@ -2,6 +2,7 @@
 package anabranch.training.memory;
 
 import java.io.PrintStream;
+import java.util.stream.Stream;
 
 /** A probe as a program: reads its workload, measures and tells. */
 final class ProbeMain {
@@ -9,7 +10,7 @@ final class ProbeMain {
   /** Measures memory. */
   static final String MEMORY = "memory";
 
-  /** Measures time; the number of turns follows. */
+  /** Measures time; the number of turns follows, and then bytes that training may take. */
   static final String TIME = "time";
 
   private ProbeMain() {}
@@ -22,7 +23,10 @@ final class ProbeMain {
     Object answer =
         arguments[0].equals(MEMORY)
             ? StageProbe.increment(workload)
-            : StepClock.times(workload, Integer.parseInt(arguments[1]));
+            : StepClock.times(
+                workload,
+                Integer.parseInt(arguments[1]),
+                Stream.of(arguments).skip(2).map(Long::valueOf).toList());
     out.println(ProbeProcess.JSON.writeValueAsString(answer));
     out.flush();
     System.exit(0);

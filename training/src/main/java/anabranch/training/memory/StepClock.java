@@ -11,6 +11,7 @@ import java.io.IOException;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
+import java.util.stream.Stream;
 
 /**
  * Measures how long a training step takes, in a process of its own: the stages take turns, so that
@@ -25,25 +26,32 @@ public final class StepClock {
    *
    * @param workload with the stages that take turns
    * @param turns at least 1
-   * @return seconds of a step of each stage
+   * @param memories in which each stage is trained, in bytes; 0 for whole batches
+   * @return seconds of a step of each stage, in each memory
    * @throws IOException if the process fails
    */
-  public static List<Double> medians(ProbedTraining workload, int turns)
+  public static List<Double> medians(ProbedTraining workload, int turns, List<Long> memories)
       throws IOException, InterruptedException {
     return Arrays.stream(
-            ProbeProcess.run(workload, double[].class, ProbeMain.TIME, String.valueOf(turns)))
+            ProbeProcess.run(
+                workload,
+                double[].class,
+                Stream.concat(Stream.of(ProbeMain.TIME, turns), memories.stream())
+                    .map(String::valueOf)
+                    .toArray(String[]::new)))
         .boxed()
         .toList();
   }
 
   /** What the process does. */
-  static double[] times(ProbedTraining workload, int turns) throws InterruptedException {
+  static double[] times(ProbedTraining workload, int turns, List<Long> memories)
+      throws InterruptedException {
     TorchTrainer trainer = new TorchTrainer();
     ModelDefinition model = workload.model();
     LocalData oneBatch = workload.samples(model, 1);
     List<TrainingTask> tasks = new ArrayList<>();
     for (Stage stage : workload.stages()) {
-      tasks.add(workload.task(model, stage));
+      memories.stream().map(workload.task(model, stage)::withMemory).forEach(tasks::add);
     }
     double[][] seconds = new double[tasks.size()][turns];
     for (int turn = -1; turn < turns; turn++) {
