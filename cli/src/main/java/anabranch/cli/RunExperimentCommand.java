@@ -25,7 +25,7 @@ final class RunExperimentCommand<S extends Settings> implements Callable<Integer
           + " each other share the work. At the end page, plots and an array of all runs are written"
           + " from what is there.";
 
-  private static final Path OUTPUT = Path.of("docs/results");
+  private static final Path OUTPUT = Path.of("runs/results");
   private static final Path QUICK_OUTPUT = Path.of("runs/experiment-quick");
 
   /** A comma inside parentheses belongs to a name. */
@@ -103,7 +103,8 @@ final class RunExperimentCommand<S extends Settings> implements Callable<Integer
   @Option(
       names = "--out",
       paramLabel = "FOLDER",
-      description = "where results lie (default: docs/results)")
+      description =
+          "where results lie (default: runs/results, which begins with the published runs of tuning; docs/results has all)")
   private Path out;
 
   RunExperimentCommand(Experiment<S> experiment) {
@@ -116,6 +117,9 @@ final class RunExperimentCommand<S extends Settings> implements Callable<Integer
     ExperimentRunner<S> runner =
         new ExperimentRunner<>(
             experiment, output(), rounds == null ? scale : scale.withRounds(rounds), System.out);
+    if (out == null && !mode.quick && !mode.tune) {
+      runner.takeTuningOf(Path.of(System.getProperty("anabranch.home", "."), "docs", "results"));
+    }
     if (mode.tune) {
       runner.tune(methods, Optional.ofNullable(data));
     } else if (!mode.report) {

@@ -8,7 +8,9 @@ import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.SplittableRandom;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
 import java.util.stream.IntStream;
 import org.knowm.xchart.VectorGraphicsEncoder;
 import org.knowm.xchart.VectorGraphicsEncoder.VectorGraphicsFormat;
@@ -26,9 +28,28 @@ public final class CurvePlot {
   private static final int HEIGHT = 420;
   private static final int BAND_OPACITY = 40;
 
-  /** Names that differ in their last character get hues far apart. */
-  private static final double GOLDEN = (Math.sqrt(5) - 1) / 2;
+  /** Of methods that several experiments have, or only some plots of one. */
+  private static final Map<String, Integer> SHARED_COLOURS =
+      Map.of(
+          "fedavg",
+          0x000000,
+          "fedavg-unlimited",
+          0x8c8c8c,
+          "spans",
+          0x009e73,
+          "scalefl",
+          0xd62728,
+          "heterofl",
+          0xe6b800,
+          "fedrolex",
+          0x808000,
+          "depthfl",
+          0x000080);
 
+  private static final List<Integer> COLOURS =
+      List.of(0x1f77b4, 0xff7f0e, 0x9467bd, 0x2ca02c, 0xe6198c, 0x17becf, 0x8c564b, 0xbcbd22);
+
+  private final Map<String, Integer> colours = new HashMap<>();
   private final XYChart chart;
 
   /**
@@ -46,7 +67,7 @@ public final class CurvePlot {
             .build();
     chart
         .getStyler()
-        .setLegendPosition(LegendPosition.InsideSE)
+        .setLegendPosition(LegendPosition.OutsideE)
         .setChartBackgroundColor(Color.WHITE)
         .setPlotBackgroundColor(Color.WHITE)
         .setPlotBorderVisible(false)
@@ -92,13 +113,13 @@ public final class CurvePlot {
     series.setMarker(SeriesMarkers.NONE).setLineStyle(SeriesLines.NONE).setShowInLegend(false);
   }
 
-  /** By its name alone, so that a method has one colour everywhere. */
-  private static Color colour(String name) {
-    SplittableRandom random = new SplittableRandom(name.hashCode());
-    return name.equals("fedavg")
-        ? Color.BLACK
-        : Color.getHSBColor(
-            (float) (name.hashCode() * GOLDEN % 1), 0.85f, random.nextFloat(0.55f, 0.95f));
+  /** An experiment lists its other methods in one order, so each has one colour everywhere. */
+  private Color colour(String name) {
+    Integer shared = SHARED_COLOURS.get(name);
+    return new Color(
+        shared != null
+            ? shared
+            : colours.computeIfAbsent(name, next -> COLOURS.get(colours.size() % COLOURS.size())));
   }
 
   void write(Path file) throws IOException {

@@ -132,6 +132,11 @@ public abstract class Experiment<S extends Settings> {
   /** One sentence: what a reader may conclude; empty while too little has run. */
   public abstract Optional<String> conclusion(Runs<S> runs);
 
+  /** What follows from the published runs; nothing by default. */
+  public Advice advice() {
+    return new Advice();
+  }
+
   /**
    * Writes the page below its conclusion.
    *

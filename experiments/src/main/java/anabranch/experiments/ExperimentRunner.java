@@ -47,6 +47,16 @@ public final class ExperimentRunner<S extends Settings> {
     this.out = out;
   }
 
+  /**
+   * Copies what knobs were chosen by from another folder of results, so that runs here have the
+   * same.
+   */
+  public void takeTuningOf(Path results) throws IOException {
+    folder.takeTuningOf(
+        new RunFolder<>(
+            results.resolve("runs").resolve(experiment.name()), experiment.settingsType()));
+  }
+
   private Runs<S> runs() throws IOException {
     return new Runs<>(experiment, folder.all(), folder.divergences(), scale);
   }
@@ -202,6 +212,7 @@ public final class ExperimentRunner<S extends Settings> {
     page.space();
     page.line("%s", experiment.conclusion(runs).orElse("Nothing can be concluded yet."));
     page.space();
+    experiment.advice().write(page);
     experiment.write(page, runs, plots);
     return page.toString();
   }

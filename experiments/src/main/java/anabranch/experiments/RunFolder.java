@@ -106,6 +106,25 @@ final class RunFolder<S extends Settings> {
     Files.move(half, file, StandardCopyOption.ATOMIC_MOVE, StandardCopyOption.REPLACE_EXISTING);
   }
 
+  /** Copies the runs of tuning and the divergences that another folder has, and this has not. */
+  void takeTuningOf(RunFolder<S> other) throws IOException {
+    for (Run<S> run : other.all()) {
+      if (run.settings().cell().tunes()) {
+        take(run, run.settings(), JSON);
+      }
+    }
+    for (Divergence<S> divergence : other.divergences()) {
+      take(divergence, divergence.settings(), DIVERGED);
+    }
+  }
+
+  private void take(Object result, S settings, String ending) throws IOException {
+    if (!isThere(settings)) {
+      Files.createDirectories(folder);
+      write(result, file(settings, ending));
+    }
+  }
+
   private boolean isThere(S settings) {
     return Files.exists(file(settings, JSON)) || hasDiverged(settings);
   }

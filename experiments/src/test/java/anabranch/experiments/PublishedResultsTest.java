@@ -14,12 +14,14 @@ import anabranch.experiments.robust.Robust;
 import anabranch.experiments.sampling.Sampling;
 import anabranch.experiments.scalefl.Scalefl;
 import java.io.ByteArrayOutputStream;
+import java.io.IOException;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
@@ -86,5 +88,28 @@ class PublishedResultsTest {
       String file = experiment.name() + ending;
       assertThat(output.resolve(file)).hasSameTextualContentAs(RESULTS.resolve(file));
     }
+  }
+
+  @Test
+  void whoRepeatsATableElsewhereHasItsKnobsAndNoneOfItsResults() throws Exception {
+    Memory memory = new Memory();
+    new ExperimentRunner<>(
+            memory,
+            output,
+            memory.scale(),
+            new PrintStream(new ByteArrayOutputStream(), true, StandardCharsets.UTF_8))
+        .takeTuningOf(RESULTS);
+
+    assertThat(runs(memory, output).all()).isEmpty();
+    assertThat(runs(memory, output).tuning().choices())
+        .isNotEmpty()
+        .containsExactlyElementsOf(runs(memory, RESULTS).tuning().choices());
+  }
+
+  private static <S extends Settings> Runs<S> runs(Experiment<S> experiment, Path results)
+      throws IOException {
+    RunFolder<S> folder =
+        new RunFolder<>(results.resolve("runs/" + experiment.name()), experiment.settingsType());
+    return new Runs<>(experiment, folder.all(), folder.divergences(), experiment.scale());
   }
 }

@@ -4,6 +4,7 @@ package anabranch.experiments.asynchrony;
 import static anabranch.experiments.asynchrony.AsynchronyWorkload.SECONDS_TO_80;
 import static anabranch.experiments.asynchrony.AsynchronyWorkload.SLOW_CLIENTS_ACCURACY;
 
+import anabranch.experiments.Advice;
 import anabranch.experiments.Cell;
 import anabranch.experiments.Claim;
 import anabranch.experiments.Claim.Kind;
@@ -274,6 +275,26 @@ public final class Asynchrony extends Experiment<AsynchronySettings> {
   private static String secondsToGoal(Run<AsynchronySettings> run) {
     Double seconds = run.figures().get(SECONDS_TO_80);
     return seconds == null ? Page.NOTHING : Page.format("%.0f", seconds);
+  }
+
+  @Override
+  public Advice advice() {
+    return new Advice()
+        .choose(
+            "some devices are very slow",
+            "`round.trigger: fedbuff`",
+            "0.7 points after as many updates")
+        .choose(
+            "updates are masked", "`cohort.over-selection: 1.3`", "3.4 times the time of `fedbuff`")
+        .choose("time is all that counts", "`fedbuff` with every client at work", "2.6 points")
+        .claim(
+            "Nguyen et al. 2022",
+            "FedBuff is 3.3 times as efficient as synchronous rounds",
+            "in time: 3.4 times with over-selection, 25.9 without")
+        .claim(
+            "the same",
+            "and up to 2.5 times as FedAsync",
+            "not found: 256 s beside 192 s, though 0.5 points better in the end");
   }
 
   @Override

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.experiments.compression;
 
+import anabranch.experiments.Advice;
 import anabranch.experiments.Cell;
 import anabranch.experiments.Claim;
 import anabranch.experiments.Claim.Kind;
@@ -170,6 +171,7 @@ public final class Compression extends Experiment<CompressionSettings> {
     SHOWN.forEach(preset -> add(cells, preset, SHARDS, 3));
     for (String partition : OTHER_PARTITIONS) {
       MAIN.forEach(preset -> add(cells, preset, partition, 3));
+      add(cells, RECOMMENDED.name(), partition, 3);
     }
     return cells;
   }
@@ -277,6 +279,29 @@ public final class Compression extends Experiment<CompressionSettings> {
             Runs.downlinkBytes(reference) / Runs.downlinkBytes(recommended),
             Math.max(0, -comparison.lowerBound()),
             comparison.pairs()));
+  }
+
+  @Override
+  public Advice advice() {
+    return new Advice()
+        .choose(
+            "lines are narrow both ways",
+            "`group-stc(1/25)` up and down",
+            "at most 0.5 points on `shard(2)`; other splits have not run")
+        .choose(
+            "no accuracy may be lost", "`top-k(0.1, f16)`", "1/15 up, but all of the model down")
+        .choose(
+            "a client seldom has its turn",
+            "`probabilistic(2, rotated)`",
+            "1/16 up; nothing is kept between turns")
+        .claim(
+            "Konečný et al. 2016",
+            "two orders of magnitude fewer bytes",
+            "rotated bits alone: 1/16 at no loss, 1/31 for 0.8 points")
+        .claim(
+            "Sattler et al. 2019",
+            "STC compresses both ways where data differ",
+            "1/280 up and 1/36 down for 0.5 points; on `iid` 1.0");
   }
 
   @Override

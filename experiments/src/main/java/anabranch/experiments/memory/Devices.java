@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.experiments.memory;
 
+import anabranch.experiments.Advice;
 import anabranch.experiments.Cell;
 import anabranch.experiments.ConfiguredMethods;
 import anabranch.experiments.CurvePlot;
@@ -221,6 +222,15 @@ public final class Devices extends Experiment<Devices.DeviceSettings> {
                     "On ten devices of which two can train the whole model, `%s` is the first to reach %.0f %%"
                         + " with seed 1; one seed bounds nothing.",
                     run.settings().method(), GOAL));
+  }
+
+  @Override
+  public Advice advice() {
+    return new Advice()
+        .choose(
+            "few devices can train the whole model",
+            "`training.memory: auto`, the default",
+            "rounds wait for slower devices");
   }
 
   @Override

@@ -6,6 +6,7 @@ import static anabranch.experiments.memory.MemorySettings.SAMPLE;
 import static anabranch.experiments.memory.MemoryWorkload.AVERAGED;
 import static anabranch.experiments.memory.MemoryWorkload.GRADIENT_NORM;
 
+import anabranch.experiments.Advice;
 import anabranch.experiments.Cell;
 import anabranch.experiments.Cost;
 import anabranch.experiments.CurvePlot;
@@ -22,7 +23,11 @@ import anabranch.experiments.Workload;
 import anabranch.experiments.compression.Preset;
 import anabranch.experiments.scalefl.Method;
 import anabranch.experiments.scalefl.ScaleflSettings;
+import anabranch.training.data.DatasetCatalog;
 import anabranch.training.data.FederatedDataset;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.HashMap;
@@ -52,17 +57,24 @@ public final class Memory extends Experiment<MemorySettings> {
   /** Behind it stands an encoding, as the experiment on compression names it. */
   private static final String ENCODED = SPANS + " with ";
 
+  private static final String UNDAMPED = SPANS + "-undamped";
+
   private static final List<String> CORE = List.of(SPANS, FEDAVG, STAGES, HETEROFL, SCALEFL);
   private static final List<String> OTHERS =
-      List.of("fedrolex", "depthfl", "sequential-freeze", "allsmall");
+      List.of(UNDAMPED, "fedrolex", "depthfl", "sequential-freeze", "allsmall");
   private static final List<String> COMPRESSED =
       List.of(
           ENCODED + "probabilistic(2, rotated)",
           ENCODED + "group-stc(1/25) both ways",
-          ENCODED + "group-stc(1/8) both ways");
+          ENCODED + "group-stc(1/9) both ways");
 
   /** Behind a regime: the network and the epochs of the experiment on SCALEFL. */
   private static final String FULL = "-full";
+
+  /** The same on MNIST, whose files are like those of Fashion-MNIST. */
+  private static final String DIGITS = SAMPLE + "-digits";
+
+  private static final Path MNIST = Path.of("runs/mnist");
 
   private static final List<Cost> BUDGETS = List.of(Cost.ROUNDS, Cost.UPLINK, Cost.COMPUTE);
   private static final int STEPS = 8;
@@ -102,6 +114,8 @@ public final class Memory extends Experiment<MemorySettings> {
             .forEach(method -> cells.add(new Cell(method, SAMPLE + size, seed)));
       }
     }
+    Stream.concat(Stream.of(UNLIMITED), CORE.stream())
+        .forEach(method -> cells.add(new Cell(method, DIGITS, 1)));
     return cells;
   }
 
@@ -116,7 +130,7 @@ public final class Memory extends Experiment<MemorySettings> {
       case FEDAVG, "allsmall", "depthfl" -> UNLIMITED;
       case "fedrolex" -> HETEROFL;
       case "sequential-freeze" -> STAGES;
-      default -> method.startsWith(ENCODED) ? SPANS : method;
+      default -> method.startsWith(SPANS) ? UNDAMPED : method;
     };
   }
 
@@ -128,7 +142,7 @@ public final class Memory extends Experiment<MemorySettings> {
   @Override
   public MemorySettings settings(
       Cell cell, Hyperparameters knobs, Scale scale, ExecutionMode where) {
-    List<String> scenarios = List.of(SAMPLE, BATCH, SAMPLE + FULL, BATCH + FULL);
+    List<String> scenarios = List.of(SAMPLE, BATCH, SAMPLE + FULL, BATCH + FULL, DIGITS);
     if (!scenarios.contains(cell.scenario())) {
       throw new IllegalArgumentException(
           "there is no scenario '%s', only %s".formatted(cell.scenario(), scenarios));
@@ -148,6 +162,9 @@ public final class Memory extends Experiment<MemorySettings> {
     }
     if (cell.method().startsWith(SPANS)) {
       keys.add("training.memory=auto");
+      if (!cell.method().equals(UNDAMPED)) {
+        keys.add("aggregation.damping=true");
+      }
     }
     if (cell.method().startsWith(ENCODED)) {
       keys.addAll(new Preset(cell.method().substring(ENCODED.length())).configuration());
@@ -180,7 +197,7 @@ public final class Memory extends Experiment<MemorySettings> {
 
   /** The method of the experiment on SCALEFL whose network and clients a row has. */
   private static Method clients(Cell cell) {
-    return switch (cell.method().startsWith(ENCODED) ? SPANS : cell.method()) {
+    return switch (cell.method().startsWith(SPANS) ? SPANS : cell.method()) {
       case SPANS -> Method.FEDAVG_UNLIMITED;
       case FEDAVG -> Method.EXCLUSIVEFL;
       case STAGES -> Method.SEQUENTIAL_FREEZE;
@@ -197,8 +214,16 @@ public final class Memory extends Experiment<MemorySettings> {
   }
 
   @Override
-  public Workload workload(MemorySettings settings, FederatedDataset data) {
-    return new MemoryWorkload(settings, data);
+  public Workload workload(MemorySettings settings, FederatedDataset data) throws IOException {
+    if (!settings.scenario().equals(DIGITS)) {
+      return new MemoryWorkload(settings, data);
+    }
+    if (!Files.isDirectory(MNIST)) {
+      throw new IOException(
+          "scenario %s needs the four files of MNIST in %s: see docs/results/README.md"
+              .formatted(DIGITS, MNIST));
+    }
+    return new MemoryWorkload(settings, DatasetCatalog.FASHION_MNIST.open(Optional.of(MNIST)));
   }
 
   @Override
@@ -253,12 +278,37 @@ public final class Memory extends Experiment<MemorySettings> {
         .map(
             best ->
                 Page.format(
-                    "Where 8 of 100 clients can train the whole model even with one sample at a time, spans"
+                    "Where few clients can train the whole model even with one sample at a time, damped spans"
                         + " reach %.1f %%, the best other method (`%s`) %.1f %%, and FedAvg without any limit %.1f %%.",
                     accuracy.applyAsDouble(SPANS),
                     best,
                     accuracy.applyAsDouble(best),
                     accuracy.applyAsDouble(UNLIMITED)));
+  }
+
+  @Override
+  public Advice advice() {
+    return new Advice()
+        .choose(
+            "the model fits with one sample at a time",
+            "micro-batches, which need no setting",
+            "no accuracy, but [time](../benchmarks/memory.md#micro-batches)")
+        .choose(
+            "it does not", "spans, with `aggregation.damping` and `average.decay`", "about a point")
+        .choose(
+            "lines are narrow too",
+            "`group-stc(1/9)` up and down",
+            "1.2 points more for 1/106 up and 1/8 down (one seed)")
+        .choose("not even all weights fit", "[stages](scalefl.md)", "some 4 points")
+        .claim(
+            "SCALEFL",
+            "up to 84.2 % more accurate",
+            "2.5 points above HeteroFL in `sample`, and 3.4 below spans")
+        .claim(
+            "the same",
+            "up to 50.4 % less memory",
+            "[50.7 %](../benchmarks/memory.md#as-measured) with its cuts, 68.6 % with the planner's")
+        .claim("the same", "up to 1.9 times as fast", "a step is 2.23 times as short");
   }
 
   @Override
@@ -281,6 +331,7 @@ public final class Memory extends Experiment<MemorySettings> {
             scenario,
             scenario.startsWith(SAMPLE)
                 ? "memory is short even for one sample"
+                    + (scenario.equals(DIGITS) ? ", on MNIST" : "")
                 : "memory is short for the batch");
         table(page, runs, scenario);
         comparisons(page, runs.by(AVERAGED), scenario);
@@ -354,7 +405,7 @@ public final class Memory extends Experiment<MemorySettings> {
                 BUDGETS.stream().map(cost -> "at equal " + cost.label()))
             .toArray(String[]::new));
     for (String other : runs.methods(scenario)) {
-      if (!other.startsWith(SPANS)) {
+      if (!other.equals(SPANS) && !other.startsWith(ENCODED)) {
         page.row(
             Stream.concat(
                     Stream.of("`" + other + "`"),

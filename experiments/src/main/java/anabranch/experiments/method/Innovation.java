@@ -2,6 +2,7 @@
 package anabranch.experiments.method;
 
 import anabranch.client.train.TrainingResult;
+import anabranch.experiments.Advice;
 import anabranch.experiments.Cell;
 import anabranch.experiments.ConfiguredMethods;
 import anabranch.experiments.ConfiguredSettings;
@@ -326,6 +327,39 @@ public final class Innovation extends Experiment<ConfiguredSettings> {
           scenario(name).decay() > 0 ? steps : runs.plot(Cost.ROUNDS, runs.methods(name), name));
     }
     return plots;
+  }
+
+  @Override
+  public Advice advice() {
+    return new Advice()
+        .choose(
+            "data differ, and all are in every round",
+            "`training.method: fedcomgate`",
+            "a vector more at each client")
+        .choose(
+            "data differ, and cohorts change",
+            "`training.method: scaffold`",
+            "the same, and dense updates")
+        .choose(
+            "the problem is convex",
+            "`training.method: laq(4)`",
+            "every client in every round; with 2 bits it stalls")
+        .choose(
+            "a bit a value is all there is",
+            "`training.method: sign-sgd` with momentum",
+            "a round for each step")
+        .claim(
+            "Sun et al. 2020",
+            "LAQ keeps up with gradient descent on few uploads",
+            "its loss with 146 of 8,000")
+        .claim(
+            "Magnússon et al. 2020",
+            "few bits keep linear convergence",
+            "95 % of the slope with 4 bits")
+        .claim(
+            "Bernstein et al. 2018",
+            "a vote of signs bears a minority of liars",
+            "3 of 10 cost 3.3 points");
   }
 
   @Override

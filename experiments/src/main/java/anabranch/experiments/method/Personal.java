@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.experiments.method;
 
+import anabranch.experiments.Advice;
 import anabranch.experiments.Cell;
 import anabranch.experiments.ConfiguredSettings;
 import anabranch.experiments.Cost;
@@ -168,6 +169,27 @@ public final class Personal extends Experiment<ConfiguredSettings> {
     return runs.scenarios().contains(IMAGES)
         ? Map.of("common", runs.plot(Cost.ROUNDS, runs.methods(IMAGES), IMAGES))
         : Map.of();
+  }
+
+  @Override
+  public Advice advice() {
+    return new Advice()
+        .choose(
+            "each site wants its own model, and lines are narrow",
+            "`training.method: personal-top-k`",
+            "0.2 points")
+        .choose(
+            "bytes do not matter",
+            "FedAvg and a local epoch, or `training.method: ditto`",
+            "dense updates")
+        .claim(
+            "personalised top-k",
+            "a tenth of the traffic at unchanged accuracy",
+            "1/15 of the uplink for 0.2 points; the downlink stays")
+        .claim(
+            "LotteryFL",
+            "better personal models with fewer bytes",
+            "56 % of the uplink, and no better (two seeds)");
   }
 
   @Override

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.experiments.privacy;
 
+import anabranch.experiments.Advice;
 import anabranch.experiments.Cell;
 import anabranch.experiments.ConfiguredMethods;
 import anabranch.experiments.ConfiguredSettings;
@@ -249,6 +250,25 @@ public final class Privacy extends Experiment<ConfiguredSettings> {
             Page.format(
                 "Masks change the accuracy by %s points and encryption by %s; fewer positions and noise cost more.",
                 Page.plusMinus("%+.2f", masked), Page.plusMinus("%+.2f", encrypted)));
+  }
+
+  @Override
+  public Advice advice() {
+    return new Advice()
+        .choose(
+            "the brokers must see no update",
+            "`protection.kind: sealed`",
+            "none in accuracy or bytes")
+        .choose("nor must the job", "`protection.kind: masked`", "openers; synchronous rounds")
+        .choose(
+            "nor may the job see the model",
+            "`protection.kind: encrypted`",
+            "1.25 times the bytes up, 1.6 down")
+        .choose(
+            "the model must not tell of one of 1,000 clients",
+            "`noise.by: job`",
+            "0.5 points at ε = 8")
+        .choose("or of one record", "`noise.by: training`", "5 to 7 points");
   }
 
   @Override

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.experiments.robust;
 
+import anabranch.experiments.Advice;
 import anabranch.experiments.AlteredTrainer;
 import anabranch.experiments.Cell;
 import anabranch.experiments.Cost;
@@ -193,6 +194,23 @@ public final class Robust extends Experiment<RobustSettings> {
 
   private static double mean(Runs<RobustSettings> runs, String method, String scenario) {
     return Runs.mean(runs.of(method, scenario).values(), Run::accuracy);
+  }
+
+  @Override
+  public Advice advice() {
+    return new Advice()
+        .choose(
+            "you know how many may be hostile",
+            "`aggregation.selection: multi-krum`",
+            "2.8 points where none is")
+        .choose(
+            "you do not",
+            "`aggregation.selection: geometric-median`",
+            "0.7 points, and 3.7 more under attack")
+        .choose(
+            "the cluster has no ND4J",
+            "`aggregation.rule: trimmed-mean`",
+            "0.9 points, and 5.1 more under attack");
   }
 
   @Override

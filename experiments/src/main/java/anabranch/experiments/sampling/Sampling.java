@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.experiments.sampling;
 
+import anabranch.experiments.Advice;
 import anabranch.experiments.Cell;
 import anabranch.experiments.Claim;
 import anabranch.experiments.Claim.Kind;
@@ -193,6 +194,23 @@ public final class Sampling extends Experiment<SamplingSettings> {
 
   private static double uplink(Runs<SamplingSettings> runs, String method) {
     return Runs.mean(runs.of(method, PARTITION).values(), Run::uplinkBytes);
+  }
+
+  @Override
+  public Advice advice() {
+    return new Advice()
+        .choose(
+            "uploads are dear and training is cheap",
+            "`cohort.sampling: ornstein-uhlenbeck(0.3, 0.98)`",
+            "0.3 points; all still train")
+        .choose(
+            "rounds are dear",
+            "`training.steps` of 5 to 20",
+            "with 100, clients drift apart: 1.5 points")
+        .claim(
+            "Ribero and Vikalo 2020",
+            "only significant updates need be sent",
+            "31 % of the bytes cost 0.7 points, at random 5.7");
   }
 
   @Override

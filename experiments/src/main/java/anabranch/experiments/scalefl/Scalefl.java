@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.experiments.scalefl;
 
+import anabranch.experiments.Advice;
 import anabranch.experiments.Cell;
 import anabranch.experiments.Cost;
 import anabranch.experiments.CurvePlot;
@@ -21,6 +22,7 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.Function;
 import java.util.stream.Collectors;
@@ -168,7 +170,11 @@ public final class Scalefl extends Experiment<ScaleflSettings> {
     for (Cost cost : BUDGETS) {
       List<String> methods =
           runs.methods(CORE_PARTITION).stream()
-              .filter(method -> !Method.named(method).isVariant())
+              .filter(
+                  method ->
+                      !Method.named(method).isVariant()
+                          || Set.of(Method.SCALEFL_MASKED, Method.ABLATION_NO_GROWTH)
+                              .contains(Method.named(method)))
               .filter(method -> isCompared(method, cost))
               .toList();
       plots.put(cost.file(), runs.plot(cost, methods, CORE_PARTITION));
@@ -224,6 +230,30 @@ public final class Scalefl extends Experiment<ScaleflSettings> {
 
   private static double accuracy(Runs<ScaleflSettings> runs, String method) {
     return Runs.mean(runs.of(method, CORE_PARTITION).values(), Run::accuracy);
+  }
+
+  @Override
+  public Advice advice() {
+    return new Advice()
+        .choose(
+            "clients can hold all weights",
+            "[micro-batches and spans](memory.md), the default",
+            "more operations than a stage")
+        .choose(
+            "they cannot",
+            "stages, with `schedule.blocks: freeze`",
+            "4.7 points; no model before the last stage")
+        .choose(
+            "and a model is wanted early",
+            "`schedule.blocks: round-robin`, with masked labels",
+            "5.2 points")
+        .claim("SCALEFL", "up to 84.2 % more accurate", "0.9 to 1.7 points before the baselines")
+        .claim(
+            "the same",
+            "up to 50.4 % less memory",
+            "41 % here, [50.7 %](../benchmarks/memory.md#as-measured) with its network")
+        .claim(
+            "the same", "up to 1.9 times as fast", "a step of its network is 2.23 times as short");
   }
 
   @Override
