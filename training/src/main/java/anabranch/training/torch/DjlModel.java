@@ -41,6 +41,9 @@ import java.util.stream.IntStream;
  * initialisers. A parameter is trained unless it is frozen; running statistics are averaged. Every
  * client builds the same network under the same name.
  *
+ * <p>In a layer write {@code x.mul(x.getManager().create(2f))} for {@code x.mul(2f)}, and so with
+ * {@code div} and {@code pow}: DJL 0.35 may free a plain number before the backward pass reads it.
+ *
  * @param definition blocks, tensors and stages
  */
 public record DjlModel(ModelDefinition definition) {

@@ -50,7 +50,7 @@ record MutualDistillation(double weight) {
         if (i != j) {
           NDArray teacher = teachers.get(j);
           NDArray divergence = teacher.exp().mul(teacher.sub(students.get(i))).sum();
-          loss = loss.add(divergence.mul(share));
+          loss = loss.add(Operations.scaled(divergence, share));
         }
       }
     }

@@ -165,4 +165,13 @@ final class Operations {
       return one.maximum(other);
     }
   }
+
+  /**
+   * Multiplies what a gradient goes through. DJL's own {@code mul(Number)} lets go of the buffer
+   * with the number at once, and the backward pass reads it: after a garbage collection it is any
+   * number. Here it lives as long as the array's manager.
+   */
+  static NDArray scaled(NDArray x, Number factor) {
+    return x.mul(x.getManager().create(factor));
+  }
 }

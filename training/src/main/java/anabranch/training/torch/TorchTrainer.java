@@ -411,7 +411,7 @@ public final class TorchTrainer {
       NDArray loss = MutualDistillation.crossEntropy(logits, labels);
       NDArray ofAllExits = objective.distillation().addTo(loss, exits, labels);
       if (pass.features() == null) {
-        collector.backward(share == 1 ? ofAllExits : ofAllExits.mul(share));
+        collector.backward(share == 1 ? ofAllExits : Operations.scaled(ofAllExits, share));
       } else {
         DependenceTerms.Loss whole = terms.addTo(ofAllExits, pass.features(), batch, input);
         collector.backward(whole.root());

@@ -86,8 +86,8 @@ class DependenceTermsTest {
       NDArray kernel = centered(features);
       NDArray loss =
           normalized(kernel, centered(input))
-              .mul(-lambda)
-              .add(normalized(kernel, centered(oneHot)).mul(-gamma));
+              .mul(manager.create(-lambda))
+              .add(normalized(kernel, centered(oneHot)).mul(manager.create(-gamma)));
       collector.backward(loss);
     }
     return features.getGradient().toFloatArray();
@@ -97,8 +97,11 @@ class DependenceTermsTest {
     long samples = rows.getShape().get(0);
     NDArray squares = rows.mul(rows).sum(new int[] {1}, true);
     NDArray distances =
-        squares.add(squares.transpose()).sub(rows.matMul(rows.transpose()).mul(2)).abs();
-    NDArray kernel = distances.div(-50.0 * rows.getShape().get(1)).exp();
+        squares
+            .add(squares.transpose())
+            .sub(Operations.scaled(rows.matMul(rows.transpose()), 2))
+            .abs();
+    NDArray kernel = distances.div(rows.getManager().create(-50.0 * rows.getShape().get(1))).exp();
     NDArray centering = manager.eye((int) samples).sub(1.0 / samples);
     return centering.matMul(kernel).matMul(centering);
   }
@@ -138,7 +141,7 @@ class DependenceTermsTest {
     features.setRequiresGradient(true);
     NDArray input = manager.create(x, new Shape(samples, x.length / samples));
     try (GradientCollector collector = Torch.engine().newGradientCollector()) {
-      NDArray nothing = features.sum().mul(0);
+      NDArray nothing = Operations.scaled(features.sum(), 0);
       collector.backward(
           new DependenceTerms(lambda, gamma)
               .addTo(nothing, new ForwardPass.Features(features, features), batch, input)

@@ -128,7 +128,7 @@ class HeldOutMeasurementTest {
 
   private static NDArray noted(NDArray x, List<Long> batches) {
     batches.add(x.getShape().get(0));
-    return x.mul(1);
+    return Operations.scaled(x, 1);
   }
 
   private static LocalData data(Dataset samples, int train, int heldOut) {

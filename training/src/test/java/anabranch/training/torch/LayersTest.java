@@ -165,7 +165,8 @@ class LayersTest {
       NDArray queries = projected.get(":, :, " + range(4 * head));
       NDArray keys = projected.get(":, :, " + range(8 + 4 * head));
       NDArray values = projected.get(":, :, " + range(16 + 4 * head));
-      NDArray one = queries.matMul(keys.transpose(0, 2, 1)).div(2).softmax(2).matMul(values);
+      NDArray one =
+          queries.matMul(keys.transpose(0, 2, 1)).div(manager.create(2)).softmax(2).matMul(values);
       attended = attended == null ? one : attended.concat(one, 2);
     }
     return attended.matMul(tensors.get("a.out.weight").transpose()).add(tensors.get("a.out.bias"));
@@ -327,5 +328,19 @@ class LayersTest {
       values[i] = (float) (2 * random.nextDouble() - 1);
     }
     return manager.create(values, shape);
+  }
+
+  @Test
+  void factorOutlastsAGarbageCollectionBeforeTheBackwardPass() throws InterruptedException {
+    NDArray x = manager.ones(new Shape(1));
+    x.setRequiresGradient(true);
+    try (GradientCollector collector = Torch.engine().newGradientCollector()) {
+      NDArray y = Operations.scaled(x, 0.25f);
+      System.gc();
+      // Another thread frees the buffers.
+      Thread.sleep(200);
+      collector.backward(y);
+    }
+    assertThat(x.getGradient().toFloatArray()).containsExactly(0.25f);
   }
 }
