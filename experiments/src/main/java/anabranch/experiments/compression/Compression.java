@@ -287,7 +287,7 @@ public final class Compression extends Experiment<CompressionSettings> {
         .choose(
             "lines are narrow both ways",
             "`group-stc(1/25)` up and down",
-            "at most 0.5 points on `shard(2)`; other splits have not run")
+            "about none where data differ, 0.5 points on `iid`")
         .choose(
             "no accuracy may be lost", "`top-k(0.1, f16)`", "1/15 up, but all of the model down")
         .choose(

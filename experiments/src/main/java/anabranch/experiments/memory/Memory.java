@@ -294,7 +294,7 @@ public final class Memory extends Experiment<MemorySettings> {
             "micro-batches, which need no setting",
             "no accuracy, but [time](../benchmarks/memory.md#micro-batches)")
         .choose(
-            "it does not", "spans, with `aggregation.damping` and `average.decay`", "about a point")
+            "it does not", "spans, with `aggregation.damping` and `average.decay`", "1.2 points")
         .choose(
             "lines are narrow too",
             "`group-stc(1/9)` up and down",
@@ -303,7 +303,7 @@ public final class Memory extends Experiment<MemorySettings> {
         .claim(
             "SCALEFL",
             "up to 84.2 % more accurate",
-            "2.5 points above HeteroFL in `sample`, and 3.4 below spans")
+            "2.5 points above HeteroFL in `sample`, 3.9 below it in `batch`")
         .claim(
             "the same",
             "up to 50.4 % less memory",
