@@ -181,7 +181,7 @@ final class HostileRecords {
     }
     send("an update of no samples", truth.withSamples(0));
     send("an update with part 1 of 1", truth.part(1, 1));
-    send("an update without segments", UNREADABLE, truth.over(List.of()));
+    send("an update without segments", "SEGMENTS_MISSING", truth.over(List.of()));
     send("65 metrics", truth.withMetrics(many));
     send("a metric that is not a number", truth.withMetrics(Map.of("loss", Double.NaN)));
     send("an infinite metric", truth.withMetrics(Map.of("loss", Double.NEGATIVE_INFINITY)));

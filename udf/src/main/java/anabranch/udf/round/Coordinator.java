@@ -503,10 +503,12 @@ public final class Coordinator {
     state.control.take(command, policy.round(), state.modelVersion);
     boolean loading = state.phase == Phase.LOADING;
     boolean back = command.action() == RunCommand.Action.ROLLBACK && !loading;
-    String refusal =
-        back
-            ? Rollback.order(command, manifest, state, now)
-            : command.action() == RunCommand.Action.EVALUATE ? evaluations.request() : "";
+    String refusal = "";
+    if (back) {
+      refusal = Rollback.order(command, manifest, state, now);
+    } else if (command.action() == RunCommand.Action.EVALUATE) {
+      refusal = evaluations.request();
+    }
     state.control.answer =
         command.action().answer() + (refusal.isEmpty() ? "" : RunCommand.REFUSED + refusal + "; ");
     if (loading) {

@@ -69,6 +69,7 @@ final class RunControl {
     switch (command.action()) {
       case PAUSE -> paused = true;
       case FINISH -> finished = true;
+      // It may be refused, see EvaluationRounds.
       case EVALUATE -> {}
       case RESUME -> {
         paused = false;

@@ -45,6 +45,12 @@ class EvaluationRoundTest {
             new RecordId(Topic.CONTROL, 0, 0, 0), new RunCommand(0, action, 0, List.of())));
   }
 
+  private static ControlPlane waitingForOneOfTwo(int mostStaleness) {
+    PolicyBuilder policy = PolicyBuilder.policy().quorum(1).minAvailable(2).evaluation(1, 100);
+    return ControlPlane.running(
+        policy.trigger(new SemiSynchronous(mostStaleness)).build(), "a", "b");
+  }
+
   private static ControlPlane evaluating(PolicyBuilder policy, String... clients) {
     ControlPlane plane = ControlPlane.running(policy.evaluation(1, 100).build(), clients);
     train(plane);
@@ -144,16 +150,7 @@ class EvaluationRoundTest {
 
   @Test
   void whoStillTrainsIsNotAskedAndCountsInTheNextVersion() {
-    ControlPlane plane =
-        ControlPlane.running(
-            PolicyBuilder.policy()
-                .quorum(1)
-                .minAvailable(2)
-                .trigger(new SemiSynchronous(1))
-                .evaluation(1, 100)
-                .build(),
-            "a",
-            "b");
+    ControlPlane plane = waitingForOneOfTwo(1);
     Plan first = plane.plan();
     plane.answer("a");
     assertThat(plane.plan().cohort()).containsExactly("a");
@@ -167,16 +164,7 @@ class EvaluationRoundTest {
 
   @Test
   void evaluationsMakeNoAnswerOlder() {
-    ControlPlane plane =
-        ControlPlane.running(
-            PolicyBuilder.policy()
-                .quorum(1)
-                .minAvailable(2)
-                .trigger(new SemiSynchronous(2))
-                .evaluation(1, 100)
-                .build(),
-            "a",
-            "b");
+    ControlPlane plane = waitingForOneOfTwo(2);
     Plan first = plane.plan();
     for (int round = 0; round < 4; round++) {
       plane.answer("a");
