@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cli;
 
+import java.util.List;
 import java.util.concurrent.atomic.AtomicReference;
-import java.util.stream.Stream;
 import org.apache.logging.log4j.Level;
 import org.apache.logging.log4j.core.config.Configurator;
 import org.jline.utils.Signals;
@@ -16,6 +16,13 @@ import org.jline.utils.Signals;
 final class StopSignal {
 
   private static final int FIRST_SIGNAL_CODE = 128;
+
+  /**
+   * They take an end during the start for a fault, and log its stack: Kafka the interrupt, and a
+   * TaskManager that nobody is left to register with.
+   */
+  private static final List<String> ALARMED_LOGGERS =
+      List.of("kafka", "org.apache.kafka", "org.apache.flink.runtime.taskexecutor.TaskExecutor");
 
   /** Signals that are asked to stop, as shells count them. */
   private enum Kind {
@@ -45,9 +52,7 @@ final class StopSignal {
 
   private void take(Kind kind, Thread command) {
     if (caught.compareAndSet(null, kind)) {
-      // Kafka takes the interrupt for a fault, and logs it with its stack.
-      Stream.of("kafka", "org.apache.kafka")
-          .forEach(name -> Configurator.setLevel(name, Level.OFF));
+      ALARMED_LOGGERS.forEach(name -> Configurator.setLevel(name, Level.OFF));
       command.interrupt();
     } else {
       Runtime.getRuntime().halt(FIRST_SIGNAL_CODE + kind.number);
