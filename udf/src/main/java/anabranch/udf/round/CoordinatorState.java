@@ -38,7 +38,10 @@ import java.util.TreeMap;
  */
 public final class CoordinatorState {
 
-  private static final int FORMAT = 4;
+  private static final int FORMAT = 5;
+
+  /** Format 5 is this format followed by named sections. */
+  private static final int WITHOUT_SECTIONS = 4;
 
   /** What the coordinator is doing. */
   enum Phase {
@@ -152,6 +155,9 @@ public final class CoordinatorState {
 
   /** The plan that was open at the start without state, whose round is to be reported; or null. */
   Announcement abandoned;
+
+  /** New state is added here as a section, so that stored state stays readable. */
+  private final StateSections sections = new StateSections();
 
   private CoordinatorState() {}
 
@@ -360,6 +366,7 @@ public final class CoordinatorState {
     if (unmasking != null) {
       unmasking.write(out);
     }
+    sections.write(out);
     return bytes.toByteArray();
   }
 
@@ -371,10 +378,10 @@ public final class CoordinatorState {
   public static CoordinatorState read(ModelManifest manifest, byte[] bytes) throws IOException {
     DataInputStream in = new DataInputStream(new ByteArrayInputStream(bytes));
     int format = in.readInt();
-    if (format != FORMAT) {
+    if (format < WITHOUT_SECTIONS || format > FORMAT) {
       throw new IOException(
-          "coordinator state of format %d, this release reads %d: use the release that wrote it"
-              .formatted(format, FORMAT));
+          "coordinator state of format %d, this release reads %d to %d: use the release that wrote it"
+              .formatted(format, WITHOUT_SECTIONS, FORMAT));
     }
     CoordinatorState state = new CoordinatorState();
     state.snapshotAt = in.readLong();
@@ -428,6 +435,9 @@ public final class CoordinatorState {
     state.releases = Releases.read(in);
     state.noise = JobNoise.read(in);
     state.unmasking = in.readBoolean() ? Unmasking.read(state.open, in) : null;
+    if (format > WITHOUT_SECTIONS) {
+      state.sections.read(in);
+    }
     return state;
   }
 }
