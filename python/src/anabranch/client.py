@@ -8,6 +8,7 @@ import numpy as np
 
 from anabranch.codec import UpdateEncoder, draws
 from anabranch.errors import AnabranchError, Away, SitOut
+from anabranch.features import declare_all
 from anabranch.innovation import innovation, is_asked
 from anabranch.invitation import Invitation
 from anabranch.privacy.floor import PrivacyFloor
@@ -133,7 +134,7 @@ class Client:
     def check_in(self, status: str = "READY") -> None:
         """Says that this client takes part, or leaves."""
         check_in = {"clientId": self.me, "session": self.state.session, "status": status,
-                    "samples": self.state.samples, "memoryBytes": self.memory, "agent": AGENT}
+                    "samples": self.state.samples, "memoryBytes": self.memory, "agent": declare_all(AGENT)}
         if status == "LEAVING":
             self.uplink.leave(check_in)
             return

@@ -15,6 +15,7 @@ import anabranch.client.train.LocalTrainer;
 import anabranch.protocol.avro.UnreadableRecordException;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.ClientCheckIn;
+import anabranch.protocol.message.ClientFeature;
 import anabranch.protocol.message.Plan;
 import java.time.Duration;
 import java.util.List;
@@ -276,6 +277,6 @@ public final class Participant implements AutoCloseable {
         status,
         trainer.samples(),
         settings.memoryBytes(),
-        settings.agent());
+        ClientFeature.declareAll(settings.agent()));
   }
 }

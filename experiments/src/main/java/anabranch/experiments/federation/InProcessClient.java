@@ -13,6 +13,7 @@ import anabranch.client.topic.ModelCache;
 import anabranch.protocol.avro.Records;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.ClientCheckIn;
+import anabranch.protocol.message.ClientFeature;
 import anabranch.protocol.message.Plan;
 import anabranch.training.fleet.FleetClient;
 import java.nio.charset.StandardCharsets;
@@ -100,7 +101,7 @@ final class InProcessClient {
             ClientCheckIn.Status.READY,
             client.trainer().samples(),
             client.memoryBytes(),
-            AGENT);
+            ClientFeature.declareAll(AGENT));
     round.checkedIn(checkIn);
     byte[] value = Records.encode(checkIn);
     sent += StoredRecord.bytes(key, value);

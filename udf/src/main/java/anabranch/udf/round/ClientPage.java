@@ -3,6 +3,7 @@ package anabranch.udf.round;
 
 import anabranch.protocol.Bytes;
 import anabranch.protocol.message.ClientCheckIn;
+import anabranch.protocol.message.ClientFeature;
 import java.io.ByteArrayInputStream;
 import java.io.ByteArrayOutputStream;
 import java.io.DataInputStream;
@@ -22,8 +23,8 @@ final class ClientPage {
   /** So many bytes of a client and no more are expected; a longer id takes more. */
   private static final int CLIENT_BYTES = 64;
 
-  /** From 1 on with the plans that each client has let pass. */
-  private static final int FORMAT = 1;
+  /** Format 1 added each client's missed plans, format 2 its features. */
+  private static final int FORMAT = 2;
 
   private final int number;
   private final ArrayList<ClientCheckIn> clients;
@@ -116,6 +117,7 @@ final class ClientPage {
       out.writeLong(client.session());
       out.writeLong(client.samples());
       out.writeLong(client.memoryBytes());
+      out.writeShort(ClientFeature.maskOf(client));
       out.writeByte(silent.plans(client.clientId()));
     }
     return Bytes.of(bytes.toByteArray());
@@ -145,7 +147,7 @@ final class ClientPage {
               ClientCheckIn.Status.READY,
               in.readLong(),
               in.readLong(),
-              "");
+              ClientFeature.agentOf(format < 2 ? 0 : in.readUnsignedShort()));
       clients.add(client);
       silent.put(client.clientId(), format == 0 ? 0 : in.readByte());
     }

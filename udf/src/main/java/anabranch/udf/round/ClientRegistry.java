@@ -3,6 +3,7 @@ package anabranch.udf.round;
 
 import anabranch.protocol.Bytes;
 import anabranch.protocol.message.ClientCheckIn;
+import anabranch.protocol.message.ClientFeature;
 import anabranch.udf.state.Places.Entries;
 import java.io.IOException;
 import java.util.ArrayList;
@@ -64,7 +65,7 @@ final class ClientRegistry {
     return before == null || before.session() != checkIn.session();
   }
 
-  /** The agent is for people who read the topic; a million copies of it would be most of a heap. */
+  /** Keeps only the agent's features, as a shared string: a million copies would fill the heap. */
   private static ClientCheckIn withoutAgent(ClientCheckIn checkIn) {
     return new ClientCheckIn(
         checkIn.clientId(),
@@ -72,7 +73,7 @@ final class ClientRegistry {
         checkIn.status(),
         checkIn.samples(),
         checkIn.memoryBytes(),
-        "");
+        ClientFeature.agentOf(ClientFeature.maskOf(checkIn)));
   }
 
   private void split(ClientPage page) {

@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.protocol.message;
+
+import java.util.List;
+import java.util.Locale;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
+
+/**
+ * A protocol addition that a client can declare in its check-in.
+ *
+ * <p>The list is appended to {@link ClientCheckIn#agent}, as in {@code anabranch
+ * features=skip-reports,rollback}, because a new field would change the schema's fingerprint and an
+ * older job would reject the check-in. Unknown names are ignored.
+ */
+public enum ClientFeature {
+  /** Reports a skipped round to the job and reads the job's notices. */
+  SKIP_REPORTS,
+  /** Discards residuals and method state when the plan's rollback count changes. */
+  ROLLBACK,
+  /** Encodes buffers in their own range in masked and encrypted rounds. */
+  BUFFER_RANGE;
+
+  private static final String MARKER = " features=";
+  private static final int MAX_AGENT_LENGTH = 256;
+
+  /** One shared agent string for each set of features, by bit mask. */
+  private static final List<String> AGENTS =
+      IntStream.range(0, 1 << values().length).mapToObj(ClientFeature::list).toList();
+
+  /** The name used in check-ins. */
+  public String keyword() {
+    return name().toLowerCase(Locale.ROOT).replace('_', '-');
+  }
+
+  /** Returns the agent string with every feature declared; a long name is shortened to fit. */
+  public static String declareAll(String agent) {
+    String list = agentOf(-1);
+    return agent.substring(0, Math.min(agent.length(), MAX_AGENT_LENGTH - list.length())) + list;
+  }
+
+  /** The features of a check-in as bits by ordinal. Masks are stored, so only append constants. */
+  public static int maskOf(ClientCheckIn checkIn) {
+    int known = AGENTS.indexOf(checkIn.agent());
+    return known >= 0
+        ? known
+        : Stream.of(values())
+            .filter(feature -> feature.isDeclaredBy(checkIn))
+            .mapToInt(feature -> 1 << feature.ordinal())
+            .sum();
+  }
+
+  /** An agent string that declares the features of a mask and nothing else. */
+  public static String agentOf(int mask) {
+    return AGENTS.get(mask & AGENTS.size() - 1);
+  }
+
+  private static String list(int mask) {
+    return mask == 0
+        ? ""
+        : Stream.of(values())
+            .filter(feature -> (mask >> feature.ordinal() & 1) == 1)
+            .map(ClientFeature::keyword)
+            .collect(Collectors.joining(",", MARKER, ""));
+  }
+
+  /** Whether the client that sent this check-in supports the feature. */
+  public boolean isDeclaredBy(ClientCheckIn checkIn) {
+    int marker = checkIn.agent().lastIndexOf(MARKER);
+    return marker >= 0
+        && List.of(checkIn.agent().substring(marker + MARKER.length()).split(","))
+            .contains(keyword());
+  }
+}

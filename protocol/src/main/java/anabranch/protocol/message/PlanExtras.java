@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.protocol.message;
+
+/**
+ * Values that the job passes to clients in {@link TrainingSettings#extra}. Older clients ignore
+ * them, whereas they would fail on a new field in the announcement's schema.
+ */
+public final class PlanExtras {
+  /** Keys with this prefix are reserved for the protocol. */
+  public static final String PREFIX = "anabranch.";
+
+  private static final String ROLLBACKS = PREFIX + "rollbacks";
+
+  private PlanExtras() {}
+
+  /** The number of rollbacks and rewinds before this plan. */
+  public static long rollbacks(Plan plan) {
+    String count = plan.training().extra().getOrDefault(ROLLBACKS, "");
+    return count.matches("[0-9]{1,18}") ? Long.parseLong(count) : 0;
+  }
+
+  /** Adds the rollback count, unless it is 0. */
+  public static TrainingSettings withRollbacks(TrainingSettings training, long count) {
+    return count == 0 ? training : training.withExtra(ROLLBACKS, Long.toString(count));
+  }
+}

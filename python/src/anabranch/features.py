@@ -1,0 +1,19 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Protocol additions that need no schema change, so that sites and job can upgrade in either order."""
+from __future__ import annotations
+
+from anabranch.records import Fields
+
+FEATURES = "skip-reports", "rollback", "buffer-range"
+PREFIX = "anabranch."  # of the keys in a plan's training.extra that are reserved for the protocol
+
+
+def declare_all(agent: str) -> str:
+    """Returns the check-in's agent string with this client's features appended."""
+    return f"{agent} features={','.join(FEATURES)}"
+
+
+def rollbacks(plan: Fields) -> int:
+    """Returns the number of rollbacks and rewinds before this plan."""
+    count = plan["training"]["extra"].get(PREFIX + "rollbacks", "")
+    return int(count) if count.isdecimal() else 0

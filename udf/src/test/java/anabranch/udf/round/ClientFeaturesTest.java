@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.udf.round;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import anabranch.protocol.Topic;
+import anabranch.protocol.message.ClientCheckIn;
+import anabranch.protocol.message.ClientFeature;
+import anabranch.udf.message.RecordHeader;
+import anabranch.udf.message.RecordId;
+import anabranch.udf.testkit.ControlPlane;
+import anabranch.udf.testkit.PolicyBuilder;
+import java.time.Duration;
+import org.junit.jupiter.api.Test;
+
+class ClientFeaturesTest {
+  @Test
+  void declaredFeaturesSurviveARestore() {
+    ControlPlane plane = ControlPlane.running(PolicyBuilder.policy().build(), "current");
+    plane.receive(
+        new RecordHeader.CheckIn(
+            new RecordId(Topic.CLIENTS, 0, 99, 0),
+            new ClientCheckIn(
+                "partial", 1, ClientCheckIn.Status.READY, 1, 0, "own features=rollback")));
+    plane.restart(Duration.ZERO);
+
+    ClientRegistry registry = plane.coordinator().state().registry;
+    assertThat(ClientFeature.values())
+        .allMatch(feature -> feature.isDeclaredBy(registry.get("current")));
+    assertThat(ClientFeature.values())
+        .filteredOn(feature -> feature.isDeclaredBy(registry.get("partial")))
+        .containsExactly(ClientFeature.ROLLBACK);
+  }
+}
