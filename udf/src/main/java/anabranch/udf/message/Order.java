@@ -141,6 +141,13 @@ public sealed interface Order {
   /**
    * The values of a published record become the model, and what was kept of the way from there is
    * forgotten.
+   *
+   * @param clientsForget whether all clients discard their control variates too
    */
-  record RollBack(int segment, long number, RecordId payload) implements Order {}
+  record RollBack(int segment, long number, RecordId payload, boolean clientsForget)
+      implements Order {
+    public RollBack(int segment, long number, RecordId payload) {
+      this(segment, number, payload, false);
+    }
+  }
 }

@@ -141,7 +141,12 @@ public final class OrderBook {
 
   /** Has the model replaced by a published segment. */
   public void rollBack(Segment segment, RecordId payload) {
-    output.accept(new Order.RollBack(segment.index(), next(segment), payload));
+    rollBack(segment, payload, false);
+  }
+
+  /** The same, and discards the job's control variates if {@code clientsForget} theirs. */
+  public void rollBack(Segment segment, RecordId payload, boolean clientsForget) {
+    output.accept(new Order.RollBack(segment.index(), next(segment), payload, clientsForget));
   }
 
   private long next(Segment segment) {

@@ -51,7 +51,8 @@ final class Announcements {
         manifest,
         state.blocks,
         shown,
-        state.control.answer + reason,
+        state.control.answer
+            + (state.open == null ? state.rollbacks.forStateReason(reason) : reason),
         state.open == null ? null : state.open.plan(),
         receipts,
         state.unmasking == null ? List.of() : state.unmasking.tickets());

@@ -139,6 +139,13 @@ final class ClientRegistry {
     return pages.floorEntry(clientId).getValue();
   }
 
+  /** Whether every client that is checked in supports a feature. */
+  boolean allDeclare(ClientFeature feature) {
+    return pages.values().stream()
+        .flatMap(page -> page.clients().stream())
+        .allMatch(feature::isDeclaredBy);
+  }
+
   int size() {
     return size;
   }

@@ -122,7 +122,13 @@ public final class CoordinatorState {
   InnovationTerms innovation;
 
   final MethodEpoch epoch = new MethodEpoch();
-  final RunControl control = new RunControl();
+
+  /** New state is added as a section, so that stored state stays readable. */
+  private final StateSections sections = new StateSections();
+
+  final RollbackCount rollbacks = sections.add(new RollbackCount());
+
+  final RunControl control = new RunControl(rollbacks);
 
   /** How many times the cohort is doubled, since clients of failed rounds did not answer. */
   int doublings;
@@ -155,9 +161,6 @@ public final class CoordinatorState {
 
   /** The plan that was open at the start without state, whose round is to be reported; or null. */
   Announcement abandoned;
-
-  /** New state is added here as a section, so that stored state stays readable. */
-  private final StateSections sections = new StateSections();
 
   private CoordinatorState() {}
 
@@ -205,6 +208,7 @@ public final class CoordinatorState {
     }
     releases.inherit(round);
     control.inherit(head);
+    rollbacks.inherit(head);
     if (head.plan() != null) {
       lastPlanId = head.plan().planId();
       abandoned = head;
@@ -271,6 +275,7 @@ public final class CoordinatorState {
     open = null;
     comparison = null;
     innovation = null;
+    rollbacks.increment();
     epoch.end();
     stages.expectNoDecision(modelVersion);
     newestReceipts = null;

@@ -6,6 +6,7 @@ import anabranch.protocol.message.Assignment;
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.Draw;
 import anabranch.protocol.message.Plan;
+import anabranch.protocol.message.PlanExtras;
 import anabranch.protocol.model.ModelManifest;
 import java.util.List;
 import java.util.Map;
@@ -120,7 +121,7 @@ record EvaluationRounds(
         new Assignment(List.of(), manifest.deployedBlocks(), stage(), 0, 0, requiredMemoryBytes()),
         SplitMix64.longAt(policy.seed(), state.round),
         policy.round().evaluation().deadline().toMillis(),
-        policy.training(),
+        PlanExtras.withRollbacks(policy.training(), state.rollbacks.get()),
         policy.encoding(),
         List.of(),
         policy.round().maxSamples(),

@@ -2,6 +2,7 @@
 package anabranch.udf.round;
 
 import anabranch.protocol.Topic;
+import anabranch.protocol.message.ClientFeature;
 import anabranch.protocol.message.RunCommand;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Segment;
@@ -22,6 +23,8 @@ final class Rollback {
         || command.segments().size() != manifest.segments().size()) {
       return "the federation has moved on: try again";
     }
+    // Control variates are a sum of what clients keep, so both sides must discard them together.
+    boolean clientsForget = state.registry.allDeclare(ClientFeature.ROLLBACK);
     for (Segment segment : manifest.segments()) {
       RunCommand.Place place = command.segments().get(segment.index());
       state.orders.rollBack(
@@ -30,13 +33,17 @@ final class Rollback {
               place.best() ? Topic.AVERAGE : Topic.MODEL,
               place.partition(),
               place.offset(),
-              place.checksum()));
+              place.checksum()),
+          clientsForget);
     }
     state.blocks =
         state.blocks.stream()
             .map(block -> Versions.bumped(block, block.digest(), manifest.ring(), now))
             .toList();
     state.modelVersion++;
+    state.rollbacks.increment();
+    state.innovation = null;
+    state.pulls = new RecentPulls();
     state.stages.expectNoDecision(state.modelVersion);
     state.epoch.end();
     return "";

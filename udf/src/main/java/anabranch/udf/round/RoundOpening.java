@@ -7,6 +7,7 @@ import anabranch.protocol.message.BlockGrid;
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.InnovationTerms;
 import anabranch.protocol.message.Plan;
+import anabranch.protocol.message.PlanExtras;
 import anabranch.protocol.message.Protection;
 import anabranch.protocol.message.Span;
 import anabranch.protocol.message.TrainingSettings;
@@ -137,14 +138,19 @@ final class RoundOpening {
 
   private TrainingSettings training() {
     TrainingSettings training =
-        policy.round().work().isAdaptive() ? policy.training().less(state.work) : policy.training();
+        PlanExtras.withRollbacks(
+            policy.round().work().isAdaptive()
+                ? policy.training().less(state.work)
+                : policy.training(),
+            state.rollbacks.get());
     InnovationTerms first = policy.cohort().sampling().firstInnovation();
     if (first == null) {
       state.innovation = null;
       return training;
     }
     if (state.innovation == null) {
-      state.innovation = first.inIncarnation(state.incarnation);
+      // A rollback must not reuse the numbers that clients have stored from the undone rounds.
+      state.innovation = first.inIncarnation(state.incarnation + (int) state.rollbacks.get());
     }
     return state.innovation.in(training);
   }

@@ -48,6 +48,12 @@ final class RunControl {
   /** To a command, for the announcement that is being drafted. */
   String answer = "";
 
+  private final RollbackCount rollbacks;
+
+  RunControl(RollbackCount rollbacks) {
+    this.rollbacks = rollbacks;
+  }
+
   /** An incarnation begins behind this announcement. */
   void inherit(Announcement head) {
     since = head.sequence();
@@ -77,7 +83,9 @@ final class RunControl {
         noBetter = 0;
       }
       case LIMIT, STOP_AFTER -> {
-        limit = command.number() + (command.action() == RunCommand.Action.LIMIT ? 0 : modelVersion);
+        limit =
+            command.number()
+                + (command.action() == RunCommand.Action.LIMIT ? 0 : completedRounds(modelVersion));
         replaced = policy.limit();
       }
       // What was measured of the versions that are undone may be why they are.
@@ -92,7 +100,11 @@ final class RunControl {
 
   /** Whether a model's version is that of the last round. */
   boolean endsWith(RoundPolicy policy, long modelVersion) {
-    return limit(policy) > 0 && modelVersion >= limit(policy);
+    return limit(policy) > 0 && completedRounds(modelVersion) >= limit(policy);
+  }
+
+  private long completedRounds(long modelVersion) {
+    return modelVersion - rollbacks.get();
   }
 
   void evaluated(long modelVersion) {

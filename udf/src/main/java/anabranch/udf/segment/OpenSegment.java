@@ -163,8 +163,8 @@ final class OpenSegment {
           .ifPresent(values -> out.publish(publisher.average(publish, values)));
     } else if (order instanceof Order.PublishBest best) {
       out.publish(publisher.best(best, model.get()));
-    } else if (order instanceof Order.RollBack) {
-      rollBack(gathering.payload);
+    } else if (order instanceof Order.RollBack back) {
+      rollBack(gathering.payload, back.clientsForget());
     } else if (order instanceof Order.Load) {
       load(gathering.payload);
     } else if (order instanceof Order.Apply) {
@@ -186,11 +186,13 @@ final class OpenSegment {
   }
 
   /** Where the record is gone the segment stays, which the operator sees by the digests. */
-  private void rollBack(SegmentPayload payload) {
+  private void rollBack(SegmentPayload payload, boolean clientsForget) {
     if (payload != null) {
       load(payload);
-      // Control variates are the sum of what clients keep, and those know of no rollback.
-      if (begin.get() == null || !(terms().optimizer() instanceof ControlVariate)) {
+      // Control variates are the sum of what clients keep, and older clients ignore a rollback.
+      if (clientsForget
+          || begin.get() == null
+          || !(terms().optimizer() instanceof ControlVariate)) {
         moments.set(null);
         steps = 0;
       }

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.udf.round;
+
+import anabranch.protocol.message.Announcement;
+import anabranch.protocol.message.PlanExtras;
+import java.io.DataInputStream;
+import java.io.DataOutput;
+import java.io.IOException;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+
+/**
+ * Counts rollbacks and rewinds. Clients discard what they derived from the undone rounds when the
+ * count changes, and the versions that rollbacks publish do not count against the round limit.
+ */
+final class RollbackCount implements StateSection {
+  private static final Pattern IN_REASON = Pattern.compile("rollbacks so far: ([0-9]{1,18})");
+
+  private long count;
+
+  long get() {
+    return count;
+  }
+
+  void increment() {
+    count++;
+  }
+
+  /** Announces the count while no plan does, so that a job started without state can recover it. */
+  String forStateReason(String reason) {
+    return Notes.join(count == 0 ? "" : "rollbacks so far: " + count, reason);
+  }
+
+  /** Continues from the count in the newest announcement. */
+  void inherit(Announcement head) {
+    Matcher inReason = IN_REASON.matcher(head.stateReason());
+    if (head.plan() != null) {
+      count = Math.max(count, PlanExtras.rollbacks(head.plan()));
+    } else if (inReason.find()) {
+      count = Math.max(count, Long.parseLong(inReason.group(1)));
+    }
+  }
+
+  @Override
+  public String name() {
+    return "rollbacks";
+  }
+
+  @Override
+  public void write(DataOutput out) throws IOException {
+    out.writeLong(count);
+  }
+
+  @Override
+  public void read(DataInputStream in) throws IOException {
+    count = in.readLong();
+  }
+}
