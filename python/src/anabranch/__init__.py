@@ -7,11 +7,12 @@
 `simulate` runs a whole federation on one computer, `join` takes part in one, `publish` makes its first model.
 """
 from anabranch.ask import Ask
-from anabranch.errors import AnabranchError
+from anabranch.errors import AnabranchError, AnabranchWarning
 from anabranch.invitation import Invitation
 from anabranch.join import Result, join
 from anabranch.privacy.floor import PrivacyFloor
 from anabranch.publish import publish
 from anabranch.simulate import simulate
 
-__all__ = ["AnabranchError", "Ask", "Invitation", "PrivacyFloor", "Result", "join", "publish", "simulate"]
+__all__ = ["AnabranchError", "AnabranchWarning", "Ask", "Invitation", "PrivacyFloor", "Result", "join",
+           "publish", "simulate"]

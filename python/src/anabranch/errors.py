@@ -2,12 +2,19 @@
 """What goes wrong."""
 from __future__ import annotations
 
+import sys
+from types import TracebackType
 
-class AnabranchError(SystemExit, ValueError):
+
+class AnabranchError(ValueError):
     """Something that a person has to mend; the message says what and how.
 
     It is caught like any exception. A script that does not catch it ends with the message alone.
     """
+
+
+class AnabranchWarning(UserWarning):
+    """Training continues, but something was dropped, replaced or limited."""
 
 
 class SitOut(Exception):
@@ -16,3 +23,14 @@ class SitOut(Exception):
 
 class Away(Exception):
     """The cluster does not answer, or not all of what it announced is there yet: to be tried again."""
+
+
+def _print_uncaught(kind: type[BaseException], error: BaseException, traceback: TracebackType | None) -> None:
+    if isinstance(error, AnabranchError):
+        print(error, file=sys.stderr)
+    else:
+        _previous_hook(kind, error, traceback)
+
+
+# A SystemExit would hide the traceback too, but asyncio stops its loop on one even if it is caught.
+_previous_hook, sys.excepthook = sys.excepthook, _print_uncaught
