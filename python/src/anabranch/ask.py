@@ -6,8 +6,6 @@ import dataclasses
 import os
 import pathlib
 import pickle
-import random
-import sys
 import time
 import zlib
 from typing import Any, Callable, Iterator, Mapping
@@ -15,6 +13,7 @@ from typing import Any, Callable, Iterator, Mapping
 import numpy as np
 
 from anabranch.model import Adjust, Array
+from anabranch.randomness import global_random, set_global_random
 
 SHORT = 0.05  # seconds: what is written so fast is written after every epoch
 REST = 10  # else training goes on for so many times as long as the writing took
@@ -35,7 +34,8 @@ class Ask:
     trained: names of the tensors that may change; the others are held, and nothing of them is sent
     stage: of block-wise training, from 1
     lambda_, gamma: weights of nHSIC(X; Z) and nHSIC(Y; Z) in the loss, 0 where it is an ordinary one
-    seed: of this client in this round, 0 to 2^63 - 1
+    seed: of this client in this round, 0 to 2^63 - 1. It follows from the public plan, except where
+        noise_multiplier is above 0: then it is secret and differs on every call
     extra: what the federation's configuration says to loops of this kind, as text
     folder: empty at the beginning of a round's training, kept if the process is killed within it, and
         deleted at its end: for checkpoints of your own
@@ -44,8 +44,9 @@ class Ask:
     mask_absent_labels: whether logits of labels that this client does not have are to count 0 in its loss
     noise_multiplier, noise_clip: above 0 where the loop is to hide single records (DP-SGD): each of `steps`
         steps draws every sample by the chance batch_size / samples, scales its gradient down to the norm
-        noise_clip, and adds noise of noise_multiplier * noise_clip to their sum; never by `seed`, which is
-        no secret. It then returns {"noisySteps": ask.steps}, or nothing is sent
+        noise_clip, and adds noise of noise_multiplier * noise_clip to their sum. The global random
+        generators are then seeded by the operating system: do not seed them again. The loop returns
+        {"noisySteps": ask.steps}, or nothing is sent. The local-only baseline gets noise_clip but no noise
     """
 
     round: int
@@ -79,7 +80,7 @@ class Ask:
 
         state: what changes from epoch to epoch: whatever has state_dict and load_state_dict, a
             torch.Generator, a numpy.random.Generator, or a dict of arrays. The global random numbers of
-            Python, NumPy and PyTorch are kept too.
+            Python, NumPy and PyTorch are kept too, unless they supply noise.
         """
         kept = self.kept()
         begin = 0
@@ -87,7 +88,8 @@ class Ask:
             begin = kept["epochs"]
             for each, held in zip(state, kept["state"]):
                 restore(each, held)
-            set_global_random(kept["random"])
+            if kept["random"] and not self.noise_multiplier:
+                set_global_random(kept["random"])
         not_before = 0.0
         for epoch in range(begin, self.epochs):
             self._tell(epoch, self.epochs)
@@ -95,7 +97,7 @@ class Ask:
             now = time.monotonic()
             if now >= not_before and epoch + 1 < self.epochs:
                 self.keep({"epochs": epoch + 1, "state": [held_of(each) for each in state],
-                           "random": global_random()})
+                           "random": None if self.noise_multiplier else global_random()})
                 taken = time.monotonic() - now
                 not_before = 0.0 if taken < SHORT else now + (REST + 1) * taken
         self._tell(self.epochs, self.epochs)
@@ -156,16 +158,3 @@ def restore(each: Any, held: Any) -> None:
         each.load_state_dict(held)
     else:
         each.set_state(held)
-
-
-def global_random() -> Any:
-    torch = sys.modules.get("torch")
-    return random.getstate(), np.random.get_state(), torch.get_rng_state() if torch else None
-
-
-def set_global_random(state: Any) -> None:
-    random.setstate(state[0])
-    np.random.set_state(state[1])
-    torch = sys.modules.get("torch")
-    if torch and state[2] is not None:
-        torch.set_rng_state(state[2])
