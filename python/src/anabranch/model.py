@@ -10,13 +10,18 @@ from typing import Any, Callable, Collection, ContextManager, Iterator, Mapping,
 import numpy as np
 import numpy.typing as npt
 
+from anabranch.batchnorm import hold_untrained_norms
 from anabranch.errors import AnabranchError
+from anabranch.forward import Forward, predictions_of
+from anabranch.inputs import input_batches, is_array, to_numpy
+from anabranch.wrappers import OpacusHooks, unwrap, unwrapped_name
 
 Array = npt.NDArray[Any]
 Arrays = Mapping[str, Array]
 Adjust = Callable[[dict[str, Array]], dict[str, Array]]
 
 FLOATS = {"float64": "F64", "float32": "F32", "float16": "F16", "bfloat16": "BF16"}  # as manifests name them
+COMPLEX = {"complex128": "F64", "complex64": "F32", "complex32": "F16"}  # sent as pairs of these
 
 
 class Model(Protocol):
@@ -30,6 +35,9 @@ class Model(Protocol):
     def aliases(self) -> dict[str, str]:
         """Further names of tensors that have several, and the first name of each."""
 
+    def unwrapped_names(self) -> dict[str, str]:
+        """Every tensor name, with the name it would have without wrappers such as DataParallel."""
+
     def buffers(self) -> set[str]:
         """Names of tensors that are measured and not trained, such as running means."""
 
@@ -39,17 +47,25 @@ class Model(Protocol):
     def write(self, arrays: Arrays) -> None:
         """Sets tensors, converted to their own type."""
 
-    def training(self, trained: Collection[str], adjust: Adjust | None) -> ContextManager[None]:
+    def training(self, trained: Collection[str], adjust: Adjust | None, local: Collection[str] = ()
+                 ) -> ContextManager[None]:
         """While a user's loop trains: only these tensors, by gradients that are adjusted first.
 
         adjust: None where they are good as they are
+        local: those of `trained` that stay at the site
         """
+
+    def evaluating(self) -> ContextManager[None]:
+        """Evaluation mode for a user's function. Whatever it changes in the model is restored."""
 
     def counting(self) -> ContextManager[list[int]]:
         """Counts, in the only element of a list, the samples that the model is trained with."""
 
     def predict(self, x: Any) -> Array:
         """What the model says of these inputs, in the mode for use."""
+
+    def predicting(self) -> ContextManager[Callable[[Any], Array]]:
+        """Yields a function from one batch of inputs to its predictions, in evaluation mode."""
 
 
 def model_of(module: Any) -> Model:
@@ -71,10 +87,13 @@ class ArrayModel:
         self.module = module
 
     def types(self) -> dict[str, str]:
-        return {name: str(array.dtype) for name, array in self.module.items()}
+        return {name: str(np.asarray(array).dtype) for name, array in self.module.items()}
 
     def aliases(self) -> dict[str, str]:
         return {}
+
+    def unwrapped_names(self) -> dict[str, str]:
+        return {name: name for name in self.module}
 
     def buffers(self) -> set[str]:
         return set()
@@ -85,15 +104,28 @@ class ArrayModel:
 
     def write(self, arrays: Arrays) -> None:
         for name, array in arrays.items():
-            self.module[name] = array.astype(self.module[name].dtype)
+            self.module[name] = array.astype(np.asarray(self.module.get(name, array)).dtype)
 
-    def training(self, trained: Collection[str], adjust: Adjust | None) -> ContextManager[None]:
+    def training(self, trained: Collection[str], adjust: Adjust | None, local: Collection[str] = ()
+                 ) -> ContextManager[None]:
         return contextlib.nullcontext()
+
+    @contextlib.contextmanager
+    def evaluating(self) -> Iterator[None]:
+        before = self.read()
+        try:
+            yield
+        finally:
+            self.module.update(changed(before, self.read()))
 
     def counting(self) -> ContextManager[list[int]]:
         return contextlib.nullcontext([0])
 
     def predict(self, x: Any) -> Array:
+        with self.predicting() as predict:
+            return predict(x)
+
+    def predicting(self) -> ContextManager[Callable[[Any], Array]]:
         raise AnabranchError(
             "a model of arrays cannot be called: give `test` as a function that takes the model and "
             "returns its score")
@@ -106,6 +138,7 @@ class TorchModel:
         self.module = module
         self._torch: Any = sys.modules["torch"]
         self._inner = getattr(module, "_orig_mod", module)  # what torch.compile has wrapped
+        self._opacus = OpacusHooks(self._inner)
 
     def _named(self) -> Iterator[tuple[str, str, Any]]:
         """Name, first name and tensor: tensors that share their memory are one."""
@@ -124,14 +157,19 @@ class TorchModel:
     def aliases(self) -> dict[str, str]:
         return {name: first for name, first, _ in self._named() if name != first}
 
+    def unwrapped_names(self) -> dict[str, str]:
+        return {name: unwrapped_name(self._inner, name) for name, _, _ in self._named()}
+
     def buffers(self) -> set[str]:
         return {name for name, _ in self._inner.named_buffers(remove_duplicate=False)}
 
     def read(self, names: Collection[str] | None = None) -> dict[str, Array]:
         def array(tensor: Any) -> Array:
-            tensor = tensor.detach().cpu()
+            tensor = tensor.detach().cpu().resolve_conj()
             if tensor.dtype == self._torch.bfloat16:
                 tensor = tensor.float()
+            elif tensor.dtype == self._torch.complex32:
+                tensor = tensor.cfloat()
             copied: Array = tensor.numpy().copy()
             return copied
 
@@ -145,7 +183,8 @@ class TorchModel:
                 tensors[name].copy_(self._torch.from_numpy(np.ascontiguousarray(array)).reshape(array.shape))
 
     @contextlib.contextmanager
-    def training(self, trained: Collection[str], adjust: Adjust | None) -> Iterator[None]:
+    def training(self, trained: Collection[str], adjust: Adjust | None, local: Collection[str] = ()
+                 ) -> Iterator[None]:
         parameters = {name: p for name, p in self._inner.named_parameters()}
         wanted = {name: p.requires_grad for name, p in parameters.items()}
         modes = [(each, each.training) for each in self._inner.modules()]
@@ -154,7 +193,8 @@ class TorchModel:
             own = {id(p) for group in optimizer.param_groups for p in group["params"]}
             graded = {name: p for name, p in parameters.items() if p.grad is not None and id(p) in own}
             if graded and adjust:
-                gradients = {name: p.grad.detach().cpu().float().numpy() for name, p in graded.items()}
+                gradients = {name: to_numpy(p.grad.cfloat() if p.is_complex() else p.grad.float(), name)
+                             for name, p in graded.items()}
                 for name, array in adjust(gradients).items():
                     graded[name].grad.copy_(self._torch.from_numpy(array))
 
@@ -163,7 +203,8 @@ class TorchModel:
         try:
             for name, parameter in parameters.items():
                 parameter.requires_grad_(wanted[name] and name in trained)
-            yield
+            with hold_untrained_norms(self._inner, trained, local), self._opacus.replaceable():
+                yield
         finally:
             if hook:
                 hook.remove()
@@ -177,29 +218,63 @@ class TorchModel:
     def counting(self) -> Iterator[list[int]]:
         count = [0]
 
-        def before_forward(module: Any, inputs: Any) -> None:
-            if module.training and self._torch.is_grad_enabled() and inputs and hasattr(inputs[0], "shape"):
-                count[0] += inputs[0].shape[0]
+        def before_forward(module: Any, args: Any, kwargs: Any) -> None:
+            if module.training and self._torch.is_grad_enabled():
+                count[0] += batch_rows([*args, kwargs])
 
-        hook = self._inner.register_forward_pre_hook(before_forward)
+        hook = unwrap(self._inner).register_forward_pre_hook(before_forward, with_kwargs=True)
         try:
             yield count
         finally:
             hook.remove()
 
-    def predict(self, x: Any) -> Array:
-        torch = self._torch
-        device = next((p.device for p in self._inner.parameters()), torch.device("cpu"))
-        modes = [(each, each.training) for each in self._inner.modules()]
-        self._inner.eval()
+    @contextlib.contextmanager
+    def evaluating(self, restored: Collection[str] | None = None) -> Iterator[None]:
+        """restored: the tensors that could change; all by default."""
+        modes = [(each, each.training) for each in self.module.modules()]
+        gradients = [(p, p.grad, p.requires_grad) for p in self._inner.parameters()]
+        before = self.read(restored)
         try:
-            with torch.no_grad():
-                inputs = x if isinstance(x, (tuple, list)) else (x,)
-                tensors = [torch.as_tensor(each) for each in inputs]
-                said = [self.module(*(t.to(device) for t in batch))
-                        for batch in zip(*(t.split(1024) for t in tensors))]
-                answers: Array = torch.cat(said).float().cpu().numpy()
-                return answers
+            for parameter, _, _ in gradients:
+                parameter.grad = None
+            self.module.eval()
+            yield
         finally:
+            self.module.train(modes[0][1])  # layers such as LoRA's undo in train() what they did in eval()
             for each, mode in modes:
                 each.training = mode
+            self.write(changed(before, self.read(before)))
+            for parameter, gradient, wanted in gradients:
+                parameter.requires_grad_(wanted).grad = gradient
+
+    @contextlib.contextmanager
+    def predicting(self) -> Iterator[Callable[[Any], Array]]:
+        forward = Forward(unwrap(self._inner))
+
+        def predict(batch: Any) -> Array:
+            return to_numpy(predictions_of(forward(batch)), "the predictions").copy()
+
+        # Some layers, such as quantization observers, update their buffers in evaluation mode too.
+        with self.evaluating(self.buffers()), self._torch.no_grad():
+            yield predict
+
+    def predict(self, x: Any) -> Array:
+        with self.predicting() as predict:
+            return np.concatenate([predict(batch) for batch in input_batches(x)])
+
+
+def changed(before: Arrays, now: Arrays) -> dict[str, Array]:
+    """The arrays of `before` that have other values now."""
+    return {name: array for name, array in before.items() if name in now and array.shape == now[name].shape
+            and not np.array_equal(array, now[name], equal_nan=array.dtype.kind in "fc")}
+
+
+def batch_rows(inputs: Any) -> int:
+    """The rows of the first tensor among a module's inputs; 0 if there is none."""
+    if isinstance(inputs, Mapping):
+        inputs = list(inputs.values())
+    if is_array(inputs):
+        return int(inputs.shape[0])
+    if hasattr(inputs, "batch_sizes"):  # PackedSequence
+        return int(inputs.batch_sizes[0])
+    return next(filter(None, map(batch_rows, inputs)), 0) if isinstance(inputs, (tuple, list)) else 0

@@ -2,14 +2,16 @@
 """Training the blocks that fit into a client's memory, and what that takes of a user's module."""
 from __future__ import annotations
 
-import copy
 import re
 import sys
 from typing import Any, Collection
 
 from anabranch.errors import AnabranchError, SitOut
+from anabranch.forward import Forward
+from anabranch.inputs import example_batch, rows_of
 from anabranch.model import Model, TorchModel
 from anabranch.records import Fields
+from anabranch.wrappers import copy_model, unwrap
 
 FIXED = 32 << 20  # bytes of code and buffers that are there once, whatever is trained
 MOST_BLOCKS = 12  # spans are as many as half their square
@@ -80,8 +82,12 @@ def costs(model: Model, manifest: Fields, example: Any, micro_batches: bool) -> 
     if not isinstance(model, TorchModel):
         raise AnabranchError("only the memory of a torch.nn.Module can be measured: leave out `example`")
     torch: Any = sys.modules["torch"]
-    trial = TorchModel(copy.deepcopy(model.module).train())
-    inputs = [torch.as_tensor(x) for x in (example if isinstance(example, (tuple, list)) else [example])]
+    trial = TorchModel(copy_model(model.module).train())
+    inputs = example_batch(example)
+    rows = rows_of(inputs)
+    if not rows:
+        raise AnabranchError(f"`example` must be a batch of the model's inputs, but this "
+                             f"{type(example).__name__} has no rows that can be counted")
     normalises = any(isinstance(each, torch.nn.modules.batchnorm._BatchNorm)
                      for each in trial.module.modules())
     if micro_batches and normalises:
@@ -96,15 +102,17 @@ def costs(model: Model, manifest: Fields, example: Any, micro_batches: bool) -> 
             gradients = sum(p.nbytes for p in trial.module.parameters() if p.requires_grad)
             if gradients or len(span) > last:  # else its user has frozen all of it
                 found.append({"trainBlocks": span, "fixedBytes": FIXED + weights, "gradientBytes": gradients,
-                              "sampleBytes": -(-pass_bytes(trial.module, inputs) // len(inputs[0])),
+                              "sampleBytes": -(-pass_bytes(trial.module, inputs) // rows),
                               "divisible": micro_batches})
     return found
 
 
-def pass_bytes(module: Any, inputs: list[Any]) -> int:
+def pass_bytes(module: Any, inputs: Any) -> int:
     """What a forward pass keeps for the backward pass, and what is under way beside it."""
     torch: Any = sys.modules["torch"]
-    inputs = [x.clone() for x in inputs]  # a slice would count as the data set that it is of
+    forward = Forward(unwrap(module))  # copies the inputs: a slice would count as its whole data set
+    with torch.no_grad():
+        forward(inputs)  # finds the input types first, so that failed attempts are not measured
     own = {t.untyped_storage().data_ptr() for t in (*module.parameters(), *module.buffers())}
     kept: dict[int, Any] = {}
     outputs = [0]
@@ -115,7 +123,7 @@ def pass_bytes(module: Any, inputs: list[Any]) -> int:
     hooks = [each.register_forward_hook(lambda _, __, out: outputs.append(getattr(out, "nbytes", 0)))
              for each in module.modules()]
     with torch.autograd.graph.saved_tensors_hooks(keep, lambda nothing: nothing):
-        module(*inputs)
+        forward(inputs)
     for hook in hooks:
         hook.remove()
     return UNDER_WAY * max(outputs) + sum(int(s.nbytes()) for at, s in kept.items() if at not in own)

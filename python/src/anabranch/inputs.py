@@ -1,0 +1,270 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Counts, selects and batches the rows of user data: arrays, DataFrames, dicts, Datasets and DataLoaders."""
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterator, Mapping, Sequence, Sized
+from typing import Any
+
+import numpy as np
+import numpy.typing as npt
+
+from anabranch.errors import AnabranchError
+
+TARGET_KEYS = "labels", "label", "targets", "target", "y"
+ARRAY_BATCH = 1024
+# Dicts and Datasets usually hold token sequences or images, which need more memory per row.
+SAMPLE_BATCH = 64
+TEST_FORMS = ("`test` must be (x, y), a Dataset or DataLoader of (x, y), a dict with a 'labels' entry, or a "
+              "function that takes the model and returns its score")
+
+
+def is_torch_data(value: Any, class_name: str) -> bool:
+    """Whether the value is an instance of a class in torch.utils.data, without importing PyTorch."""
+    module = sys.modules.get("torch.utils.data")
+    return module is not None and isinstance(value, getattr(module, class_name))
+
+
+def is_array(value: Any) -> bool:
+    """Whether the value has rows and a shape, as a tensor, an array or a DataFrame does."""
+    return bool(getattr(value, "shape", ()))
+
+
+def count_rows(parts: Sequence[Any]) -> int | None:
+    """The rows in the data arguments of `fit`, or None if only running `fit` can tell."""
+    if not parts:
+        return None
+    return rows_of(parts[0], rows_of(parts[1]) if len(parts) > 1 else None)
+
+
+def rows_of(data: Any, targets: int | None = None) -> int | None:
+    """The rows in one object, or None if unknown. targets: the number of targets that go with it."""
+    if is_torch_data(data, "DataLoader"):
+        return _loader_rows(data)
+    if isinstance(data, Mapping):
+        counts = {rows_of(column, targets) for column in data.values()} - {None}
+        return counts.pop() if len(counts) == 1 else None
+    if hasattr(data, "shape"):
+        return int(data.shape[0]) if is_array(data) else None
+    if is_input_group(data, targets):
+        return rows_of(next(each for each in data if each is not None))
+    return len(data) if isinstance(data, Sized) and not isinstance(data, (str, bytes)) else None
+
+
+def is_input_group(data: Any, targets: int | None = None) -> bool:
+    """Whether a tuple or list holds several model inputs, such as (ids, mask), rather than rows."""
+    if not isinstance(data, (tuple, list)):
+        return False
+    parts = [each for each in data if each is not None]
+    if not all(is_array(each) or isinstance(each, Mapping) for each in parts):
+        return False
+    counts = {rows_of(each) for each in parts}
+    if len(counts) != 1:
+        return False
+    return isinstance(data, tuple) if targets is None else counts == {targets}
+
+
+def _loader_rows(loader: Any) -> int | None:
+    """Independent of batch size and drop_last, and a row that is drawn twice counts once."""
+    dataset = loader.dataset
+    size = len(dataset) if isinstance(dataset, Sized) else None
+    if is_torch_data(dataset, "IterableDataset"):
+        # Without automatic batching, an item may be a row or a whole batch.
+        return None if loader.batch_sampler is None else size
+    sampler = loader.sampler if loader.batch_sampler is None else loader.batch_sampler
+    if is_torch_data(sampler, "BatchSampler") and hasattr(sampler, "sampler"):
+        sampler = sampler.sampler
+        if not isinstance(sampler, Sized):
+            return None
+        drawn = len(set(map(int, sampler.indices))) if hasattr(sampler, "indices") else len(sampler)
+        return drawn if size is None else min(drawn, size)
+    if loader.batch_sampler is not None and hasattr(sampler, "__len__"):
+        return len({int(index) for batch in sampler for index in batch})
+    return None
+
+
+def take_rows(data: Any, rows: Any, total: int) -> Any:
+    """Selects rows by position and keeps the container's type. rows: a slice or an array of positions."""
+    if data is None:
+        return None
+    if hasattr(data, "iloc"):
+        return data.iloc[rows]
+    if isinstance(data, Mapping):
+        columns = {name: take_rows(column, rows, total) if rows_of(column, total) == total else column
+                   for name, column in data.items()}
+        # A BatchEncoding must stay one: training loops call its .to(device).
+        return type(data)(columns) if hasattr(data, "to") else columns  # type: ignore[call-arg]
+    if is_input_group(data, total):
+        return _like(data, [take_rows(each, rows, total) for each in data])
+    if is_torch_data(data, "DataLoader"):
+        return _loader_subset(data, rows)
+    if is_torch_data(data, "IterableDataset"):
+        raise TypeError("an IterableDataset cannot be indexed")
+    if is_torch_data(data, "Dataset"):
+        utils = sys.modules["torch.utils.data"]
+        if type(data) is utils.TensorDataset:
+            return utils.TensorDataset(*(tensor[rows] for tensor in data.tensors))
+        return utils.Subset(data, np.arange(total)[rows].tolist())
+    if hasattr(data, "column_names") and hasattr(data, "select"):  # Hugging Face Datasets
+        return data.select(np.arange(total)[rows])
+    if isinstance(data, (tuple, list)) and not isinstance(rows, slice):
+        return _like(data, [data[row] for row in rows])
+    return data[rows]
+
+
+def _like(sequence: Sequence[Any], items: list[Any]) -> Sequence[Any]:
+    return tuple(items) if isinstance(sequence, tuple) else items
+
+
+def _loader_indices(loader: Any) -> list[int] | None:
+    """The rows of an ordinary DataLoader in a fixed order; None if its sampling cannot be reproduced."""
+    utils, sampler = sys.modules["torch.utils.data"], loader.sampler
+    if type(loader) is not utils.DataLoader or loader.batch_size is None:
+        return None
+    if type(sampler) is utils.SubsetRandomSampler:
+        return sorted({int(index) for index in sampler.indices})
+    if isinstance(sampler, (list, range)):
+        return sorted(set(sampler))
+    if type(sampler) in (utils.SequentialSampler, utils.RandomSampler):
+        return list(range(len(sampler))) if len(sampler) == len(loader.dataset) else None
+    return None
+
+
+def _loader_subset(loader: Any, rows: Any) -> Any:
+    utils, indices = sys.modules["torch.utils.data"], _loader_indices(loader)
+    if indices is None:
+        raise TypeError(f"a DataLoader with a {type(loader.sampler).__name__} cannot be split")
+    return utils.DataLoader(
+        take_rows(loader.dataset, np.array(indices)[rows], len(loader.dataset)), loader.batch_size,
+        shuffle=isinstance(loader.sampler, (utils.RandomSampler, utils.SubsetRandomSampler)),
+        drop_last=loader.drop_last, generator=loader.generator, **_loader_options(loader))
+
+
+def _loader_options(loader: Any) -> dict[str, Any]:
+    names = "collate_fn", "num_workers", "pin_memory", "worker_init_fn", "multiprocessing_context"
+    return {name: getattr(loader, name) for name in names}
+
+
+def hold_out(parts: Sequence[Any], every: int) -> tuple[tuple[Any, ...], Any]:
+    """Splits the data arguments of `fit` into those to train on and a `test` with one in `every` rows.
+
+    Raises TypeError if they cannot be split.
+    """
+    total = count_rows(parts)
+    if len(parts) == 1 and (is_array(parts[0]) and not hasattr(parts[0], "column_names")):
+        raise TypeError("it has no targets")
+    if total is None:
+        raise TypeError("it is not (x, y), a dict of columns, a Dataset or a DataLoader with a length")
+    if len(parts) > 1 and any(is_torch_data(part, "DataLoader") or is_torch_data(part, "Dataset")
+                              or rows_of(part, total) != total for part in parts):
+        raise TypeError("its parts are not columns with the same number of rows")
+    order = np.random.default_rng(1).permutation(total)
+    train, test = (tuple(take_rows(part, rows, total) for part in parts)
+                   for rows in (np.delete(order, slice(None, None, every)), order[::every]))
+    return train, test if len(test) > 1 else test[0]
+
+
+def input_batches(x: Any, targets: int | None = None) -> Iterator[Any]:
+    """Cuts model inputs into batches."""
+    if isinstance(x, list) and targets is None and x and all(map(is_array, x)):
+        x = tuple(x)
+    total = rows_of(x, targets)
+    if total is None or is_torch_data(x, "DataLoader") or is_torch_data(x, "Dataset"):
+        raise AnabranchError(f"the rows of the inputs ({type(x).__name__}) cannot be counted: {TEST_FORMS}")
+    if targets is not None and total != targets:
+        raise AnabranchError(f"`test` has {total} rows of inputs and {targets} targets")
+    grouped, size = is_input_group(x, total), SAMPLE_BATCH if isinstance(x, Mapping) else ARRAY_BATCH
+    for begin in range(0, total, size):
+        batch = take_rows(x, slice(begin, begin + size), total)
+        # From here on, a tuple means positional arguments and a list means rows.
+        yield tuple(batch) if grouped else list(batch) if isinstance(batch, tuple) else batch
+
+
+def labelled_batches(test: Any) -> Iterator[tuple[Any, Any]]:
+    """The inputs and targets of a test set, batch by batch."""
+    if isinstance(test, Mapping) or isinstance(test, tuple) and len(test) > 2:
+        test = split_targets(test)
+    if isinstance(test, (tuple, list)) and len(test) == 2:
+        x, y = test[0], to_numpy(test[1], "the targets of `test`")
+        if not y.ndim:
+            raise AnabranchError(TEST_FORMS)
+        size = SAMPLE_BATCH if isinstance(x, Mapping) else ARRAY_BATCH
+        for number, batch in enumerate(input_batches(x, len(y))):
+            yield batch, y[number * size:(number + 1) * size]
+    else:
+        yield from map(split_targets, _test_loader(test))
+
+
+def _is_dataset(data: Any) -> bool:
+    if is_torch_data(data, "Dataset") or hasattr(data, "column_names"):
+        return True
+    if isinstance(data, list):
+        return bool(data) and isinstance(data[0], (tuple, Mapping))
+    return (isinstance(data, Sized) and hasattr(data, "__getitem__") and not hasattr(data, "shape")
+            and not isinstance(data, (tuple, str, bytes, Mapping)))
+
+
+def _test_loader(test: Any) -> Any:
+    utils = sys.modules.get("torch.utils.data")
+    if utils and isinstance(test, utils.DataLoader):
+        indices = _loader_indices(test)
+        if indices is None:
+            return test
+        # Two models are compared row by row, so every pass needs all rows in the same order.
+        return utils.DataLoader(test.dataset, test.batch_size, sampler=indices, **_loader_options(test))
+    if utils and _is_dataset(test):
+        return utils.DataLoader(test.with_format("torch") if hasattr(test, "with_format") else test,
+                                SAMPLE_BATCH)
+    raise AnabranchError(f"{TEST_FORMS}, not {type(test).__name__}")
+
+
+def split_targets(batch: Any) -> tuple[Any, Any]:
+    """Separates the inputs of a batch from its targets: the last element, or an entry such as 'labels'."""
+    if isinstance(batch, Mapping):
+        key = next((key for key in TARGET_KEYS if key in batch), None)
+        if key is None:
+            raise AnabranchError(f"`test` has the entries {', '.join(map(str, batch))}, but no targets: name "
+                                 f"them one of {', '.join(TARGET_KEYS)}, or pass (x, y)")
+        return {name: column for name, column in batch.items() if name != key}, batch[key]
+    if not isinstance(batch, (tuple, list)) or len(batch) < 2:
+        raise AnabranchError(f"a batch of `test` has no targets: {TEST_FORMS}")
+    x = batch[0] if len(batch) == 2 else tuple(batch[:-1])
+    return tuple(x) if is_input_group(x, rows_of(batch[-1])) else x, batch[-1]
+
+
+def example_batch(example: Any) -> Any:
+    """The inputs in `example`: itself, or the first batch of a Dataset or DataLoader without its targets."""
+    if is_torch_data(example, "Dataset"):
+        example = sys.modules["torch.utils.data"].DataLoader(example, 2)
+    if not is_torch_data(example, "DataLoader"):
+        return tuple(example) if isinstance(example, list) and all(map(is_array, example)) else example
+    batch = next(iter(example), None)
+    if batch is None:
+        raise AnabranchError("`example` has no rows")
+    if isinstance(batch, Mapping):
+        return {name: column for name, column in batch.items() if name not in TARGET_KEYS}
+    if isinstance(batch, (tuple, list)):
+        return split_targets(batch)[0] if len(batch) > 1 else batch[0]
+    return batch
+
+
+def to_numpy(data: Any, what: str) -> npt.NDArray[Any]:
+    """A numeric array. what: names the data in an error."""
+    if hasattr(data, "detach"):
+        data = data.detach().cpu().resolve_conj()
+        return np.asarray(data.float() if data.is_floating_point() and data.element_size() < 4 else data)
+    if hasattr(data, "toarray"):  # SciPy sparse matrices
+        data = data.toarray()
+    try:
+        array = np.asarray(data)
+        if array.dtype == object:  # columns of mixed or nullable types
+            array = (data.to_numpy(np.float64, na_value=np.nan) if hasattr(data, "iloc")
+                     else array.astype(np.float64))
+        if array.dtype.kind in "biufc":
+            return array
+    except (TypeError, ValueError):
+        pass
+    if hasattr(data, "columns"):
+        names = [str(name) for name, dtype in data.dtypes.items() if dtype.kind not in "biuf"]
+        what += f" (columns {', '.join(names)})"
+    raise AnabranchError(f"{what} are not numbers in rows of equal length: encode or pad them first")
