@@ -9,37 +9,49 @@ from typing import Collection, Iterator, Mapping
 import numpy as np
 
 from anabranch.errors import AnabranchError
-from anabranch.model import FLOATS, Array, Arrays, Model
+from anabranch.fixed import PREFIX, fixed_settings
+from anabranch.model import COMPLEX, FLOATS, Array, Arrays, Model
 from anabranch.records import Fields
 from anabranch.spans import blocks_of
 from anabranch.topics import Vector
+from anabranch.wrappers import match_names, unwrap
 
 LONGEST = 131_072  # elements of a segment
 ROLES = "PARAMETER", "BUFFER"
+AVERAGED = {**FLOATS, **COMPLEX}
 
 
 def manifest_of(model: Model, local: Collection[str], ring: int, divided: bool = False) -> Fields:
     """A manifest of one block, as ./anabranch model init --from makes it of the same tensors.
 
-    What is not floating point, such as counters of batches, stays with the clients.
+    What is not floating point, such as counters of batches, stays with the clients; its initial values
+    are published in the settings. A complex tensor gets a last axis for its real and imaginary parts.
     local: names of more tensors that do; * stands for any characters
     ring: versions that stay on the model topic
     divided: whether the module's children are blocks of their own instead
     """
     arrays, types, buffers = model.read(), model.types(), model.buffers()
     aliases = {name: [alias for alias, first in model.aliases().items() if first == name] for name in arrays}
+    unwrapped = model.unwrapped_names()
+    chosen: set[str] = set()
     for pattern in local:
-        if not any(fnmatch.fnmatchcase(name, pattern) for name in arrays):
+        matches = {name for name in arrays
+                   if fnmatch.fnmatchcase(name, pattern) or fnmatch.fnmatchcase(unwrapped[name], pattern)}
+        if not matches:
             raise AnabranchError(f"no tensor is called {pattern!r}, the model has {some(arrays)}")
-    roles = {name: "LOCAL" if types[name] not in FLOATS or any(fnmatch.fnmatchcase(name, p) for p in local)
+        chosen |= matches
+    roles = {name: "LOCAL" if types[name] not in AVERAGED or name in chosen
              else "BUFFER" if name in buffers else "PARAMETER" for name in arrays}
+    settings = fixed_settings({name: array for name, array in arrays.items()
+                               if roles[name] == "LOCAL" and name not in chosen})
+    shapes = {name: sent_shape(array) for name, array in arrays.items()}
     travelling = [name for name in arrays if roles[name] != "LOCAL"]
     if not travelling:
         raise AnabranchError("the model has no tensor that could be trained together")
 
     def tensor(name: str, offset: int) -> Fields:
-        return {"name": name, "shape": list(arrays[name].shape), "role": roles[name], "offset": offset,
-                "dtype": FLOATS.get(types[name], ""), "aliases": aliases[name]}
+        return {"name": name, "shape": list(shapes[name]), "role": roles[name], "offset": offset,
+                "dtype": AVERAGED.get(types[name], ""), "aliases": aliases[name]}
 
     blocks: list[Fields] = []
     segments: list[Fields] = []
@@ -50,15 +62,20 @@ def manifest_of(model: Model, local: Collection[str], ring: int, divided: bool =
             placed = []
             for name in (name for name in names if roles[name] == role):
                 placed.append(tensor(name, end))
-                end += arrays[name].size
+                end += math.prod(shapes[name])
             for begin, length in cuts(placed):
                 segments.append({"index": len(segments), "block": len(blocks), "role": role, "offset": begin,
                                  "length": length})
             tensors += placed
         blocks.append({"index": len(blocks), "name": block, "tensors": tensors})
     blocks[-1]["tensors"] += [tensor(name, -1) for name in arrays if roles[name] == "LOCAL"]
-    return {"architecture": type(model.module).__name__, "settings": {}, "ring": ring, "stages": [],
-            "spans": [], "blocks": blocks, "segments": segments, "encryption": None}
+    return {"architecture": type(unwrap(model.module)).__name__, "settings": settings, "ring": ring,
+            "stages": [], "spans": [], "blocks": blocks, "segments": segments, "encryption": None}
+
+
+def sent_shape(array: Array) -> tuple[int, ...]:
+    """The shape of a tensor in a manifest."""
+    return (*array.shape, 2) if array.dtype.kind == "c" else array.shape
 
 
 def cuts(tensors: list[Fields]) -> Iterator[tuple[int, int]]:
@@ -89,32 +106,49 @@ class Layout:
 
     def __init__(self, manifest: Fields, model: Model, federation: str) -> None:
         """AnabranchError if the model is not the federation's."""
-        here = {name: array.shape for name, array in model.read().items()}
+        here = {name: sent_shape(array) for name, array in model.read().items()}
         types, aliases = model.types(), model.aliases()
         self.block: dict[str, int] = {}  # of each tensor that travels
+        self.buffers: set[str] = set()  # among those
+        self.fixed: dict[str, tuple[str, tuple[int, ...]]] = {}  # setting and shape, see fixed.py
+        self.unshared: list[str] = []  # complex tensors that an earlier release published as local
+        self._complex = {name for name in types if types[name] in COMPLEX}
         self._place: dict[str, slice] = {}
         self._shape: dict[str, tuple[int, ...]] = {}
+        own = match_names([tensor["name"] for block in manifest["blocks"] for tensor in block["tensors"]],
+                          model.unwrapped_names())
         for block in manifest["blocks"]:
             for tensor in block["tensors"]:
-                name, shape = tensor["name"], tuple(tensor["shape"])
+                name, shape = own.get(tensor["name"], tensor["name"]), tuple(tensor["shape"])
                 name = aliases.get(name, name)  # others may have met a shared tensor elsewhere first
                 if tensor["role"] == "LOCAL":
-                    here.pop(name, None)
+                    setting = manifest.get("settings", {}).get(PREFIX + tensor["name"])
+                    if here.pop(name, None) is not None and setting:
+                        self.fixed[name] = setting, shape
+                    if name in self._complex and not tensor["dtype"]:
+                        self.unshared.append(name)
                     continue
                 found = here.pop(name, None)
                 if found != shape:
                     raise AnabranchError(other(name, found, shape, federation, here))
                 self.block[name], self._shape[name] = block["index"], shape
                 self._place[name] = slice(tensor["offset"], tensor["offset"] + math.prod(shape))
-        strangers = [name for name in here if types[name] in FLOATS]
+                if tensor["role"] == "BUFFER":
+                    self.buffers.add(name)
+        strangers = [name for name in here if types[name] in AVERAGED]
         if strangers:
             raise AnabranchError(f"the model has tensors that the federation '{federation}' does not have: "
                                  f"{some(strangers)}. Build it as the federation's operator did")
 
     def arrays(self, vectors: Mapping[int, Vector]) -> dict[str, Array]:
         """The tensors in the flat vectors of some blocks, by name."""
-        return {name: vectors[block][self._place[name]].reshape(self._shape[name])
+        return {name: self._array(name, vectors[block][self._place[name]])
                 for name, block in self.block.items() if block in vectors}
+
+    def _array(self, name: str, values: Vector) -> Array:
+        if name in self._complex:
+            return values.astype(np.float32).view(np.complex64).reshape(self._shape[name][:-1])
+        return values.reshape(self._shape[name])
 
     def vectors(self, arrays: Arrays, blocks: Collection[int]) -> dict[int, Vector]:
         """The flat vectors of blocks; tensors that are not there are 0."""
@@ -124,7 +158,9 @@ class Layout:
             found[block] = np.zeros(max(place.stop for place in places.values()), np.float32)
             for name, place in places.items():
                 if name in arrays:
-                    found[block][place] = arrays[name].ravel()
+                    values = arrays[name].ravel()
+                    found[block][place] = (values.astype(np.complex64).view(np.float32)
+                                           if name in self._complex else values)
         return found
 
 

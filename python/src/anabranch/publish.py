@@ -7,15 +7,15 @@ import os
 import time
 from typing import Any, Collection
 
-import numpy as np
-
 from anabranch.cluster import Cluster
 from anabranch.errors import AnabranchError
+from anabranch.finite import value_problem
 from anabranch.invitation import Invitation, invitation
 from anabranch.manifest import Layout, manifest_of
-from anabranch.model import model_of
+from anabranch.model import Model, model_of
+from anabranch.records import Fields
 from anabranch.spans import costs
-from anabranch.topics import Topics, digest_of
+from anabranch.topics import Topics, Vector, digest_of
 
 UNDER_WAY = 16 << 20  # bytes that the producer has at a time
 VISIBLE = 15  # seconds
@@ -31,8 +31,9 @@ def publish(model: Any, where: str | os.PathLike[str] | Invitation, *, local: Co
     where: the federation, with the rights of an operator. Its topics have to be there
     local: names of tensors that stay with each client, such as ["head.*"]; these may have other shapes there
     ring: versions that stay on the model topic: model.ring of the configuration
-    example: a batch of a module's inputs, two samples or more. With it the memory of training is measured,
-        and clients that say how much they have train all that fits; none of its values is published
+    example: a batch of a module's inputs, two samples or more, or a Dataset or DataLoader. With it the
+        memory of training is measured, and clients that say how much they have train all that fits; none of
+        its values is published
     micro_batches: whether the clients' loops take no more than Ask.micro_batch_size samples at once
     """
     topics = Topics(invitation(where))
@@ -40,9 +41,7 @@ def publish(model: Any, where: str | os.PathLike[str] | Invitation, *, local: Co
     manifest = manifest_of(ours, local, ring, divided=example is not None)
     if example is not None:
         manifest["spans"] = costs(ours, manifest, example, micro_batches)
-    vectors = Layout(manifest, ours, topics.federation).vectors(ours.read(), range(len(manifest["blocks"])))
-    if not all(np.isfinite(vector).all() for vector in vectors.values()):
-        raise AnabranchError("the model has values that are not finite: no federation can begin with it")
+    vectors = first_version(ours, manifest, topics.federation)
     name, now, encode = topics.name, int(time.time() * 1000), topics.records.encode
     size = sum(vector.nbytes for vector in vectors.values())
     producer = topics.cluster.producer(**{
@@ -77,6 +76,16 @@ def publish(model: Any, where: str | os.PathLike[str] | Invitation, *, local: Co
             b"announcement/0", partition=0, timestamp=now)
         producer.commit_transaction(60)
     await_visible(topics)
+
+
+def first_version(model: Model, manifest: Fields, federation: str) -> dict[int, Vector]:
+    """The flat vectors of all blocks. Buffers, such as attention masks, may hold infinities."""
+    layout, arrays = Layout(manifest, model, federation), model.read()
+    for name in layout.block:
+        if problem := value_problem(name, arrays[name], arrays[name] if name in layout.buffers else None):
+            raise AnabranchError(f"the model has {problem}: correct them, or keep the tensor at the sites "
+                                 f"with local=['{name}']")
+    return layout.vectors(arrays, range(len(manifest["blocks"])))
 
 
 def require_none(topics: Topics) -> None:
