@@ -18,7 +18,8 @@ class ScoreTest(unittest.TestCase):
         yes, classes = np.array([0, 1, 1]), np.array([0, 2, 1])
         for answers, truth, name in (((3,), yes, "AUC"), ((3, 1), yes[:, None], "AUC"), ((3, 2), yes, "AUC"),
                                      ((3, 4), classes, "accuracy"), ((3,), yes / 3, "R²"),
-                                     ((3, 5), np.eye(3, 5), "R²")):
+                                     ((3, 5), np.eye(3, 5), "accuracy"),
+                                     ((3, 5), np.arange(15.0).reshape(3, 5), "R²")):
             self.assertEqual(measured_by(np.zeros(answers), truth)[0], name, answers)
 
     def test_the_verdict_says_no_more_than_the_samples_do(self):

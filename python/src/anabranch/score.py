@@ -3,14 +3,24 @@
 from __future__ import annotations
 
 import dataclasses
-import numbers
+import math
 from typing import Any, Callable
 
 import numpy as np
 
 from anabranch.errors import AnabranchError
+from anabranch.inputs import labelled_batches, to_numpy
+from anabranch.metrics import CHOICES, IGNORED, MEASURES, Measure, choose
+from anabranch.metrics import accuracy as accuracy
+from anabranch.metrics import auc as auc
+from anabranch.metrics import explained as explained
 from anabranch.model import Array, Model
+from anabranch.randomness import preserved
+from anabranch.reported import as_number
 
+Metric = str | Callable[[Array, Array], Any] | None
+REPORTED_AS = {"AUC": "heldOutAuc", "macro AUC": "heldOutAuc", "accuracy": "heldOutAccuracy",
+               "element accuracy": "heldOutAccuracy"}
 DRAWS = 400  # of samples, by which a difference is judged
 MOST_SAMPLES = 20_000  # of each draw
 
@@ -19,96 +29,143 @@ MOST_SAMPLES = 20_000  # of each draw
 class Score:
     """A score, higher is better.
 
-    name: AUC, accuracy, R² or what the user's own function measures
-    answers, truth: behind it, where they are known
+    name: AUC, macro AUC, accuracy, element accuracy, Dice, R², or score for the user's own function
+    answers, truth: behind it, where they are known; for Dice and element accuracy, counts per row
+    note: why the value is undefined or incomplete
+    measure: the user's `metric` function, which is not pickled
     """
 
     name: str
     value: float
     answers: Array | None = dataclasses.field(default=None, repr=False)
     truth: Array | None = dataclasses.field(default=None, repr=False)
+    note: str = ""
+    measure: Measure | None = dataclasses.field(default=None, repr=False, compare=False)
+
+    def __getstate__(self) -> dict[str, Any]:
+        return {**vars(self), "measure": None}
 
     def __str__(self) -> str:
-        return f"{self.name} {self.value:.2f}"
+        return f"{self.name} {self.value:.2f}" + (f" ({self.note})" if self.note else "")
 
     def metrics(self) -> dict[str, float]:
         """As the federation's reports have it: docs/protocol.md, Networks."""
-        name = {"AUC": "heldOutAuc", "accuracy": "heldOutAccuracy"}.get(self.name, "heldOutScore")
+        name = REPORTED_AS.get(self.name, "heldOutScore")
         samples = {} if self.truth is None else {"heldOutSamples": float(len(self.truth))}
         return {name: self.value, **samples} if np.isfinite(self.value) else {}
 
 
-def score(model: Model, test: Any) -> Score:
-    """test: (inputs, right answers), or a function of the user's model."""
+def require_metric(metric: Metric, test: Any) -> None:
+    """AnabranchError if `metric` is unknown or would have no effect."""
+    if metric is None:
+        return
+    if not callable(metric) and metric not in CHOICES:
+        raise AnabranchError(f"metric is {metric!r}: use {', '.join(map(repr, CHOICES))} or a function of "
+                             "y_true and y_pred")
+    if test is None or callable(test):
+        raise AnabranchError("`metric` requires test data, such as test=(x, y); a test function computes its "
+                             "own score")
+
+
+def score(model: Model, test: Any, metric: Metric = None) -> Score:
+    """Scores in evaluation mode, and leaves the model and the global random generators unchanged.
+
+    test: test data, or a function of the user's model
+    """
     if callable(test):
-        value = test(model.module)
-        if not isinstance(value, numbers.Real) and not hasattr(value, "item"):
-            raise AnabranchError(f"`test` has to return a number, higher is better, not {value!r}")
-        return Score("score", float(value))
-    try:
-        x, y = test
-    except (TypeError, ValueError):
-        raise AnabranchError("`test` has to be (x, y), or a function that takes the model and returns its "
-                             "score") from None
-    truth = np.asarray(y.cpu() if hasattr(y, "cpu") else y)
-    answers = model.predict(x)
-    if len(truth) != len(answers):
-        raise AnabranchError(f"`test` has {len(truth)} right answers, the model gives {len(answers)}")
-    name, measure, answers, truth = measured_by(answers, truth)
-    return Score(name, measure(answers, truth), answers, truth)
+        with preserved(), model.evaluating():
+            return Score("score", number_from(test(model.module), "test"))
+    with preserved():
+        answers, truth = predictions(model, test)
+    if callable(metric):
+        def measure(predicted: Array, actual: Array) -> float:
+            return number_from(metric(actual, predicted), "metric")
+
+        return Score("score", measure(answers, truth), answers, truth, measure=measure)
+    if np.isnan(truth).any():
+        return Score("score", math.nan, note="the test targets contain NaN: remove those rows, or pass a "
+                                             "function as metric=")
+    name, rows, targets, note = choose(answers, truth, metric)
+    if np.isnan(answers).any():
+        return Score(name, math.nan, note="the model's output on the test set contains NaN")
+    return Score(name, MEASURES[name](rows, targets), rows, targets, note)
 
 
-Measure = Callable[[Array, Array], float]
+def number_from(value: Any, function: str) -> float:
+    number = as_number(value)
+    if number is None:
+        raise AnabranchError(f"`{function}` has to return a number, higher is better, not {value!r}")
+    return number
+
+
+def predictions(model: Model, test: Any) -> tuple[Array, Array]:
+    """The model's outputs for all test rows, and their targets."""
+    answers, truth = [], []
+    with model.predicting() as predict:
+        for x, y in labelled_batches(test):
+            truth.append(to_numpy(y, "the targets of `test`"))
+            answers.append(predict(x))
+            if len(truth[-1]) == 1 and answers[-1].shape[:1] != (1,):  # squeeze() removed the batch axis
+                answers[-1] = answers[-1][None]
+            if answers[-1].shape[:1] != truth[-1].shape[:1]:
+                raise AnabranchError(f"the model's output has shape {answers[-1].shape} for {len(truth[-1])} "
+                                     "test rows: pass `test` as a function that scores the model")
+            require_unshifted(x, truth[-1])
+    if not truth:
+        raise AnabranchError("`test` has no rows. An iterator can be read only once: pass a Dataset instead")
+    if any(each.shape[1:] != truth[0].shape[1:] for each in truth):
+        # Batches of sequences are padded separately. Class indices can be padded further.
+        if any(t.dtype.kind != "i" or a.ndim != t.ndim + 1 for a, t in zip(answers, truth)):
+            raise AnabranchError("the batches of `test` differ in shape: pass `test` as a function that "
+                                 "scores the model")
+        answers, truth = padded(answers, 0), padded(truth, IGNORED)
+    return np.concatenate(answers), np.concatenate(truth)
+
+
+def require_unshifted(x: Any, labels: Array) -> None:
+    """Causal language models take their input as labels and shift it themselves."""
+    if hasattr(x, "keys") and "input_ids" in x and labels.ndim == 2:
+        tokens = to_numpy(x["input_ids"], "the inputs")
+        if tokens.shape == labels.shape and tokens.shape[1] > 1 and (labels != IGNORED).mean() > 0.5 and (
+                (tokens == labels) | (labels == IGNORED)).all():
+            raise AnabranchError("the labels of `test` equal its input_ids, as for a causal language model: "
+                                 "pass `test` as a function, for example one that returns the negative loss")
+
+
+def padded(batches: list[Array], value: int) -> list[Array]:
+    shape = np.max([batch.shape[1:] for batch in batches], axis=0)
+    return [np.pad(batch, [(0, 0), *((0, more) for more in shape - batch.shape[1:])], constant_values=value)
+            for batch in batches]
 
 
 def measured_by(answers: Array, truth: Array) -> tuple[str, Measure, Array, Array]:
-    """What suits these answers: AUC for yes and no, accuracy for classes, R² for quantities."""
-    if answers.ndim == 2 and answers.shape[1] == 1:
-        answers = answers[:, 0]
-    if truth.ndim == 2 and truth.shape[1] == 1:
-        truth = truth[:, 0]
-    if truth.ndim == 1 and np.isin(truth, (0, 1)).all() and answers.ndim == 1 or answers.shape[1:] == (2,):
-        return "AUC", auc, answers if answers.ndim == 1 else answers[:, 1] - answers[:, 0], truth
-    if truth.ndim == 1 and answers.ndim == 2:
-        return "accuracy", accuracy, answers, truth
-    if answers.shape == truth.shape:
-        return "R²", explained, answers, truth
-    raise AnabranchError(f"the model answers with the shape {answers.shape}, `test` has {truth.shape}: give "
-                         "`test` as a function that takes the model and returns its score")
-
-
-def auc(answers: Array, truth: Array) -> float:
-    """Share of pairs of a yes and a no in which the yes has the higher answer; ties count half."""
-    _, ranks, counts = np.unique(answers, return_inverse=True, return_counts=True)
-    middle = np.cumsum(counts) - (counts - 1) / 2
-    yes = truth > 0
-    positive, negative = int(yes.sum()), int((~yes).sum())
-    if not positive or not negative:
-        return float("nan")
-    return float((middle[ranks][yes].sum() - positive * (positive + 1) / 2) / (positive * negative))
-
-
-def accuracy(answers: Array, truth: Array) -> float:
-    return float(np.mean(answers.argmax(axis=1) == truth))
-
-
-def explained(answers: Array, truth: Array) -> float:
-    """R²: 1 for right answers, 0 for always the mean."""
-    return float(1 - np.square(truth - answers).sum() / np.square(truth - truth.mean(axis=0)).sum())
+    """The metric that fits these answers: its name, its function and that function's arguments."""
+    name, answers, truth, _ = choose(answers, truth)
+    return name, MEASURES[name], answers, truth
 
 
 def verdict(together: Score, alone: Score) -> str:
     """Whether the federation was worth its trouble, as far as the samples can tell."""
     difference = together.value - alone.value
-    if together.truth is None or together.answers is None or alone.answers is None:
+    if math.isnan(difference):
+        return together.note or alone.note or "the scores cannot be compared"
+    measure = together.measure or MEASURES.get(together.name)
+    ours, truth, theirs, their_truth = together.answers, together.truth, alone.answers, alone.truth
+    if measure is None or ours is None or truth is None or theirs is None or their_truth is None:
         return "worth it" if difference > 0 else "not worth it here"
-    _, measure, ours, truth = measured_by(together.answers, together.truth)
-    theirs, random = alone.answers, np.random.default_rng(1)
-    count = min(len(truth), MOST_SAMPLES)
-    draws = (random.integers(0, len(truth), count) for _ in range(DRAWS))
-    low, high = np.nanquantile(
-        [measure(ours[some], truth[some]) - measure(theirs[some], truth[some]) for some in draws],
-        (0.05, 0.95))
+    random, count = np.random.default_rng(1), min(len(truth), MOST_SAMPLES)
+    paired = np.array_equal(truth, their_truth)  # not if a loader samples its rows at random
+    differences = []
+    for _ in range(DRAWS):
+        some = random.integers(0, len(truth), count)
+        others = some if paired else random.integers(0, len(their_truth), count)
+        try:
+            differences.append(measure(ours[some], truth[some])
+                               - measure(theirs[others], their_truth[others]))
+        except ValueError:  # scikit-learn's metrics raise this if a draw lacks a class
+            pass
+    defined = [each for each in differences if not math.isnan(each)]
+    low, high = np.quantile(defined, (0.05, 0.95)) if defined else (0, 0)
     if low > 0:
         return "worth it"
     if high < 0:
