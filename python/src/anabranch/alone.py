@@ -2,9 +2,12 @@
 """What a site would have without the others."""
 from __future__ import annotations
 
-from anabranch.ask import global_random, read, set_global_random, write
+import math
+
+from anabranch.ask import read, write
 from anabranch.console import Console
 from anabranch.model import Array
+from anabranch.randomness import global_random, set_global_random
 from anabranch.score import Score
 from anabranch.state import State
 from anabranch.training import Training
@@ -16,11 +19,21 @@ class Alone:
     def __init__(self, training: Training, initial: dict[str, Array], kept: State, console: Console) -> None:
         self._training, self._kept, self._console = training, kept, console
         self._file = kept.folder / "alone"
-        found: tuple[int, dict[str, Array], Score | None, Score | None] | None = read(self._file)
-        self._rounds, self._weights, self._newest, self._best = found or (0, initial, None, None)
+        self._rounds, self._weights, self._loaded = 0, initial, False
+        self._newest: Score | None = None
+        self._best: Score | None = None
+
+    def _load(self) -> None:
+        """Not before the first use: joining a new run moves the files of an earlier one aside."""
+        found: tuple[int, dict[str, Array], Score, Score] | None = None if self._loaded else read(self._file)
+        self._loaded = True
+        # Scores by another metric cannot be compared, so the baseline is then trained again.
+        if found and found[0] <= self._kept.rounds and found[2].name == self._training.score().name:
+            self._rounds, self._weights, self._newest, self._best = found
 
     def metrics(self) -> dict[str, float]:
         """Its score now, as `aloneAuc` or the like. A restart goes on from here."""
+        self._load()
         if self._rounds < self._kept.rounds:
             self._catch_up()
             write(self._file, (self._rounds, self._weights, self._newest, self._best))
@@ -30,6 +43,7 @@ class Alone:
 
     def best(self) -> Score | None:
         """Its best score after any round; None if a person has not waited for it."""
+        self._load()
         if self._rounds < self._kept.rounds:
             self._console.say(f"training alone, {self._kept.rounds - self._rounds} times, to compare")
         try:
@@ -48,7 +62,8 @@ class Alone:
                 self._console.progress("training alone", round_ - 1, self._kept.rounds)
                 training.fit(0, round_, frozenset(together), None, self._kept.task_folder(f"alone {round_}"))
                 self._newest = training.score()
-                if self._best is None or self._newest.value > self._best.value:
+                if (self._best is None or math.isnan(self._best.value)
+                        or self._newest.value > self._best.value):
                     self._best = self._newest
             self._rounds, self._weights = self._kept.rounds, model.read()
         finally:

@@ -2,55 +2,102 @@
 """A user's own training loop as what a client trains with."""
 from __future__ import annotations
 
+import contextlib
 import math
-import numbers
 import pathlib
+import secrets
+import shutil
 import time
-from typing import Any, Callable, Mapping
+import warnings
+from typing import Any, Callable, Collection, Protocol, runtime_checkable
 
 import numpy as np
 
-from anabranch.ask import Ask, global_random, read, set_global_random, write
+from anabranch.ask import Ask, read, write
 from anabranch.client import Trained, Vectors
 from anabranch.codec import UpdateEncoder
 from anabranch.console import Console
-from anabranch.errors import AnabranchError, SitOut
-from anabranch.manifest import Layout
-from anabranch.model import Adjust, Array, Model
+from anabranch.errors import AnabranchError, AnabranchWarning, SitOut
+from anabranch.finite import value_problem
+from anabranch.fixed import published_value
+from anabranch.innovation import is_asked
+from anabranch.local import LocalTensors
+from anabranch.manifest import Layout, some
+from anabranch.model import Adjust, Array, Arrays, Model
+from anabranch.randomness import global_random, preserved, secret, set_global_random
 from anabranch.records import Fields
-from anabranch.score import Score, score
+from anabranch.reported import limited, sendable
+from anabranch.score import Metric, Score, score
 from anabranch.state import State
 
 Fit = Callable[..., Any]  # (model, ask), and what a user gives beside these
-MOST_METRICS, LONGEST_NAME = 60, 64  # what is measured here comes to them
+INNOVATION_METRICS = 3  # that the client adds where a plan asks for innovations
+
+
+@runtime_checkable
+class Revertible(Protocol):
+    """A loop that keeps local state outside the model."""
+
+    def revert(self) -> None:
+        """Undoes the last call, whose round was skipped."""
 
 
 class Training:
     """Trains a user's model by her loop.
 
-    asked: the settings of the newest round's training
     beside: gives further metrics, before a version is measured
     """
 
     def __init__(self, model: Model, fit: Fit, test: Any, state: State, federation: str, console: Console,
-                 evaluate: Fit | None = None) -> None:
+                 evaluate: Fit | None = None, metric: Metric = None, site: str = "") -> None:
         self.model, self._fit, self._test = model, fit, test
         self._state, self._federation, self._console = state, federation, console
-        self._evaluate = evaluate
+        self._evaluate, self._metric, self._site = evaluate, metric, site
         self.beside: Callable[[], dict[str, float]] = dict
         self._layout: Layout | None = None
-        self.asked: Fields | None = state.asked
+        self._local = LocalTensors(state)
+        self._warned: set[str] = set()
+
+    @property
+    def asked(self) -> Fields | None:
+        """The settings of the newest round's training."""
+        return self._state.asked
+
+    def warn(self, text: str) -> None:
+        """Warns once for each text, also if the console is quiet."""
+        if text not in self._warned:
+            self._warned.add(text)
+            warnings.warn(f"{self._site}: {text}" if self._site else text, AnabranchWarning, stacklevel=2)
 
     def require_fit(self, manifest: Fields) -> None:
         """AnabranchError if the model is not the federation's."""
-        self._layout = Layout(manifest, self.model, self._federation)
+        self._layout = layout = Layout(manifest, self.model, self._federation)
+        self.settle()
         here = self.model.read()
-        self.model.write({name: array for name, array in self._state.local().items()
-                          if name in here and here[name].shape == array.shape})
+        local = {name: array for name, array in self._state.local().items()
+                 if name in here and here[name].shape == array.shape}
+        for name, array in list(local.items()):
+            if array.dtype.kind in "fc" and np.isnan(array).any():
+                self.warn(f"the stored values of the local tensor '{name}' contain NaN and are not used")
+                del local[name]
+        replaced = {name: value for name, (setting, shape) in layout.fixed.items() if name not in local
+                    and (value := published_value(name, setting, shape, here[name])) is not None}
+        if replaced:
+            self.warn(f"the published values replace this site's own in {some(replaced)}. If each site has "
+                      "its own, the operator must publish them with local=")
+        if layout.unshared:
+            self.warn(f"the complex tensors {some(layout.unshared)} are not averaged, because an earlier "
+                      "release published them as local. To average them, publish a new federation")
+        self.model.write({**local, **replaced})
+
+    def settle(self) -> None:
+        """Keeps the local tensors of the last training if its update was written, else restores them."""
+        self._local.settle()
 
     def receive(self, vectors: Vectors) -> dict[str, Array]:
         """Gives the model the federation's values; returns them by name."""
         assert self._layout
+        self.settle()
         arrays = self._layout.arrays(vectors)
         self.model.write(arrays)
         return arrays
@@ -61,8 +108,9 @@ class Training:
         assert self._layout
         layout, plan = self._layout, announcement["plan"]
         blocks = plan["assignment"]["trainBlocks"]
+        self.settle()
         beside = self.beside()
-        self.receive(received)
+        version = self.receive(received)
         began = self.model.read()  # in the model's own precision
         # What stays with this client is in no block, and is always its own to train.
         trained = frozenset(name for name in began if layout.block.get(name, blocks[0]) in blocks)
@@ -80,28 +128,61 @@ class Training:
             return gradients
 
         adjusts = plan["encoding"]["restricted"] or proximal
-        self.asked = asked_by(plan)
-        self._state.asked = self.asked
+        self._state.asked = asked_by(plan)
         metrics = {**self.held_out(), **beside}
-        measured = self.fit(
-            plan["round"], encoder.seed, trained, adjust if adjusts else None,
-            self._state.training(announcement))
-        now = self.model.read()
-        self._state.keep_local({name: array for name, array in now.items() if name not in layout.block})
-        for name in trained:
-            if not np.isfinite(now[name]).all():
-                raise SitOut(f"fit has left values in '{name}' that are not finite: a lower learning rate "
-                             "may help")
-        return Trained(layout.vectors(began, blocks), layout.vectors(now, blocks), {**metrics, **measured})
+        local = {name: array for name, array in began.items() if name not in layout.block}
+        folder = self._state.training(announcement)
+
+        def undo() -> None:
+            self.model.write(local)
+            shutil.rmtree(folder.parent, ignore_errors=True)  # its checkpoints hold the discarded values
+            if isinstance(self._fit, Revertible):
+                self._fit.revert()
+
+        try:
+            measured = self.fit(plan["round"], encoder.seed, trained, adjust if adjusts else None, folder,
+                                local=local.keys())
+            now = self.model.read()
+            require_shapes(version, now)
+            self._require_values(trained, {**local, **{name: version[name] for name in version
+                                                       if name in layout.buffers}}, now)
+        except SitOut:
+            undo()
+            raise
+        except BaseException:
+            self.model.write(local)  # the checkpoints stay, so that the round can be resumed
+            raise
+        self._local.stage(plan["planId"], {name: now[name] for name in now if name not in layout.block}, undo)
+        metrics = self._limited({**metrics, **measured}, INNOVATION_METRICS if is_asked(plan) else 0)
+        return Trained(layout.vectors(began, blocks), layout.vectors(now, blocks), metrics)
+
+    def _require_values(self, trained: Collection[str], infinite_as: Arrays, now: Arrays) -> None:
+        assert self._layout
+        for name in (name for name in now if name in trained):
+            if problem := value_problem(name, now[name], infinite_as.get(name), name in self._layout.block):
+                raise SitOut(f"fit has left {problem}: check the data for NaN or extreme values, or lower "
+                             "the learning rate")
+
+    def _limited(self, metrics: dict[str, float], reserved: int) -> dict[str, float]:
+        declared = self._state.samples
+        if 0 < declared < int(metrics.get("samples", 0)):
+            self.warn(f"fit reports more samples than the {declared} that this site joined with, so its "
+                      f"updates count as {declared}. If that is too few, pass samples= to join")
+        # The sample count is sent in a field of its own.
+        return limited(metrics, reserved - ("samples" in metrics), self.warn)
 
     def evaluate(self, plan: Fields, received: Vectors) -> dict[str, float]:
         """Metrics of the federation's model, for a plan that trains nothing."""
+        self.settle()
         beside = self.beside()
         self.receive(received)
-        own = self._evaluate and self._evaluate(self.model.module, self._ask(
-            plan["round"], plan["seed"], frozenset(), None, self._state.task_folder("evaluation"),
-            asked_by(plan)))
-        return {**self.held_out(), **beside, **numbers_of(own)}
+        own = None
+        if self._evaluate:
+            ask = self._ask(plan["round"], plan["seed"], frozenset(), None,
+                            self._state.task_folder("evaluation"), asked_by(plan))
+            with preserved(), self.model.evaluating():
+                own = self._evaluate(self.model.module, ask)
+        return limited({**self.held_out(), **beside, **sendable(own, self.warn)}, 0, self.warn)
 
     def held_out(self) -> dict[str, float]:
         """Metrics of the model as it is, on samples that it does not train on."""
@@ -109,10 +190,14 @@ class Training:
 
     def score(self) -> Score:
         """How good the model is now."""
-        return score(self.model, self._test)
+        found = score(self.model, self._test, self._metric)
+        if found.note:
+            self.warn(found.note)
+        return found
 
     def fit(self, round_: int, seed: int, trained: frozenset[str], adjust: Adjust | None,
-            folder: pathlib.Path, settings: Fields | None = None) -> dict[str, float]:
+            folder: pathlib.Path, settings: Fields | None = None, local: Collection[str] = ()
+            ) -> dict[str, float]:
         """Calls the user's loop once; returns what it measured.
 
         If it has returned already in this round, before the process was killed, it is not called again.
@@ -121,13 +206,14 @@ class Training:
         if round_ and (returned := read(end)):
             self.model.write(returned["model"])
             set_global_random(returned["random"])
-            return dict(returned["metrics"])
+            return sendable(returned["metrics"], self.warn)
         asked = settings or self.asked
         assert asked
         ask = self._ask(round_, seed, trained, adjust, folder, asked)
         start = time.perf_counter()
-        with self.model.training(trained, adjust):
-            measured = numbers_of(self._fit(self.model.module, ask))
+        with self.model.training(trained, adjust, local), \
+                secret() if ask.noise_multiplier else contextlib.nullcontext():
+            measured = sendable(self._fit(self.model.module, ask), self.warn)
         metrics = {"seconds": time.perf_counter() - start, **measured}
         if round_:
             write(end, {"model": self.model.read(), "random": global_random(), "metrics": metrics})
@@ -139,7 +225,11 @@ class Training:
         of_epoch = math.ceil(max(1, self._state.samples) / asked["batchSize"])
         steps = asked.get("steps") or asked["epochs"] * of_epoch
         noise = asked.get("noise")
-        inside = noise if round_ and noise and noise["by"] == "TRAINING" else {"multiplier": 0, "clip": 0}
+        inside = noise if noise and noise["by"] == "TRAINING" else {"multiplier": 0, "clip": 0}
+        # The baseline releases nothing and needs no noise, but a clip of 0 would erase its gradients.
+        multiplier = inside["multiplier"] if round_ else 0
+        if multiplier:
+            seed = secrets.randbits(63)
         self._console.now(what)
         return Ask(round_, math.ceil(steps / of_epoch), asked["batchSize"], asked["learningRate"],
                    asked["momentum"], asked["proximal"], steps, trained, asked["stage"], asked["lambda"],
@@ -147,7 +237,7 @@ class Training:
                    lambda done, of: self._console.progress(what, done, of),
                    micro_batch_size=asked.get("microBatchSize") or asked["batchSize"],
                    mask_absent_labels=asked.get("maskAbsentLabels", False),
-                   noise_multiplier=inside["multiplier"], noise_clip=inside["clip"])
+                   noise_multiplier=multiplier, noise_clip=inside["clip"])
 
 
 def asked_by(plan: Fields) -> Fields:
@@ -155,19 +245,13 @@ def asked_by(plan: Fields) -> Fields:
     return {**plan["training"], **{name: plan["assignment"][name] for name in ("lambda", "gamma", "stage")}}
 
 
-def numbers_of(returned: Any) -> dict[str, float]:
-    """The metrics that a user's loop has returned."""
-    if returned is None:
-        return {}
-    if not isinstance(returned, Mapping):
-        raise AnabranchError(f"fit has to return nothing or a dict of metrics, not {type(returned).__name__}")
-    found = {}
-    for name, value in returned.items():
-        if not isinstance(value, numbers.Real) and not hasattr(value, "item"):
-            raise AnabranchError(f"the metric '{name}' that fit returned is no number: {value!r}")
-        found[str(name)] = float(value)
-    finite = {name: value for name, value in found.items() if math.isfinite(value)}
-    if len(finite) > MOST_METRICS or any(len(name) > LONGEST_NAME for name in finite):
-        raise AnabranchError(f"fit may return up to {MOST_METRICS} metrics, with names of up to "
-                             f"{LONGEST_NAME} characters")
-    return finite
+def require_shapes(received: Arrays, now: Arrays) -> None:
+    """A loop over a dict of arrays may replace them with others."""
+    for name, before in received.items():
+        if name not in now:
+            raise AnabranchError(f"fit has removed tensor '{name}' from the model")
+        old, new = before.squeeze().shape, now[name].squeeze().shape
+        if old != new and (before.size != now[name].size or len(old) > 1 and len(new) > 1):
+            raise AnabranchError(
+                f"fit has changed the shape of tensor '{name}' from {before.shape} to {now[name].shape}. "
+                "Every site must keep the published shapes, even if its data lacks a class")
