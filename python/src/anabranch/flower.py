@@ -30,6 +30,7 @@ from anabranch.model import Array
 from anabranch.privacy.floor import PrivacyFloor
 from anabranch.records import Fields
 from anabranch.schedule import Backoff
+from anabranch.score import Metric
 from anabranch.state import default_folder
 from anabranch.topics import Topics
 
@@ -54,7 +55,7 @@ def join(invite: str | os.PathLike[str] | Invitation, app: Any, model: Any = Non
          node_config: Settings | None = None, run_config: Settings | None = None, test: Any = None,
          samples: int | None = None, alone: bool = True, rounds: int | None = None,
          state: str | os.PathLike[str] | None = None, quiet: bool = False,
-         floor: PrivacyFloor = PrivacyFloor()) -> Result:
+         floor: PrivacyFloor = PrivacyFloor(), metric: Metric = None) -> Result:
     """Takes part in a federation with an app of Flower's, until the federation is finished.
 
     app: a ClientApp, or a NumPyClient
@@ -82,8 +83,8 @@ def join(invite: str | os.PathLike[str] | Invitation, app: Any, model: Any = Non
     alone = alone and model is not None
     if model is None:
         model = announced_model(invited, site.is_numpy, Console(quiet))
-    return take_part(invited, model, site.fit, test=test, samples=samples, alone=alone, rounds=rounds,
-                     evaluate=site.evaluate, state=state, quiet=quiet, floor=floor)
+    return take_part(invited, model, site, test=test, samples=samples, alone=alone, rounds=rounds,
+                     evaluate=site.evaluate, state=state, quiet=quiet, floor=floor, metric=metric)
 
 
 class Site:
@@ -95,6 +96,7 @@ class Site:
         self._node_config, self._run_config, self._project = node_config, run_config, project_config()
         self._run, self._node = (zlib.crc32(name.encode()) for name in (invited.federation, invited.client))
         self._apart: Fields = {}  # what the app keeps where it is only tried, or trains alone
+        self._before: tuple[int, Fields] | None = None  # the last round trained, and the state it began with
         try:
             app.query()  # which Flower refuses beside a client_fn
             self.is_numpy = False
@@ -109,11 +111,19 @@ class Site:
             ask.keep(done)
         # From here on this round is not trained again, so the state goes on once for it.
         if ask.round:
+            self._before = ask.round, self._state(ask.round)
             self._keep_state(ask.round, done["state"])
         else:
             self._apart = done["state"]
         load(model, done["arrays"])
         return dict(done["metrics"])
+
+    __call__ = fit
+
+    def revert(self) -> None:
+        """Restores context.state, where apps keep their local layers, after a skipped round."""
+        if self._before:
+            self._keep_state(*self._before)
 
     def evaluate(self, model: Any, ask: Ask) -> dict[str, float]:
         """Has the app measure the model, in an evaluation round."""
@@ -305,13 +315,13 @@ def as_received(returned: ArrayRecord, received: ArrayRecord) -> dict[str, Array
 
 
 def metrics_of(content: RecordDict) -> dict[str, float]:
-    """The numbers that an app has measured, by name."""
-    found = {}
+    """What an app has measured, by name. Values that are not numbers are dropped later, with a warning."""
+    found: dict[str, Any] = {}
     for record in [*content.metric_records.values(), *(
             record for name, record in content.config_records.items() if name.endswith("res.metrics"))]:
         for name, value in record.items():
-            if isinstance(value, (int, float)):
-                found[WEIGHT if name == "num_examples" else name] = float(value)
+            found[WEIGHT if name == "num_examples" else name] = (
+                float(value) if isinstance(value, (int, float)) else value)
     return found
 
 

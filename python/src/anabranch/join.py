@@ -5,19 +5,21 @@ from __future__ import annotations
 import dataclasses
 import os
 import pathlib
+import tempfile
 from typing import Any, Literal, Sequence
 
 from anabranch.alone import Alone
 from anabranch.client import Client
 from anabranch.console import Console
 from anabranch.errors import AnabranchError, Away
+from anabranch.inputs import count_rows
 from anabranch.invitation import Invitation, invitation
 from anabranch.model import Array, model_of
 from anabranch.privacy.floor import PrivacyFloor
 from anabranch.privacy.model_key import ModelKey
 from anabranch.records import Fields
 from anabranch.schedule import Backoff
-from anabranch.score import Score, verdict
+from anabranch.score import Metric, Score, require_metric, verdict
 from anabranch.spans import bytes_of
 from anabranch.state import State, default_folder
 from anabranch.topics import Topics
@@ -62,7 +64,8 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
          test: Any = None, samples: int | None = None, alone: bool | Literal["live"] = True,
          evaluate: Fit | None = None, rounds: int | None = None,
          state: str | os.PathLike[str] | None = None, quiet: bool = False,
-         memory: int | str | None = None, floor: PrivacyFloor = PrivacyFloor()) -> Result:
+         memory: int | str | None = None, floor: PrivacyFloor = PrivacyFloor(), metric: Metric = None
+         ) -> Result:
     """Takes part in a federation until it is finished.
 
         result = anabranch.join("hospital-1.invite", Readmission(), fit, test=(x_test, y_test))
@@ -73,10 +76,12 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
     fit: fit(model, ask) trains the model, as long as it likes; `ask` says how (see Ask). It may return a
         dict of metrics, which the federation's reports have as means over the clients
     data: what fit takes behind `ask`: with data=(x, y) it is called as fit(model, ask, x, y)
-    test: (inputs, right answers) that fit does not train on, or a function that takes the model and returns
-        its score, higher is better
-    samples: that fit trains on: how much this client counts. Without it, the length of `data`; without that
-        too, fit is called once beforehand, for one epoch, and what it feeds to the model is counted
+    test: data that fit does not train on, as (x, y), a Dataset, a DataLoader or a dict with "labels"; or a
+        function that takes the model and returns its score, higher is better
+    metric: for test data: "auc", "accuracy", "dice", "r2", or a function of (y_true, y_pred) for which higher
+        is better. By default it is inferred from the model's output and the targets
+    samples: that fit trains on: how much this client counts. Without it, the rows of `data`; if these are
+        unknown, fit is called once beforehand, for one epoch, and what it feeds to the model is counted
     alone: whether to train alone in the end, as often as together, to compare. With "live" that is done
         round by round, which takes twice as long, and the federation is told the score: its page shows both
     evaluate: evaluate(model, ask) returns further metrics for evaluation rounds, beside those of `test`;
@@ -99,10 +104,13 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
         raise AnabranchError("fit has to be a function: def fit(model, ask)")
     if samples is not None and samples < 1:
         raise AnabranchError(f"samples is {samples}: nobody can take part without any")
+    require_metric(metric, test)
     console, ours, limit = Console(quiet), model_of(model), bytes_of(memory)
     if data is not None:
         given = data if isinstance(data, (tuple, list)) else (data,)
-        samples = samples or (len(given[0]) if given and hasattr(given[0], "__len__") else None)
+        samples = samples or count_rows(given)
+        if samples == 0:
+            raise AnabranchError("`data` has no rows: a site needs at least one to take part")
         fit = behind_ask(fit, given)
     if limit and not samples:
         raise AnabranchError("with `memory`, give `data` or `samples`: counting would train the whole model")
@@ -112,13 +120,14 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
     kept = State(folder, invited.federation, invited.client)
     try:
         initial = ours.read()
-        training = Training(ours, fit, test, kept, invited.federation, console, evaluate)
+        training = Training(ours, fit, test, kept, invited.federation, console, evaluate, metric,
+                            invited.client)
         apart = Alone(training, initial, kept, console)
         if alone == "live":
             training.beside = apart.metrics
         if test is not None:
             training.score()  # what does not work is to be seen now, and not by others who wait
-        kept.samples = samples or kept.samples or count_samples(training, initial, kept)
+        kept.samples = samples or count_samples(training, initial, kept)
         kept.save()
         client = Client(invited, Topics(invited, ModelKey(floor.model_key)), kept, training, console, limit,
                         floor)
@@ -126,6 +135,7 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
             finished = take_part(client, training, console, rounds)
         finally:
             client.close()
+            training.settle()
         together = None if test is None else training.score()
         baseline = None
         if alone and not limit and finished and together and kept.rounds and training.asked:
@@ -179,11 +189,15 @@ def bring_home(client: Client, training: Training, newest: Fields) -> None:
 
 def count_samples(training: Training, initial: dict[str, Array], kept: State) -> int:
     """Tries the user's loop for an epoch and counts what it trains on."""
-    with training.model.counting() as counted:
-        metrics = training.fit(0, 0, frozenset(initial), None, kept.task_folder("trial"), TRIAL)
-    training.model.write(initial)
+    kept.samples = 0  # the trial's ask must not depend on earlier data
+    # Not in the state's training folder, which may hold the checkpoint of an interrupted round.
+    with tempfile.TemporaryDirectory(prefix="anabranch-") as folder, training.model.counting() as counted:
+        try:
+            metrics = training.fit(0, 0, frozenset(initial), None, pathlib.Path(folder), TRIAL)
+        finally:
+            training.model.write(initial)
     found = int(metrics.get("samples", counted[0]))
     if found < 1:
-        raise AnabranchError("it cannot be seen on how many samples fit trains: say it with "
-                             "join(..., samples=len(x))")
+        raise AnabranchError("fit trained on no rows that could be counted. If the site has data, pass the "
+                             "number of rows with join(..., samples=)")
     return found
