@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.experiments;
 
+import anabranch.job.config.FormerDefaults;
 import anabranch.experiments.Run.Point;
 import anabranch.experiments.Run.StageRound;
 import anabranch.experiments.federation.CompletedRound;
@@ -110,7 +111,8 @@ public final class Measurement<S extends Settings> {
     keys.add("training.learning-rate=" + settings.learningRate());
     own.forEach(key -> keys.add(RENAMED.matcher(key).replaceFirst(NEW_NAME)));
     try {
-      return FederationConfigLoader.load(null, keys);
+      // Stored runs were measured with these values, and must stay reproducible.
+ return  FederationConfigLoader.load(null, FormerDefaults.addTo(keys));
     } catch (ConfigException e) {
       throw new IllegalArgumentException(
           "method '%s' is not sound: %s".formatted(settings.method(), e.getMessage()), e);

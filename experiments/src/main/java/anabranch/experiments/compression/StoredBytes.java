@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.experiments.compression;
 
+import anabranch.job.config.FormerDefaults;
 import anabranch.client.topic.KafkaConnection;
 import anabranch.client.topic.LogSizes;
 import anabranch.experiments.ExecutionMode;
@@ -168,7 +169,7 @@ public final class StoredBytes {
                 "training.learning-rate=0.02"));
     keys.addAll(preset.configuration());
     try {
-      return FederationConfigLoader.load(null, keys);
+      return FederationConfigLoader.load(null, FormerDefaults.addTo(keys));
     } catch (ConfigException e) {
       throw new IllegalArgumentException(
           "preset '%s' is not sound: %s".formatted(preset.name(), e.getMessage()), e);

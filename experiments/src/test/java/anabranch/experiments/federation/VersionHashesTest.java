@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.experiments.federation;
 
+import anabranch.job.config.FormerDefaults;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import anabranch.client.train.LocalTrainer;
@@ -115,7 +116,7 @@ class VersionHashesTest {
             "kafka.bootstrap-servers=nobody:9092",
             "cohort.size=3",
             "cohort.min-available=" + CLIENTS));
-    FederationConfig config = FederationConfigLoader.load(null, settings);
+    FederationConfig config = FederationConfigLoader.load(null, FormerDefaults.addTo(settings));
     List<String> hashes = new ArrayList<>();
     new InProcessFederation(
             config, recorded.model, recorded.model.initialWeights(1), clients(CLIENTS))

@@ -83,7 +83,7 @@ final class ConfigAssembly {
   private String settings() {
     return ConfigKeys.all().stream()
         .filter(key -> !PLACE.matcher(key.path()).lookingAt())
-        .flatMap(key -> values.differing(key).stream())
+        .flatMap(key -> FormerDefaults.differing(values, key).stream())
         .sorted()
         .collect(Collectors.joining("\n"));
   }
@@ -131,7 +131,7 @@ final class ConfigAssembly {
         Math.toIntExact(RoundKeys.quorum(values)),
         values.get(RoundKeys.ROUND_LIMIT),
         values.get(RoundKeys.ROUND_MAX_SAMPLES),
-        values.get(RoundKeys.ROUND_MAX_WEIGHT_RATIO),
+        values.get(RoundKeys.ROUND_MAX_WEIGHT_RATIO).orElse(Double.POSITIVE_INFINITY),
         values.get(RoundKeys.ROUND_LATE),
         values.get(RoundKeys.ROUND_SURPLUS),
         values.get(RoundKeys.ROUND_DUPLICATE),

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.job.config;
 
+import anabranch.job.config.ValueType.OrWord;
 import anabranch.job.config.ValueType.Choice;
 import anabranch.job.config.ValueType.Decimal;
 import anabranch.job.config.ValueType.DurationRange;
@@ -146,19 +147,11 @@ final class RoundKeys {
   static final ConfigKey<Long> ROUND_MAX_SAMPLES =
       TABLE.key(
           "round.max-samples",
-          new WholeNumber(1, 1_000 * BILLION),
-          "1000000",
-          "samples",
-          "The most that the weight of one update counts, whatever its client declares.");
-  static final ConfigKey<Double> ROUND_MAX_WEIGHT_RATIO =
+          new WholeNumber(1, 1_000 * BILLION), "1000000000000", "samples", "Caps the weight of every update. The default is no practical cap.");
+  static final ConfigKey<Optional<Double>> ROUND_MAX_WEIGHT_RATIO =
       TABLE.key(
           "round.max-weight-ratio",
-          Decimal.between(1, 1_000_000_000),
-          "20",
-          "factor",
-          "The same as a multiple of what three of four clients of the cohort stay below, by the"
-              + " samples that they have declared. Raise it where one honest client has so much"
-              + " more than the others.");
+          new OrWord<>("none", Decimal.between(1, 1_000_000_000)), "none", "factor", "Caps the weight of an update at this multiple of the 75th percentile of the sample counts in its cohort. Set it, for example to 20, if clients are not trusted.");
   static final ConfigKey<DiscardReporting> ROUND_LATE =
       unused("round.late", "a record whose round was closed by its deadline");
   static final ConfigKey<DiscardReporting> ROUND_SURPLUS =
@@ -251,8 +244,7 @@ final class RoundKeys {
       TABLE.key(
           "aggregation.clipping",
           new Method<>(Clippings.ALL),
-          "relative",
-          "How much one update may change the model; see [aggregation.md](aggregation.md).");
+          "none", "Limits how much one update can change the model; see [aggregation.md](aggregation.md#clipping).");
 
   static final ConfigKey<Selection> AGGREGATION_SELECTION =
       TABLE.key(

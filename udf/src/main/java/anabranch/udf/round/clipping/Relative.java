@@ -12,9 +12,8 @@ import anabranch.udf.choice.Parameter;
 @Choice(
     name = "relative",
     purpose =
-        "What an update pulls at the model is its samples times its norm. One that pulls more than"
-            + " so many times as much as three of four in its round do at most is scaled down to"
-            + " that. Honest updates stay as they are.")
+        "Clips sample count × update norm to `factor` times the round's 75th percentile. This also"
+            + " clips an honest client that is much larger than the others.")
 public record Relative(@Parameter(fallback = 30, from = 1) double factor) implements Clipping {
 
   @Override
