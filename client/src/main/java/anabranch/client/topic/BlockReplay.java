@@ -176,7 +176,7 @@ public final class BlockReplay {
       return false;
     }
     try {
-      SegmentDecoder.decode(change, segment.length(), SegmentDecoder.EVERY_FINITE, scratch);
+      SegmentDecoder.decodePublished(change, segment, scratch);
     } catch (MalformedUpdateException e) {
       return false;
     }

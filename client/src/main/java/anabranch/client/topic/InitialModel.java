@@ -10,6 +10,7 @@ import anabranch.protocol.message.ModelSegment;
 import anabranch.protocol.model.Block;
 import anabranch.protocol.model.Digest;
 import anabranch.protocol.model.ModelManifest;
+import anabranch.protocol.model.Role;
 import anabranch.protocol.model.Segment;
 import anabranch.protocol.privacy.ModelKey;
 import java.nio.charset.StandardCharsets;
@@ -121,13 +122,23 @@ public final class InitialModel {
     for (int block = 0; block < weights.size(); block++) {
       float[] vector = weights.get(block);
       for (int i = 0; i < vector.length; i++) {
-        if (!Float.isFinite(vector[i])) {
+        if (Float.isNaN(vector[i])
+            || Float.isInfinite(vector[i]) && !isBuffer(i, manifest.segmentsOf(block))) {
           throw new IllegalArgumentException(
-              "tensor '%s' has an element that is %s: a model to begin with is finite"
+              "tensor '%s' has an element that is %s: only buffers may be infinite, and nothing may be NaN"
                   .formatted(tensorAt(i, manifest.blocks().get(block)), vector[i]));
         }
       }
     }
+  }
+
+  private static boolean isBuffer(int element, List<Segment> segments) {
+    return segments.stream()
+        .anyMatch(
+            s ->
+                s.role() == Role.BUFFER
+                    && s.offset() <= element
+                    && element < s.offset() + s.length());
   }
 
   private static String tensorAt(int element, Block block) {

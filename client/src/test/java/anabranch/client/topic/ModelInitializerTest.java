@@ -34,7 +34,8 @@ class ModelInitializerTest {
       assertThatThrownBy(() -> initializer.publish(MANIFEST, List.of(new float[] {0, other, 0})))
           .isInstanceOf(IllegalArgumentException.class)
           .hasMessage(
-              "tensor 'bias' has an element that is %s: a model to begin with is finite", other);
+              "tensor 'bias' has an element that is %s: only buffers may be infinite, and nothing may be NaN",
+              other);
     }
   }
 

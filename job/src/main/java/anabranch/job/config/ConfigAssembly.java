@@ -60,7 +60,8 @@ final class ConfigAssembly {
             values.get(RoundKeys.AGGREGATION_OPTIMIZER),
             values.get(RoundKeys.AGGREGATION_CLIPPING),
             values.get(RoundKeys.AGGREGATION_SELECTION),
-            values.get(RoundKeys.AGGREGATION_DAMPING)),
+            values.get(RoundKeys.AGGREGATION_DAMPING),
+            values.get(RoundKeys.AGGREGATION_GRID)),
         training(),
         EncodingChoice.of(values),
         new DownlinkConfig(

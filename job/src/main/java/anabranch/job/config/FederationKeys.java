@@ -7,6 +7,7 @@ import anabranch.job.config.ValueType.OrWord;
 import anabranch.job.config.ValueType.Text;
 import anabranch.job.config.ValueType.TextMap;
 import anabranch.job.config.ValueType.WholeNumber;
+import anabranch.udf.aggregation.MagnitudeBounds;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -126,17 +127,16 @@ final class FederationKeys {
       TABLE.key(
           "model.max-exponent.parameters",
           new WholeNumber(-64, 64),
-          "16",
+          Integer.toString(MagnitudeBounds.DEFAULT_PARAMETERS),
           "E of 2^E",
-          "An update with a parameter value beyond ±2^E is rejected. The bound makes sums exact;"
-              + " each step down gains one bit of precision.");
+          "An update with a parameter value beyond ±2^E is rejected. Masked and encrypted rounds imply a smaller range, where each step down gains one bit of precision.");
   static final ConfigKey<Long> MODEL_MAX_EXPONENT_BUFFERS =
       TABLE.key(
           "model.max-exponent.buffers",
-          new WholeNumber(-64, 64),
-          "16",
+          new WholeNumber(-64, MagnitudeBounds.DEFAULT_BUFFERS),
+          Integer.toString(MagnitudeBounds.DEFAULT_BUFFERS),
           "E of 2^E",
-          "The same for buffers, such as the running statistics of batch normalization.");
+          "The same for buffers, such as BatchNorm statistics. 128 admits every float32 and constant infinities.");
 
   private FederationKeys() {}
 }

@@ -1,20 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.job.config;
 
-import java.util.stream.Collectors;
-import java.util.Map;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
-
+import java.util.stream.Collectors;
 
 /** The defaults of release 42278f1d that have changed since. */
 public final class FormerDefaults {
   private static final Map<ConfigKey<?>, String> VALUES =
       Map.of(
-          RoundKeys.AGGREGATION_CLIPPING, "relative",
-          RoundKeys.ROUND_MAX_WEIGHT_RATIO, "20",
-          RoundKeys.ROUND_MAX_SAMPLES, "1000000");
+          RoundKeys.AGGREGATION_CLIPPING,
+          "relative",
+          RoundKeys.ROUND_MAX_WEIGHT_RATIO,
+          "20",
+          RoundKeys.ROUND_MAX_SAMPLES,
+          "1000000",
+          RoundKeys.AGGREGATION_GRID,
+          "fixed",
+          FederationKeys.MODEL_MAX_EXPONENT_PARAMETERS,
+          "16",
+          FederationKeys.MODEL_MAX_EXPONENT_BUFFERS,
+          "16");
 
   private FormerDefaults() {}
 
@@ -26,11 +34,16 @@ public final class FormerDefaults {
   public static List<String> addTo(List<String> settings) throws ConfigException {
     Set<String> given =
         FederationConfigLoader.effective(null, settings).stream()
-            .filter(EffectiveValue::given).map(EffectiveValue::path).collect(Collectors.toSet());
+            .filter(EffectiveValue::given)
+            .map(EffectiveValue::path)
+            .collect(Collectors.toSet());
     List<String> all = new ArrayList<>(settings);
-    VALUES.forEach((key, value) -> {
-      if (!given.contains(key.path())) { all.add(key.path() + "=" + value); }
-    });
+    VALUES.forEach(
+        (key, value) -> {
+          if (!given.contains(key.path())) {
+            all.add(key.path() + "=" + value);
+          }
+        });
     return all;
   }
 
@@ -40,7 +53,9 @@ public final class FormerDefaults {
    */
   static List<String> differing(ConfigValues values, ConfigKey<?> key) {
     String former = VALUES.get(key);
-    if (former == null) { return values.differing(key); }
+    if (former == null) {
+      return values.differing(key);
+    }
     return values.isGiven(key) && !key.type().parse(former).equals(values.get(key))
         ? List.of(key.path() + ": " + values.text(key).strip())
         : List.of();

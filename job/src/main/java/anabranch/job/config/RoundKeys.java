@@ -1,15 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.job.config;
 
-import anabranch.job.config.ValueType.OrWord;
 import anabranch.job.config.ValueType.Choice;
 import anabranch.job.config.ValueType.Decimal;
 import anabranch.job.config.ValueType.DurationRange;
 import anabranch.job.config.ValueType.Listed;
 import anabranch.job.config.ValueType.Method;
+import anabranch.job.config.ValueType.OrWord;
 import anabranch.job.config.ValueType.SizeRange;
 import anabranch.job.config.ValueType.Toggle;
 import anabranch.job.config.ValueType.WholeNumber;
+import anabranch.udf.aggregation.GridMode;
 import anabranch.udf.aggregation.optimizer.ServerOptimizer;
 import anabranch.udf.aggregation.optimizer.ServerOptimizers;
 import anabranch.udf.aggregation.rule.AggregationRule;
@@ -147,11 +148,17 @@ final class RoundKeys {
   static final ConfigKey<Long> ROUND_MAX_SAMPLES =
       TABLE.key(
           "round.max-samples",
-          new WholeNumber(1, 1_000 * BILLION), "1000000000000", "samples", "Caps the weight of every update. The default is no practical cap.");
+          new WholeNumber(1, 1_000 * BILLION),
+          "1000000000000",
+          "samples",
+          "Caps the weight of every update. The default is no practical cap.");
   static final ConfigKey<Optional<Double>> ROUND_MAX_WEIGHT_RATIO =
       TABLE.key(
           "round.max-weight-ratio",
-          new OrWord<>("none", Decimal.between(1, 1_000_000_000)), "none", "factor", "Caps the weight of an update at this multiple of the 75th percentile of the sample counts in its cohort. Set it, for example to 20, if clients are not trusted.");
+          new OrWord<>("none", Decimal.between(1, 1_000_000_000)),
+          "none",
+          "factor",
+          "Caps the weight of an update at this multiple of the 75th percentile of the sample counts in its cohort. Set it, for example to 20, if clients are not trusted.");
   static final ConfigKey<DiscardReporting> ROUND_LATE =
       unused("round.late", "a record whose round was closed by its deadline");
   static final ConfigKey<DiscardReporting> ROUND_SURPLUS =
@@ -244,7 +251,8 @@ final class RoundKeys {
       TABLE.key(
           "aggregation.clipping",
           new Method<>(Clippings.ALL),
-          "none", "Limits how much one update can change the model; see [aggregation.md](aggregation.md#clipping).");
+          "none",
+          "Limits how much one update can change the model; see [aggregation.md](aggregation.md#clipping).");
 
   static final ConfigKey<Selection> AGGREGATION_SELECTION =
       TABLE.key(
@@ -261,6 +269,13 @@ final class RoundKeys {
           "false",
           "Whether a block that only some of a round have trained moves by their mean times the root of their"
               + " share of its weight; see [memory.md](memory.md#damping).");
+
+  static final ConfigKey<GridMode> AGGREGATION_GRID =
+      TABLE.key(
+          "aggregation.grid",
+          new Choice<>(GridMode.class),
+          "auto",
+          "How finely updates are rounded before they are summed; see [aggregation.md](aggregation.md#precision). `auto` is `adaptive`, except in a federation restored from a release that had only `fixed`.");
 
   static final ConfigKey<Double> AVERAGE_DECAY =
       TABLE.key(

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import anabranch.protocol.codec.EncodingSettings;
+import anabranch.udf.aggregation.MagnitudeBounds;
 import anabranch.udf.aggregation.rule.WeightedMean;
 import anabranch.udf.round.RoundPolicy.DiscardReporting;
 import anabranch.udf.stage.StageSchedule;
@@ -39,7 +40,10 @@ class FederationConfigLoaderTest {
     assertThat(config.topics().updates()).isEqualTo("mnist.updates");
     assertThat(config.seed()).isEqualTo(42);
     assertThat(config.modelRing()).isEqualTo(4);
-    assertThat(config.bounds().parameters()).isEqualTo(16);
+    assertThat(config.bounds()).isEqualTo(new MagnitudeBounds(64, 128));
+    assertThat(config.aggregation().clipping().isOn()).isFalse();
+    assertThat(config.round().maxWeightRatio()).isInfinite();
+    assertThat(config.round().maxSamples()).isEqualTo(1_000_000_000_000L);
     assertThat(config.kafka().partitions()).isEqualTo(new KafkaConfig.Partitions(4, 4, 1, 1));
     assertThat(config.round().deadline()).isEqualTo(Duration.ofMinutes(2));
     assertThat(config.round().late()).isEqualTo(DiscardReporting.COUNT);

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.protocol.codec;
 
+import anabranch.protocol.Bytes;
 import anabranch.protocol.codec.MalformedUpdateException.Reason;
+import anabranch.protocol.model.Role;
 import anabranch.protocol.model.Segment;
 
 /**
@@ -27,6 +29,34 @@ public final class SegmentDecoder {
   public static void decode(SegmentUpdate update, int length, int maxExponent, DecodedSegment into)
       throws MalformedUpdateException {
     check(update, length, maxExponent, into);
+    decodeValues(update, into);
+  }
+
+  /** Decodes a version or a change that the job has published. Its buffers may be infinite. */
+  public static void decodePublished(SegmentUpdate update, Segment segment, DecodedSegment into)
+      throws MalformedUpdateException {
+    SegmentUpdate finite = update;
+    boolean buffer =
+        segment.role() == Role.BUFFER
+            && update.reference() == Reference.WEIGHTS
+            && update.valueCode() instanceof F32
+            && update.values().length() == (long) Float.BYTES * update.count();
+    if (buffer) {
+      float[] values = new float[update.count()];
+      update.values().floats().get(values);
+      finite =
+          new SegmentUpdate(
+              update.segment(),
+              update.reference(),
+              update.count(),
+              update.indexCode(),
+              update.index(),
+              update.valueCode(),
+              Bytes.ofFloats(InfiniteBuffers.saturated(values)),
+              update.transform(),
+              update.group());
+    }
+    check(finite, segment.length(), EVERY_FINITE, into);
     decodeValues(update, into);
   }
 

@@ -11,7 +11,14 @@ public final class PlanExtras {
 
   private static final String ROLLBACKS = PREFIX + "rollbacks";
 
+  private static final String BANDS = PREFIX + "bands";
+
   private PlanExtras() {}
+
+  /** Declares an adaptive grid, which an auditor needs to know to recompute the round. */
+  public static TrainingSettings withAdaptiveGrid(TrainingSettings training, int productBits) {
+    return training.withExtra(BANDS, Integer.toString(productBits));
+  }
 
   /** The number of rollbacks and rewinds before this plan. */
   public static long rollbacks(Plan plan) {

@@ -2,6 +2,7 @@
 package anabranch.protocol.model;
 
 import java.io.Serializable;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 
@@ -139,6 +140,26 @@ public record ModelManifest(
   /** The segments of a block, in order. */
   public List<Segment> segmentsOf(int block) {
     return segments.subList(firstFrom(block), firstFrom(block + 1));
+  }
+
+  /** The tensors that have elements in a segment, in the order of their offsets. */
+  public List<Tensor> tensorsOf(Segment segment) {
+    return blocks.get(segment.block()).tensors().stream()
+        .filter(
+            tensor ->
+                tensor.role().travels()
+                    && tensor.offset() < segment.offset() + segment.length()
+                    && tensor.offset() + tensor.size() > segment.offset())
+        .sorted(Comparator.comparingInt(Tensor::offset))
+        .toList();
+  }
+
+  /** The tensor that holds an element of a segment, counted from the segment's start. */
+  public Tensor tensorAt(Segment segment, int element) {
+    return tensorsOf(segment).stream()
+        .filter(tensor -> segment.offset() + element < tensor.offset() + tensor.size())
+        .findFirst()
+        .orElseThrow();
   }
 
   /** Index of the first segment of this block or one behind it; a model may have thousands. */

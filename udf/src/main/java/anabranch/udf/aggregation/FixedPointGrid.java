@@ -32,12 +32,13 @@ public record FixedPointGrid(int unitExponent) {
               .formatted(maxWeight, maxContributions));
     }
     int weightExponent = Long.SIZE - Long.numberOfLeadingZeros(maxWeight - 1);
+    return new FixedPointGrid(maxExponent + weightExponent - productBits(maxContributions));
+  }
+
+  /** The bits that a product may have if so many of them are added. */
+  public static int productBits(int maxContributions) {
     int contributionBits = Integer.SIZE - Integer.numberOfLeadingZeros(maxContributions);
-    return new FixedPointGrid(
-        maxExponent
-            + weightExponent
-            - PRODUCT_BITS
-            + Math.max(0, contributionBits - FREE_CONTRIBUTION_BITS));
+    return PRODUCT_BITS - Math.max(0, contributionBits - FREE_CONTRIBUTION_BITS);
   }
 
   /**

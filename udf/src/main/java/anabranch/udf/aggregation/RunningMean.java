@@ -20,7 +20,10 @@ public final class RunningMean {
     }
     float[] next = new float[values.length];
     for (int i = 0; i < next.length; i++) {
-      next[i] = (float) (mean[i] + share * ((double) values[i] - mean[i]));
+      next[i] =
+          Float.isInfinite(mean[i])
+              ? values[i]
+              : (float) (mean[i] + share * ((double) values[i] - mean[i]));
     }
     return next;
   }

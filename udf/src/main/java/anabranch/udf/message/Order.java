@@ -5,6 +5,7 @@ import anabranch.protocol.Bytes;
 import anabranch.protocol.message.Mixing;
 import anabranch.protocol.privacy.Positions;
 import java.util.List;
+import java.util.Objects;
 
 /**
  * What the coordinator tells one segment to do. Orders of a segment are numbered from 0 without a
@@ -33,13 +34,22 @@ public sealed interface Order {
    *     −ω is taken back, to the last bit
    * @param scale what its values are multiplied with, 0 to 1; those of an opener with a whole
    *     number
+   * @param clip for a payload of absolute values, what their change from the current version is
+   *     multiplied with first; null to leave them as they are
    */
-  record Fold(int segment, long number, RecordId payload, long weight, double scale)
+  record Fold(int segment, long number, RecordId payload, long weight, double scale, Double clip)
       implements Order {
+
+    public Fold(int segment, long number, RecordId payload, long weight, double scale) {
+      this(segment, number, payload, weight, scale, null);
+    }
 
     /** Whether nothing is left of either when both are obeyed. */
     public boolean undoes(Fold other) {
-      return payload.equals(other.payload) && weight == -other.weight && scale == other.scale;
+      return payload.equals(other.payload)
+          && weight == -other.weight
+          && scale == other.scale
+          && Objects.equals(clip, other.clip);
     }
   }
 

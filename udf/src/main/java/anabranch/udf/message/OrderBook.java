@@ -54,7 +54,8 @@ public final class OrderBook {
                 terms.unitExponent(),
                 terms.downlink(),
                 segment.role() == Role.PARAMETER ? terms.probe() : null,
-                terms.maskBits())));
+                terms.maskBits(),
+                terms.bands())));
   }
 
   /**
@@ -62,6 +63,18 @@ public final class OrderBook {
    */
   public void fold(int segment, RecordId payload, long weight, double scale) {
     output.accept(new Order.Fold(segment, next[segment]++, payload, weight, scale));
+  }
+
+  /** Folds absolute values whose change from the current version is multiplied by {@code clip}. */
+  public void foldClipped(int segment, RecordId payload, long weight, double scale, double clip) {
+    output.accept(
+        new Order.Fold(
+            segment,
+            next[segment]++,
+            payload,
+            weight,
+            scale,
+            clip < 1 ? Double.valueOf(clip) : null));
   }
 
   public void apply(int segment, RecordId payload, long version) {

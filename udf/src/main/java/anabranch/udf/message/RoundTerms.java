@@ -4,6 +4,7 @@ package anabranch.udf.message;
 import anabranch.protocol.codec.EncodingSettings;
 import anabranch.protocol.codec.Reference;
 import anabranch.protocol.codec.TransformCode;
+import anabranch.udf.aggregation.Bands;
 import anabranch.udf.aggregation.optimizer.ServerOptimizer;
 import anabranch.udf.aggregation.rule.AggregationRule;
 
@@ -19,6 +20,7 @@ import anabranch.udf.aggregation.rule.AggregationRule;
  *     whole alone
  * @param probe how the movement is measured, or null to leave it
  * @param maskBits of contributions that are masked; else 0
+ * @param bands for values of other magnitudes than the grid's; null in rounds of older releases
  */
 public record RoundTerms(
     AggregationRule rule,
@@ -28,7 +30,20 @@ public record RoundTerms(
     int unitExponent,
     EncodingSettings downlink,
     Probe probe,
-    int maskBits) {
+    int maskBits,
+    Bands bands) {
+
+  public RoundTerms(
+      AggregationRule rule,
+      ServerOptimizer optimizer,
+      Reference reference,
+      TransformCode transform,
+      int unitExponent,
+      EncodingSettings downlink,
+      Probe probe,
+      int maskBits) {
+    this(rule, optimizer, reference, transform, unitExponent, downlink, probe, maskBits, null);
+  }
 
   /**
    * That the movement of a segment is measured.

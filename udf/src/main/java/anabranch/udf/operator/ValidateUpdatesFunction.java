@@ -56,7 +56,7 @@ public final class ValidateUpdatesFunction extends ProcessFunction<ConsumedRecor
 
   /**
    * @param bounds how large values may be
-   * @param aggregation what becomes of updates: headers carry the norm if it is asked for
+   * @param aggregation what becomes of updates
    * @param transformation what a plan asks for; the norm of anything else is not measured
    * @param sketching whether headers carry a sketch of the values, for the similarity report
    * @param log in which the records lie
@@ -135,7 +135,7 @@ public final class ValidateUpdatesFunction extends ProcessFunction<ConsumedRecor
 
   private RecordHeader.Update check(ConsumedRecord record, ClientUpdate update, Ticket ticket)
       throws MalformedUpdateException {
-    boolean measuring = aggregation.clipping().isOn();
+
     BitSet seen = new BitSet();
     long payloadBytes = 0;
     long denseBytes = 0;
@@ -166,7 +166,7 @@ public final class ValidateUpdatesFunction extends ProcessFunction<ConsumedRecor
       }
       boolean buffer = segment.role() == Role.BUFFER;
       // What the plan does not ask for is refused later, and may be made to take gigabytes here.
-      boolean measured = measuring && (buffer || transformation.describes(part.transform()));
+      boolean measured = buffer || transformation.describes(part.transform());
       double squares = check(part, segment, buffer || sketching, measured);
       if (buffer) {
         variances.check(segment, decoded);
@@ -279,8 +279,12 @@ public final class ValidateUpdatesFunction extends ProcessFunction<ConsumedRecor
       SegmentDecoder.check(part, coefficients, maxExponent, decoded);
       return 0;
     } catch (MalformedUpdateException e) {
+      String detail =
+          e.reason() == Reason.MAGNITUDE
+              ? MagnitudeErrors.describe(manifest, part, transform, maxExponent, decoded)
+              : e.getMessage();
       throw new MalformedUpdateException(
-          e.reason(), "segment %d: %s".formatted(part.segment(), e.getMessage()));
+          e.reason(), "segment %d: %s".formatted(part.segment(), detail));
     }
   }
 }

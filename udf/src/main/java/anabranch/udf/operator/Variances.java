@@ -48,8 +48,8 @@ final class Variances {
       if (element >= from && element < to && values.values()[i] < 0) {
         throw new MalformedUpdateException(
             Reason.MAGNITUDE,
-            "segment %d: %s has a variance of %s"
-                .formatted(segment.index(), tensor.name(), values.values()[i]));
+            "segment %d: tensor '%s' has a negative variance"
+                .formatted(segment.index(), tensor.name()));
       }
     }
   }

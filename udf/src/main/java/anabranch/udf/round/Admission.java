@@ -4,6 +4,7 @@ package anabranch.udf.round;
 import anabranch.protocol.Bytes;
 import anabranch.protocol.Topic;
 import anabranch.protocol.Topics;
+import anabranch.protocol.codec.Reference;
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.ClientReceipt;
 import anabranch.protocol.message.MissingRecord;
@@ -535,7 +536,12 @@ final class Admission {
     for (int segment : segments) {
       if (manifest.segments().get(segment).role() == Role.BUFFER) {
         long weight = Math.max(1, submission.weight());
-        state.orders.fold(segment, id, sign * weight, submission.bufferScale());
+        state.orders.foldClipped(segment, id, sign * weight, 1, submission.bufferScale());
+      } else if (submission.weight() > 0
+          && submission.isClipped()
+          && policy.encoding().reference() == Reference.WEIGHTS) {
+        state.orders.foldClipped(
+            segment, id, sign * submission.weight(), submission.discount(), submission.clip());
       } else if (submission.weight() > 0) {
         state.orders.fold(segment, id, sign * submission.weight(), submission.scale());
       }

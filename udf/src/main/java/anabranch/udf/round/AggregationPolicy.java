@@ -2,6 +2,7 @@
 package anabranch.udf.round;
 
 import anabranch.protocol.model.Role;
+import anabranch.udf.aggregation.GridMode;
 import anabranch.udf.aggregation.optimizer.ServerOptimizer;
 import anabranch.udf.aggregation.rule.AggregationRule;
 import anabranch.udf.aggregation.rule.Median;
@@ -17,14 +18,25 @@ import java.io.Serializable;
  * @param clipping how much one update may change
  * @param selection which updates count
  * @param damping whether a block moves less where only some have trained it
+ * @param grid how finely updates are rounded before they are summed
  */
 public record AggregationPolicy(
     AggregationRule rule,
     ServerOptimizer optimizer,
     Clipping clipping,
     Selection selection,
-    boolean damping)
+    boolean damping,
+    GridMode grid)
     implements Serializable {
+
+  public AggregationPolicy(
+      AggregationRule rule,
+      ServerOptimizer optimizer,
+      Clipping clipping,
+      Selection selection,
+      boolean damping) {
+    this(rule, optimizer, clipping, selection, damping, GridMode.AUTO);
+  }
 
   /**
    * How updates combine in segments of a role. Selections and a fixed limit of norms judge

@@ -128,6 +128,8 @@ public final class CoordinatorState {
 
   final RollbackCount rollbacks = sections.add(new RollbackCount());
 
+  final RoundGrids grids = sections.add(new RoundGrids());
+
   final RunControl control = new RunControl(rollbacks);
 
   /** How many times the cohort is doubled, since clients of failed rounds did not answer. */
@@ -174,6 +176,7 @@ public final class CoordinatorState {
   public static CoordinatorState fresh(ModelManifest manifest, List<Announcement> heads, long now) {
     CoordinatorState state = new CoordinatorState();
     state.orders = new OrderBook(manifest.segments().size());
+    state.grids.startFresh();
     state.load = new ModelLoad(manifest, heads);
     state.beginIncarnation(heads, manifest.ring());
     state.modelVersion = heads.get(0).modelVersion();

@@ -11,12 +11,9 @@ import anabranch.protocol.message.PlanExtras;
 import anabranch.protocol.message.Protection;
 import anabranch.protocol.message.Span;
 import anabranch.protocol.message.TrainingSettings;
-import anabranch.protocol.model.Block;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Stage;
-import anabranch.protocol.model.Tensor;
-import anabranch.protocol.privacy.Masks;
-import anabranch.udf.aggregation.FixedPointGrid;
+import anabranch.udf.aggregation.Bands;
 import anabranch.udf.message.RoundTerms;
 import anabranch.udf.privacy.PrivacyPolicy;
 import anabranch.udf.stage.Spans;
@@ -95,11 +92,14 @@ final class RoundOpening {
             seed,
             policy.round().deadline().toMillis(),
             state.noise.begin(
-                state.epoch.begin(training(), cohort, policy.settings()),
+                state.epoch.begin(
+                    state.grids.declare(training(), policy, contributions),
+                    cohort,
+                    policy.settings()),
                 policy.privacy().adaptiveClip()),
             policy.encoding(),
             trained.stream()
-                .map(b -> grid(manifest.blocks().get(b), greatest, contributions))
+                .map(b -> state.grids.of(manifest.blocks().get(b), policy, greatest, contributions))
                 .toList(),
             // Who hides an update weighs it, and has to come to the weight that it has here.
             policy.privacy().kind().hides() ? maxWeight : policy.round().maxSamples(),
@@ -111,7 +111,7 @@ final class RoundOpening {
             ? "cohort clamped from %d to %d: the heap, where updates are compared, or the size of an announcement"
                 .formatted(wanted, affordable)
             : "";
-    begin(plan);
+    begin(plan, state.grids.bands(policy, contributions));
     state.releases.drawn(plan, cohort.stream().map(state.registry::get));
     return new OpenRound(
         plan,
@@ -191,7 +191,7 @@ final class RoundOpening {
   }
 
   /** Tells the trained segments what holds for the round. */
-  private void begin(Plan plan) {
+  private void begin(Plan plan, Bands bands) {
     DownlinkPolicy downlink = policy.downlink();
     for (BlockGrid grid : plan.grids()) {
       boolean deployed = manifest.deployedBlocks().contains(grid.block());
@@ -204,7 +204,8 @@ final class RoundOpening {
               grid.unitExponent(),
               downlink == null ? null : downlink.encoding().ofBlock(manifest, grid.block()),
               deployed ? policy.schedule().probe(policy.seed()) : null,
-              policy.privacy().kind() == Protection.Kind.MASKED ? plan.protection().bits() : 0);
+              policy.privacy().kind() == Protection.Kind.MASKED ? plan.protection().bits() : 0,
+              bands);
       manifest
           .segmentsOf(grid.block())
           .forEach(
@@ -234,22 +235,6 @@ final class RoundOpening {
                   + " (taskmanager.memory.process.size), or lower the quorum")
               .formatted(comparable, policy.round().quorum()));
     }
-  }
-
-  private BlockGrid grid(Block block, long maxWeight, int contributions) {
-    int maxExponent =
-        block.tensors().stream()
-            .filter(tensor -> tensor.role().travels())
-            .map(Tensor::role)
-            .mapToInt(policy.bounds()::maxExponent)
-            .max()
-            .orElseThrow();
-    int bits = policy.privacy().protection().bits();
-    FixedPointGrid grid =
-        bits == 0
-            ? FixedPointGrid.of(maxExponent, maxWeight, contributions)
-            : FixedPointGrid.bounded(maxExponent, maxWeight, new Masks(bits).bound(contributions));
-    return new BlockGrid(block.index(), maxExponent, grid.unitExponent());
   }
 
   /** What the updates of a version will weigh together, where the job cannot divide by it. */

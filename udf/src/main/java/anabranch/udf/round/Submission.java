@@ -186,7 +186,17 @@ final class Submission {
     return scale;
   }
 
-  /** What its buffers are multiplied with, from 0 to 1. */
+  /** Whether clipping, and not only its age, has scaled its parameter changes down. */
+  boolean isClipped() {
+    return scale < discount;
+  }
+
+  /** The part of {@link #scale} that comes from clipping. */
+  double clip() {
+    return isClipped() ? scale / discount : 1;
+  }
+
+  /** What the changes of its buffers are multiplied with, from 0 to 1. */
   double bufferScale() {
     return bufferScale;
   }

@@ -34,6 +34,9 @@ final class Gathering {
   /** Of the payloads, what a rule that adds up wants; null until the first. */
   long[][] sums;
 
+  /** The same in other magnitudes, see {@link BandSums}. */
+  long[][] bandSums;
+
   /** The model with the updates that have come, where it is encrypted. */
   Bytes ciphertext;
 

@@ -6,17 +6,20 @@ import anabranch.protocol.Topic;
 import anabranch.protocol.avro.Records;
 import anabranch.protocol.codec.DecodedSegment;
 import anabranch.protocol.codec.EncodingSettings;
+import anabranch.protocol.codec.InfiniteBuffers;
 import anabranch.protocol.codec.Reference;
 import anabranch.protocol.message.ControlRecord;
 import anabranch.protocol.message.GramMatrix;
 import anabranch.protocol.message.Mixing;
 import anabranch.protocol.model.Digest;
 import anabranch.protocol.model.ModelManifest;
+import anabranch.protocol.model.Role;
 import anabranch.protocol.model.Segment;
 import anabranch.protocol.privacy.AdditiveCipher;
 import anabranch.protocol.privacy.Ciphers;
 import anabranch.protocol.privacy.KeyStream;
 import anabranch.protocol.privacy.Masks;
+import anabranch.udf.aggregation.Bands;
 import anabranch.udf.aggregation.DownlinkEncoder;
 import anabranch.udf.aggregation.FixedPointGrid;
 import anabranch.udf.aggregation.RunningMean;
@@ -61,6 +64,7 @@ final class OpenSegment {
   private Borrowed<float[][]> moments;
   private Borrowed<Order> begin;
   private Borrowed<long[][]> sums;
+  private Borrowed<long[][]> bandSums;
   private long weight;
   private long steps;
   private boolean unpublished;
@@ -84,6 +88,7 @@ final class OpenSegment {
     moments = new Borrowed<>(segment.moments);
     begin = new Borrowed<>(segment.begin);
     sums = new Borrowed<>(segment.sums);
+    bandSums = new Borrowed<>(segment.bandSums);
     weight = tally.weight();
     steps = tally.steps();
     unpublished = tally.unpublished();
@@ -99,6 +104,7 @@ final class OpenSegment {
     moments.giveBack();
     begin.giveBack();
     sums.giveBack();
+    bandSums.giveBack();
     return new Tally(weight, steps, unpublished, lost, spoiled);
   }
 
@@ -109,7 +115,9 @@ final class OpenSegment {
 
   /** Lets a payload take part in the round, under a rule that adds up. */
   void fold(Order.Fold fold, SegmentPayload payload) {
-    sums.set(added(sums.get(), fold, payload));
+    BandSums bands = bands(bandSums.get());
+    sums.set(added(sums.get(), bands, fold, payload));
+    bandSums.set(bands.toArrays());
     sums.changedInPlace();
     weight += fold.weight();
   }
@@ -128,9 +136,11 @@ final class OpenSegment {
         Bytes sum = gathering.ciphertext == null ? store.ciphertext.get() : gathering.ciphertext;
         gathering.ciphertext = cipher.add(sum, payload.update().values(), payload.update().count());
       } else if (addsUp()) {
-        folds.forEach(fold -> gathering.sums = added(gathering.sums, fold, payload));
+        BandSums bands = bands(gathering.bandSums);
+        folds.forEach(fold -> gathering.sums = added(gathering.sums, bands, fold, payload));
+        gathering.bandSums = bands.toArrays();
       } else {
-        gathering.elements[place] = decoder.elements(payload, folds.get(0).scale());
+        gathering.elements[place] = decoder.elements(payload, folds.get(0), this::finiteModel);
       }
     } else if (gathering.order instanceof Order.Compare) {
       gathering.elements[place] = decoder.elements(payload, 1);
@@ -216,11 +226,19 @@ final class OpenSegment {
     begin.set(next);
   }
 
+  private float[] finiteModel() {
+    return InfiniteBuffers.saturated(model.get());
+  }
+
   private RoundTerms terms() {
     return ((Order.Begin) begin.get()).terms();
   }
 
-  private long[][] added(long[][] before, Order.Fold fold, SegmentPayload payload) {
+  private BandSums bands(long[][] stored) {
+    return new BandSums(terms().bands() == null ? Bands.OF_OLDER_ROUND : terms().bands(), stored);
+  }
+
+  private long[][] added(long[][] before, BandSums bands, Order.Fold fold, SegmentPayload payload) {
     if (terms().maskBits() > 0) {
       long[][] sum =
           before == null
@@ -232,9 +250,16 @@ final class OpenSegment {
       return sum;
     }
     SummingRule rule = (SummingRule) terms().rule();
-    int coefficients = decoder.decodeAdmitted(payload);
+    int coefficients = decoder.decodeClipped(payload, fold, this::finiteModel);
     long[][] sum = before == null ? new long[rule.sums()][coefficients] : before;
     double scaledWeight = new FixedPointGrid(terms().unitExponent()).scaledWeight(fold.weight());
+    if (rule.isLinear()) {
+      bands.takeFrom(
+          decoder.decoded(),
+          coefficients,
+          decoder.runsOfOneScale(payload),
+          scaledWeight * fold.scale());
+    }
     rule.add(sum, decoder.decoded(), fold.weight(), scaledWeight * fold.scale());
     return sum;
   }
@@ -260,6 +285,7 @@ final class OpenSegment {
 
   private void forgetContributions() {
     sums.set(null);
+    bandSums.set(null);
     weight = 0;
     lost = false;
   }
@@ -316,8 +342,10 @@ final class OpenSegment {
     }
     float[][] kept = arrays > 0 ? moments.get() : new float[0][];
     ServerStep step = new ServerStep(round.optimizer(), kept, steps);
+    boolean buffer = segment.role() == Role.BUFFER;
+    float[] finite = buffer ? finiteModel() : model.get();
     ServerStep.Mean mean =
-        RoundMean.mixed(mean(segment, round, gathering), mixing, round.reference(), model.get());
+        RoundMean.mixed(mean(segment, round, gathering), mixing, round.reference(), finite);
     if (mixing.recalled() > 0) {
       mean = RoundMean.withMemory(mean, mixing.recalled(), kept[own]);
     }
@@ -328,7 +356,8 @@ final class OpenSegment {
       if (published.get() == null) {
         published.set(before);
       }
-      model.set(step.next(before, mean, round.reference()));
+      float[] next = step.next(finite, mean, round.reference());
+      model.set(buffer ? InfiniteBuffers.restored(next, before) : next);
     }
     if (arrays > 0) {
       moments.changedInPlace();
@@ -337,9 +366,12 @@ final class OpenSegment {
 
   private ServerStep.Mean mean(Segment segment, RoundTerms round, Gathering gathering) {
     if (round.rule() instanceof SummingRule rule) {
+      BandSums bands = bands(bandSums.get());
+      bands.add(gathering == null ? null : gathering.bandSums);
       return RoundMean.ofSums(
           rule,
           sums.get(),
+          bands,
           weight,
           new FixedPointGrid(round.unitExponent()),
           decoder.transform(round.transform(), segment.index()),
@@ -428,7 +460,7 @@ final class OpenSegment {
     double total = 0;
     for (int i = 0; i < values.length; i++) {
       double change = (double) values[i] - old[i];
-      total += change * change;
+      total += Double.isFinite(change) ? change * change : 0;
     }
     return total;
   }

@@ -4,6 +4,7 @@ package anabranch.udf.segment;
 import anabranch.protocol.codec.Reference;
 import anabranch.protocol.codec.SegmentTransform;
 import anabranch.protocol.message.Mixing;
+import anabranch.udf.aggregation.Bands;
 import anabranch.udf.aggregation.FixedPointGrid;
 import anabranch.udf.aggregation.rule.GatheringRule;
 import anabranch.udf.aggregation.rule.SummingRule;
@@ -29,12 +30,26 @@ public final class RoundMean {
       FixedPointGrid grid,
       SegmentTransform transform,
       int length) {
+    return ofSums(
+        rule, sums, new BandSums(Bands.OF_OLDER_ROUND, null), weight, grid, transform, length);
+  }
+
+  /** The same with the sums of other magnitudes. */
+  static ServerStep.Mean ofSums(
+      SummingRule rule,
+      long[][] sums,
+      BandSums bands,
+      long weight,
+      FixedPointGrid grid,
+      SegmentTransform transform,
+      int length) {
     double unit = grid.unit();
     if (transform.isIdentity()) {
       return new ServerStep.Mean() {
         @Override
         public void of(int from, int count, double[] mean) {
           rule.mean(sums, from, count, weight, unit, mean);
+          bands.addToMean(rule, sums, from, count, weight, unit, mean);
         }
 
         @Override
@@ -45,6 +60,7 @@ public final class RoundMean {
     }
     double[] coefficients = new double[transform.coefficients()];
     rule.mean(sums, 0, coefficients.length, weight, unit, coefficients);
+    bands.addToMean(rule, sums, 0, coefficients.length, weight, unit, coefficients);
     if (rule.leavesOutUnlisted()) {
       for (int i = 0; i < coefficients.length; i++) {
         coefficients[i] = Double.isNaN(coefficients[i]) ? 0 : coefficients[i];

@@ -39,6 +39,9 @@ public final class SegmentStore {
   /** Of what was folded since the last step, under a rule that adds up; changed in place. */
   final Value<long[][]> sums;
 
+  /** The same in other magnitudes, see {@link BandSums}; changed in place. */
+  final Value<long[][]> bandSums;
+
   /** Where a sample was in the newest versions, if movement is measured. */
   final Value<MovementTrace> trace;
 
@@ -55,6 +58,7 @@ public final class SegmentStore {
     moments = places.value("moments", float[][].class);
     begin = places.value("begin", Order.class);
     sums = places.value("sums", long[][].class);
+    bandSums = places.value("band-sums", long[][].class);
     trace = places.value("trace", MovementTrace.class);
     orders = places.entries("orders", Long.class, Order.class);
   }

@@ -275,7 +275,12 @@ class ValidateUpdatesFunctionTest {
     RecordHeader.Unusable header = (RecordHeader.Unusable) send(record);
 
     assertThat(header.reason()).isEqualTo("MAGNITUDE");
-    assertThat(header.detail()).startsWith("segment 1:").contains("beyond 2^4");
+    assertThat(header.detail())
+        .startsWith("segment 1:")
+        .contains(
+            "tensor '%s'"
+                .formatted(Models.MANIFEST.tensorAt(Models.MANIFEST.segments().get(1), 0).name()),
+            "beyond ±2^4: raise model.max-exponent.buffers");
   }
 
   @Test

@@ -40,7 +40,7 @@ class VariancesTest {
     assertThatCode(() -> check(-1, -2, 0, 3)).doesNotThrowAnyException();
     assertThatThrownBy(() -> check(1, 2, 3, -0.5f))
         .isInstanceOf(MalformedUpdateException.class)
-        .hasMessage("segment 0: norm.running_var has a variance of -0.5");
+        .hasMessage("segment 0: tensor 'norm.running_var' has a negative variance");
   }
 
   private static void check(float... values) throws MalformedUpdateException {

@@ -69,8 +69,12 @@ final class OrderedSegments {
     }
     assertThat(counted).as("what was folded before %s", fold).doesNotContain(id);
     assertThat(open.put(id, fold)).as("what was folded before %s", fold).isNull();
-    double unit = Math.scalb(1.0, terms[fold.segment()].unitExponent() - MAX_EXPONENT);
-    assertThat(fold.weight() / unit).as("units of %s", fold).isLessThanOrEqualTo(MOST_UNITS);
+    RoundTerms round = terms[fold.segment()];
+    double largest = Math.scalb(1.0, MAX_EXPONENT - round.unitExponent()) * fold.weight();
+    assertThat(
+            largest / (round.bands().finer() ? round.bands().unit(round.bands().of(largest)) : 1))
+        .as("units of %s", fold)
+        .isLessThanOrEqualTo(MOST_UNITS);
   }
 
   /** Each update is in a version with all its parts and their segments, or with none. */

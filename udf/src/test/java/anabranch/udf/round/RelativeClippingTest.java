@@ -76,7 +76,8 @@ class RelativeClippingTest {
     RecordHeader.Update large = plane.send(update(plane, "b", 1).bufferNorm(16));
 
     assertThat(last(folds(plane, large, 0)).scale()).isEqualTo(1);
-    assertThat(last(folds(plane, large, BUFFER)).scale()).isEqualTo(4 / 16.0);
+    assertThat(last(folds(plane, large, BUFFER)).scale()).isEqualTo(1);
+    assertThat(last(folds(plane, large, BUFFER)).clip()).isEqualTo(4 / 16.0);
     assertThat(plane.lastReport().contributions())
         .extracting(Contribution::bufferScale)
         .containsExactly(1.0, 0.25);

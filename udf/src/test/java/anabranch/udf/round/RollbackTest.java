@@ -72,7 +72,7 @@ class RollbackTest {
 
   @Test
   void trainingAndEvaluationPlansCarryTheCount() {
-    assertThat(plane.plan().training().extra()).isEmpty();
+    assertThat(PlanExtras.rollbacks(plane.plan())).isZero();
     rollBackAfterOneRound();
     command(RunCommand.Action.EVALUATE, 0);
     assertThat(plane.plan().evaluates()).isTrue();

@@ -22,6 +22,11 @@ public record CoordinateCountMean() implements SummingRule {
   }
 
   @Override
+  public boolean isLinear() {
+    return true;
+  }
+
+  @Override
   public int sums() {
     return 2;
   }

@@ -9,6 +9,14 @@ import anabranch.protocol.codec.DecodedSegment;
  */
 public non-sealed interface SummingRule extends AggregationRule {
 
+  /**
+   * Whether the first sum holds the weighted values, the mean is proportional to it, and the other
+   * sums do not depend on the values. Only then can values be split into magnitude bands.
+   */
+  default boolean isLinear() {
+    return false;
+  }
+
   /** Sums that are kept of each element, at least 1; all begin at 0. */
   int sums();
 

@@ -15,6 +15,11 @@ import anabranch.udf.choice.Choice;
 public record WeightedMean() implements SummingRule {
 
   @Override
+  public boolean isLinear() {
+    return true;
+  }
+
+  @Override
   public int sums() {
     return 1;
   }
