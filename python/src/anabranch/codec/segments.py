@@ -16,7 +16,7 @@ from anabranch.codec.indices import (
     DENSE, SEEDED, Code, Positions, bytes_for, choose_index, decode_index, encode_index)
 from anabranch.codec.refusal import require
 from anabranch.codec.splitmix import subset
-from anabranch.codec.values import Floats, Words, decode_values, encode_values, meaning, quantize, total
+from anabranch.codec.values import F32, Floats, Words, decode_values, encode_values, meaning, quantize, total
 
 Fields = dict[str, Any]
 LONGEST = 131_072
@@ -170,6 +170,9 @@ def decode_segment(sent: Fields, n: int, most: int = 128) -> tuple[Positions, Fl
 
 def changed(values: Floats, change: Fields) -> Floats:
     """A segment's next version: the values with a change of the deltas topic, float32."""
+    if change["reference"] == "WEIGHTS" and change["valueCode"][0] == F32 \
+            and len(change["values"]) == 4 * change["count"] == 4 * len(values):
+        return np.frombuffer(change["values"], "<f4").copy()  # a buffer's may be infinite
     elements, decoded = decode_segment(change, len(values))
     new = values.copy()
     new[elements] = decoded if change["reference"] == "WEIGHTS" else new[elements] + decoded

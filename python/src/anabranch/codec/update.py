@@ -11,6 +11,7 @@ from typing import Any, Mapping
 import numpy as np
 import numpy.typing as npt
 
+from anabranch.codec.ranges import require_unclamped, saturated
 from anabranch.codec.segments import Encoded, encode_segment, place
 from anabranch.codec.splitmix import subset
 from anabranch.codec.transform import PLAIN, Transform, asked_for
@@ -104,6 +105,9 @@ class UpdateEncoder:
             if fed_back and index in residual:
                 values = values + residual[index]
             values = np.ascontiguousarray(values, np.float32)
+            if segment["role"] == "BUFFER":
+                values = saturated(values)
+            require_unclamped(self.manifest, segment, values, encoding)
             transform = self.transform(segment)
             encoded = encode_segment(transform.forward(values), encoding, self.seed_of(segment))
             coded.append({"segment": index, "reference": encoding["reference"],
@@ -117,7 +121,7 @@ class UpdateEncoder:
         coded = []
         for segment in self.segments:
             buffer, transform = segment["role"] == "BUFFER", self.transform(segment)
-            values = (np.ascontiguousarray(new[segment["block"]][place(segment)], np.float32) if buffer
+            values = (saturated(np.asarray(new[segment["block"]][place(segment)], np.float32)) if buffer
                       else np.zeros(transform.coefficients, np.float32))
             asked = OF_BUFFERS if buffer else OF_NOTHING
             coded.append({"segment": segment["index"], "reference": asked["reference"],

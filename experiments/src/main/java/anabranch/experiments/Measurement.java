@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.experiments;
 
-import anabranch.job.config.FormerDefaults;
 import anabranch.experiments.Run.Point;
 import anabranch.experiments.Run.StageRound;
 import anabranch.experiments.federation.CompletedRound;
@@ -10,6 +9,7 @@ import anabranch.experiments.federation.Pace;
 import anabranch.job.config.ConfigException;
 import anabranch.job.config.FederationConfig;
 import anabranch.job.config.FederationConfigLoader;
+import anabranch.job.config.FormerDefaults;
 import anabranch.protocol.message.Contribution;
 import anabranch.protocol.message.RoundReport;
 import anabranch.protocol.message.TrainingSettings;
@@ -112,7 +112,7 @@ public final class Measurement<S extends Settings> {
     own.forEach(key -> keys.add(RENAMED.matcher(key).replaceFirst(NEW_NAME)));
     try {
       // Stored runs were measured with these values, and must stay reproducible.
- return  FederationConfigLoader.load(null, FormerDefaults.addTo(keys));
+      return FederationConfigLoader.load(null, FormerDefaults.addTo(keys));
     } catch (ConfigException e) {
       throw new IllegalArgumentException(
           "method '%s' is not sound: %s".formatted(settings.method(), e.getMessage()), e);

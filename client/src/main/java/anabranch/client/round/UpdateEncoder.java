@@ -138,7 +138,7 @@ public final class UpdateEncoder {
       RoundMethods methods,
       EncodingScratch scratch) {
     return segment.role() == Role.BUFFER
-        ? encodeBuffer(segment, after, scratch)
+        ? encodeBuffer(segment, SendableValues.ofBuffer(manifest, segment, before, after), scratch)
         : encode(
             segment,
             plan.encoding().ofBlock(manifest, segment.block()),
@@ -165,13 +165,13 @@ public final class UpdateEncoder {
         .of(transform);
   }
 
-  private SegmentUpdate encodeBuffer(Segment segment, float[] after, EncodingScratch scratch) {
+  private SegmentUpdate encodeBuffer(Segment segment, float[] values, EncodingScratch scratch) {
     return scratch
         .encoder()
         .encode(
             segment.index(),
-            after,
-            segment.offset(),
+            values,
+            0,
             segment.length(),
             Reference.WEIGHTS,
             EncodingSettings.DENSE_F32,
@@ -192,6 +192,7 @@ public final class UpdateEncoder {
       values[i] = encoding.reference() == Reference.DELTA ? after[at] - before[at] : after[at];
     }
     methods.beforeEncoding(segment, values);
+    SendableValues.requireEncodable(manifest, segment, values, encoding);
     SegmentTransform map = SegmentTransform.of(transform, manifest, segment, scratch.factors());
     float[] coefficients = values;
     if (!map.isIdentity()) {

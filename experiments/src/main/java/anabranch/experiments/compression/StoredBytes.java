@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.experiments.compression;
 
-import anabranch.job.config.FormerDefaults;
 import anabranch.client.topic.KafkaConnection;
 import anabranch.client.topic.LogSizes;
 import anabranch.experiments.ExecutionMode;
@@ -10,6 +9,7 @@ import anabranch.experiments.federation.InProcessFederation;
 import anabranch.job.config.ConfigException;
 import anabranch.job.config.FederationConfig;
 import anabranch.job.config.FederationConfigLoader;
+import anabranch.job.config.FormerDefaults;
 import anabranch.protocol.Topics;
 import anabranch.training.data.DatasetCatalog;
 import anabranch.training.data.FederatedDataset;

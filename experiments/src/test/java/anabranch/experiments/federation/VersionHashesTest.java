@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.experiments.federation;
 
-import anabranch.job.config.FormerDefaults;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import anabranch.client.train.LocalTrainer;
@@ -10,6 +9,7 @@ import anabranch.client.train.TrainingTask;
 import anabranch.experiments.ModelHash;
 import anabranch.job.config.FederationConfig;
 import anabranch.job.config.FederationConfigLoader;
+import anabranch.job.config.FormerDefaults;
 import anabranch.protocol.codec.SplitMix64;
 import anabranch.training.fleet.FleetClient;
 import anabranch.training.model.Architecture;
