@@ -22,8 +22,10 @@ from collections import defaultdict
 
 import numpy as np
 
+from anabranch.bands import BandedSum
 from anabranch.codec import PLAIN, Transform, changed, decode_segment
 from anabranch.codec.indices import decode_index
+from anabranch.codec.ranges import saturated, tensors_of
 from anabranch.errors import AnabranchError
 from anabranch.invitation import Invitation
 from anabranch.privacy import masks
@@ -226,25 +228,33 @@ class Auditor:
         n = transform.coefficients
         acc, omega = np.zeros(n, np.int64), np.zeros(n, np.int64)
         hidden, votes = kind_of(opened["plan"]) == "masked", self.rule == "majority-vote"
+        buffer, mixing, finite = segment["role"] == "BUFFER", report["mixing"], saturated(old)
+        banded = BandedSum(opened["plan"], n, None if buffer else [n] if transform.code[0] != PLAIN
+                           else [end for _, end in tensors_of(self.manifest, segment)])
         if hidden:
             elements = decode_index(one["indexCode"], b"", one["count"], n)
             acc[elements] = self.unmasked(report, [update for _, _, update in sent])
             omega += sum(weight for weight, _, _ in sent)
         for weight, scale, update in [] if hidden else sent:
             elements, x = decode_segment(update, n)
-            units = np.ldexp(float(weight), -q) * scale * x.astype(np.float64)
-            acc[elements] += (np.sign(x) if votes else np.rint(units)).astype(np.int64)
+            if one["reference"] != "DELTA" and scale < 1 and (buffer or not mixing["kept"]):
+                start = finite[elements].astype(np.float64)  # clipping scales the change
+                x, scale = (start + scale * (x - start)).astype("<f4"), 1.0
+            if votes:
+                acc[elements] += np.sign(x).astype(np.int64)
+            else:
+                banded.add(elements, np.ldexp(float(weight), -q) * scale * x.astype(np.float64))
             omega[elements if self.rule == "coordinate-count-mean" else slice(None)] += weight
         mean = transform.inverse(np.sign(acc).astype(np.float64) if votes
-                                 else np.ldexp(acc.astype(np.float64), q) / np.maximum(omega, 1))
-        buffer, mixing = segment["role"] == "BUFFER", report["mixing"]
+                                 else np.ldexp(acc.astype(np.float64), q) / np.maximum(omega, 1) if hidden
+                                 else banded.mean(q, np.maximum(omega, 1)))
         share = sum(weight for weight, _, _ in sent) / sum(c["weight"] for c in report["contributions"])
         if mixing["damped"] and share < 1:
             root = np.sqrt(share)
             mixing = {**mixing, "reach": root * mixing["reach"], "kept": 1 - root * (1 - mixing["kept"])}
         mean = mean * (1.0 - mixing["kept"] if buffer else mixing["reach"])
         if one["reference"] != "DELTA":
-            mean = mean + mixing["kept"] * old.astype(np.float64)
+            mean = mean + mixing["kept"] * finite.astype(np.float64)
         if mixing["recalled"] and not buffer:
             assert self.recalled is not None
             mean = mean + mixing["recalled"] * self.recalled.get(index, np.zeros(1)).astype(np.float64)
@@ -252,7 +262,8 @@ class Auditor:
         rate = 1.0 if buffer else self.rate
         kept = 1.0 if one["reference"] == "DELTA" else 1.0 - rate
         greatest = float(np.finfo("<f4").max)
-        new = np.clip(kept * old.astype(np.float64) + rate * mean, -greatest, greatest).astype("<f4")
+        new = np.clip(kept * finite.astype(np.float64) + rate * mean, -greatest, greatest).astype("<f4")
+        new = np.where(np.isinf(old) & (new == finite), old, new)
         return np.where(omega > 0, new, old) if transform.code[0] == PLAIN else new
 
 
