@@ -51,10 +51,11 @@ public record OutagePage(Path output) {
     StringBuilder page = new StringBuilder();
     page.append(
         """
-        # Lines that drop, processes that are killed
+        # Outages and process kills
 
-        Each site's line is dead once, at a random moment: every packet is lost, and nobody is told. Processes
-        are killed at random moments too, and started again after three seconds. A round waits for all sites.
+        Each site's link goes down once, at a random time, and silently drops all packets. Processes are killed at
+        random times and restarted after three seconds. A round waits for all sites. **The updates are synthetic:
+        no network is trained.**
 
         | | model | rounds | killed | every update counted once | epochs trained twice | a site sent | time |
         |---|---|---|---|---|---|---|---|
@@ -69,10 +70,9 @@ public record OutagePage(Path output) {
     }
     page.append(
         """
-        Sites train by arithmetic: what each round moves follows from the seed, so the SHA-256 of the last
-        model can be told beforehand, without a run that nothing disturbs. It is the same if every update of
-        every round is in the model exactly once. What a site sent is counted on its line, with all that was
-        sent again. Each site has a network namespace of its own; its line is cut by `ip link set … down`.
+        The updates are derived from the seed, so the SHA-256 of the final model is known in advance. It matches
+        only if every update was aggregated exactly once. A site's traffic is measured on its link and includes
+        retransmissions. Each site has its own network namespace, and its link is cut with `ip link set … down`.
         """);
     Files.writeString(output.resolve("outage.md"), page);
   }

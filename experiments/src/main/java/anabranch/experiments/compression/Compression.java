@@ -309,7 +309,7 @@ public final class Compression extends Experiment<CompressionSettings> {
     List<Run<CompressionSettings>> all = runs.all();
     page.line(
         """
-        Written by `./anabranch experiment compression --report` from the files in `runs/compression`; see
+        Written by `./anabranch experiment compression --report` from the stored runs; see
         [how to reproduce it](README.md). 20 clients, 10 a round, %d rounds, Fashion-MNIST as
         shipped (12,000 training images), a convolutional net of **%s parameters**. Accuracy is the
         mean over the last tenth of the rounds on all 10,000 test images, in percent. Differences

@@ -321,7 +321,7 @@ public final class Memory extends Experiment<MemorySettings> {
 
         Accuracy in percent of all 10,000 test images, mean over the last tenth of %d rounds, ± its standard
         deviation over the seeds. Differences are of averaged versions, paired by seed; in parentheses stands what
-        their mean is above with 95 %% confidence. [The set-up, and what follows](README.md#training-within-little-memory).
+        their mean is above with 95 %% confidence. [Setup and caveats](README.md#low-memory-training).
         """,
         runs.scale().rounds());
     for (String scenario : runs.scenarios()) {

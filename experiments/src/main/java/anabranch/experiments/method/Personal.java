@@ -233,7 +233,7 @@ public final class Personal extends Experiment<ConfiguredSettings> {
         ./anabranch experiment personal
         ```
 
-        Forty clients with Fashion-MNIST for %d rounds, each tested on its own mix of labels; six hospitals for two fifths of that, each tested on
+        Forty clients with Fashion-MNIST for %d rounds, each tested on its own mix of labels; the six [RAND study sites](../data.md#hospital) for two fifths of that, each tested on
         its own people: admission by the AUC, the year's cost in five classes by accuracy. All in percent, after the last round, as means over
         clients. The own model of `fedavg` is the common one with a local epoch after it; that, the common model and training alone are
         the plain ways. ± is the standard deviation over seeds, and in parentheses stands what a paired difference is above with 95 %% confidence.

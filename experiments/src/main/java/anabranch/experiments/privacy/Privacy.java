@@ -300,6 +300,7 @@ public final class Privacy extends Experiment<ConfiguredSettings> {
         ./anabranch experiment privacy
         ```
 
+        The "hospitals" are the six study sites of the [RAND Health Insurance Experiment](../data.md#hospital).
         Accuracy in percent of Fashion-MNIST's 10,000 test images, of the hospitals the AUC, over the last tenth of the rounds;
         ± is the standard deviation over seeds, and in parentheses stands what a paired difference is above with 95 %%
         confidence. Bytes are those of the clients as Kafka stores them, as a share of the plain run's; each opener sends as

@@ -260,8 +260,8 @@ public final class Scalefl extends Experiment<ScaleflSettings> {
   public void write(Page page, Runs<ScaleflSettings> runs, Map<String, CurvePlot> plots) {
     page.line(
         """
-        Written by `./anabranch experiment scalefl --report` from the files in `runs/scalefl`; see
-        [how to reproduce it](README.md). 100 clients, 10 a round, %d rounds, Fashion-MNIST,
+        Written by `./anabranch experiment scalefl --report` from the stored runs; see
+        [the setup and caveats](scalefl-setup.md). 100 clients, 10 a round, %d rounds, Fashion-MNIST,
         ResNet[2,2,2,2] 8-16-32-64 with group normalisation, batches of 32, momentum 0.9. Every
         client has between 100/840 and 900/840 of the memory that training the whole model takes,
         so about 8 of 100 can do that. Accuracy is that of the deployed model, the mean over the
