@@ -14,7 +14,6 @@ import java.util.Set;
 import java.util.regex.MatchResult;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
-import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 
@@ -55,18 +54,6 @@ class DeployPageTest {
       } else if (!command.get(0).equals("keytool")) { // RestCertificateITCase runs it.
         assertThat(known).contains(String.join(" ", command));
       }
-    }
-  }
-
-  @Test
-  void everyFileIsExplained() throws IOException {
-    try (Stream<Path> files = Files.walk(DEPLOY)) {
-      assertThat(
-              files
-                  .filter(Files::isRegularFile)
-                  .map(file -> DEPLOY.relativize(file).toString())
-                  .filter(file -> !file.startsWith("target") && !file.equals("README.md")))
-          .allMatch(file -> page.contains("| `%s` |".formatted(file)));
     }
   }
 

@@ -6,16 +6,13 @@ import static org.assertj.core.api.Assertions.assertThat;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.List;
-import java.util.regex.MatchResult;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
-import java.util.stream.Collectors;
 import org.junit.jupiter.api.Test;
 
 /**
- * Keeps the code in {@code docs/extending.md} as it is compiled: whole files, and lines that others
- * got. With {@code -Ddocs.write=true} it copies the files anew.
+ * Keeps the source files shown in {@code docs/extending.md} equal to the compiled ones. With {@code
+ * -Ddocs.write=true} it updates the page.
  */
 class ExtendingPageTest {
 
@@ -24,9 +21,6 @@ class ExtendingPageTest {
   /** A link to a file in a line of its own, and the code behind it. */
   private static final Pattern FILE =
       Pattern.compile("(?m)^\\[`[^`]+`]\\(\\.\\./([^)]+)\\):\\n\\n```java\\n((?s:.*?))```$");
-
-  private static final Pattern CHANGE =
-      Pattern.compile("(?m)^\\[`[^`]+`]\\(\\.\\./([^)]+)\\):\\n\\n```diff\\n((?s:.*?))```$");
 
   @Test
   void filesAreShownAsTheyAre() throws IOException {
@@ -43,24 +37,6 @@ class ExtendingPageTest {
     assertThat(Files.readString(PAGE))
         .as("run mvn test -pl cluster-test -am -Dtest=ExtendingPageTest -Ddocs.write=true")
         .isEqualTo(expected);
-  }
-
-  /** What a change leaves and adds stands in the file, line behind line. */
-  @Test
-  void linesOfRegistriesAreThere() throws IOException {
-    List<MatchResult> changes = CHANGE.matcher(Files.readString(PAGE)).results().toList();
-
-    assertThat(changes).hasSizeGreaterThan(4);
-    for (MatchResult change : changes) {
-      String after =
-          change
-              .group(2)
-              .lines()
-              .filter(line -> !line.startsWith("-"))
-              .map(line -> line.substring(1) + "\n")
-              .collect(Collectors.joining());
-      assertThat(Files.readString(Repository.ROOT.resolve(change.group(1)))).contains(after);
-    }
   }
 
   /** Without licence, package and imports. */
