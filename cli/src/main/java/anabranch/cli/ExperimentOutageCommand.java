@@ -6,6 +6,7 @@ import anabranch.bench.outage.OutagePage;
 import anabranch.bench.outage.OutageResult;
 import anabranch.bench.outage.OutageSettings;
 import anabranch.bench.outage.OutageSystem;
+import anabranch.experiments.PublishedRuns;
 import java.nio.file.Path;
 import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
@@ -106,7 +107,7 @@ final class ExperimentOutageCommand implements Callable<Integer> {
   @Override
   public Integer call() throws Exception {
     if (report) {
-      new OutagePage(out).write();
+      page().write();
       return 0;
     }
     OutageSettings settings =
@@ -114,7 +115,7 @@ final class ExperimentOutageCommand implements Callable<Integer> {
             system, sites, megabytes, rounds, training, cut, seed, stateBackend, kills, harsh);
     OutageExperiment experiment = new OutageExperiment(settings, folder, System.out);
     OutageResult result = experiment.run();
-    new OutagePage(out).add(result);
+    page().add(result);
     if (result.isAsUndisturbed()) {
       experiment.forget();
     }
@@ -128,5 +129,11 @@ final class ExperimentOutageCommand implements Callable<Integer> {
             : "not the model of an undisturbed run: logs and data stay in " + folder,
         out.resolve("outage.md"));
     return result.isAsUndisturbed() ? 0 : 1;
+  }
+
+  private OutagePage page() {
+    return PublishedRuns.of(out)
+        .map(published -> new OutagePage(out, published.resolve("outage")))
+        .orElseGet(() -> new OutagePage(out));
   }
 }

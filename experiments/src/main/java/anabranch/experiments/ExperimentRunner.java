@@ -41,9 +41,7 @@ public final class ExperimentRunner<S extends Settings> {
     this.experiment = experiment;
     this.output = output;
     this.scale = scale;
-    this.folder =
-        new RunFolder<>(
-            output.resolve("runs").resolve(experiment.name()), experiment.settingsType());
+    this.folder = RunFolder.of(output, experiment);
     this.out = out;
   }
 
@@ -52,9 +50,7 @@ public final class ExperimentRunner<S extends Settings> {
    * same.
    */
   public void takeTuningOf(Path results) throws IOException {
-    folder.takeTuningOf(
-        new RunFolder<>(
-            results.resolve("runs").resolve(experiment.name()), experiment.settingsType()));
+    folder.takeTuningOf(RunFolder.of(results, experiment));
   }
 
   private Runs<S> runs() throws IOException {
@@ -185,6 +181,7 @@ public final class ExperimentRunner<S extends Settings> {
 
   /** Writes page, plots and the array of runs from what lies in the folder. */
   public void report() throws IOException {
+    folder.publish();
     Runs<S> runs = runs();
     if (runs.all().isEmpty()) {
       out.printf("no run of %d rounds that counts lies in %s%n", scale.rounds(), output);

@@ -12,17 +12,23 @@ import java.io.IOException;
 import java.nio.channels.FileChannel;
 import java.nio.channels.FileLock;
 import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.SortedMap;
+import java.util.TreeMap;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
 
 /**
  * Finished runs, one JSON file each, named by the hash of its settings. Several processes may fill
- * one folder: each takes the runs that nobody else has taken.
+ * one folder: each takes the runs that nobody else has taken. Published runs are read from a {@link
+ * RunArchive} as well.
  *
  * @param <S> settings of a run
  */
@@ -34,6 +40,7 @@ final class RunFolder<S extends Settings> {
       new ObjectMapper().enable(SerializationFeature.INDENT_OUTPUT);
 
   private final Path folder;
+  private final Optional<RunArchive> archive;
   private final JavaType runs;
   private final JavaType divergences;
 
@@ -41,9 +48,30 @@ final class RunFolder<S extends Settings> {
    * @param folder made when the first run is put into it
    */
   RunFolder(Path folder, Class<S> settings) {
+    this(folder, Optional.empty(), settings);
+  }
+
+  private RunFolder(Path folder, Optional<RunArchive> archive, Class<S> settings) {
     this.folder = folder;
+    this.archive = archive;
     this.runs = MAPPER.getTypeFactory().constructParametricType(Run.class, settings);
     this.divergences = MAPPER.getTypeFactory().constructParametricType(Divergence.class, settings);
+  }
+
+  /** The runs of an experiment in an output directory, including any published ones. */
+  static <S extends Settings> RunFolder<S> of(Path output, Experiment<S> experiment) {
+    return new RunFolder<>(
+        output.resolve("runs").resolve(experiment.name()),
+        PublishedRuns.of(output)
+            .map(published -> new RunArchive(published.resolve(experiment.name() + ".jsonl"))),
+        experiment.settingsType());
+  }
+
+  /** Moves finished runs into the archive, if this folder has one. */
+  void publish() throws IOException {
+    if (archive.isPresent()) {
+      archive.get().absorb(folder);
+    }
   }
 
   /** Makes a run that is not there. */
@@ -125,13 +153,21 @@ final class RunFolder<S extends Settings> {
     }
   }
 
-  private boolean isThere(S settings) {
-    return Files.exists(file(settings, JSON)) || hasDiverged(settings);
+  private boolean isThere(S settings) throws IOException {
+    return has(settings, JSON) || hasDiverged(settings);
   }
 
   /** Whether a run with these settings diverged. */
-  boolean hasDiverged(S settings) {
-    return Files.exists(file(settings, DIVERGED));
+  boolean hasDiverged(S settings) throws IOException {
+    return has(settings, DIVERGED);
+  }
+
+  private boolean has(S settings, String ending) throws IOException {
+    return Files.exists(file(settings, ending)) || archived().containsKey(settings.hash() + ending);
+  }
+
+  private Map<String, JsonNode> archived() throws IOException {
+    return archive.isPresent() ? archive.get().read() : Map.of();
   }
 
   private Path file(S settings, String ending) {
@@ -149,15 +185,27 @@ final class RunFolder<S extends Settings> {
   }
 
   private <T> List<T> read(Predicate<String> names, JavaType type) throws IOException {
-    if (!Files.isDirectory(folder)) {
-      return List.of();
-    }
-    List<T> values = new ArrayList<>();
-    try (Stream<Path> files = Files.list(folder)) {
-      for (Path file : files.filter(f -> names.test(f.toString())).sorted().toList()) {
-        values.add(MAPPER.readValue(file.toFile(), type));
+    SortedMap<String, T> values = new TreeMap<>();
+    if (Files.isDirectory(folder)) {
+      try (Stream<Path> files = Files.list(folder)) {
+        for (Path file : files.filter(f -> names.test(f.toString())).toList()) {
+          try {
+            values.put(
+                file.getFileName().toString(), MAPPER.readValue(Files.readAllBytes(file), type));
+          } catch (NoSuchFileException e) {
+            // Another process may have just moved it into the archive, which is read next.
+            if (archive.isEmpty()) {
+              throw e;
+            }
+          }
+        }
       }
     }
-    return values;
+    for (Map.Entry<String, JsonNode> entry : archived().entrySet()) {
+      if (names.test(entry.getKey())) {
+        values.putIfAbsent(entry.getKey(), MAPPER.treeToValue(entry.getValue(), type));
+      }
+    }
+    return new ArrayList<>(values.values());
   }
 }

@@ -30,6 +30,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 class PublishedResultsTest {
 
   private static final Path RESULTS = Path.of("../docs/results");
+  private static final Path PUBLISHED = Path.of("published");
 
   @TempDir Path output;
 
@@ -52,42 +53,32 @@ class PublishedResultsTest {
   @MethodSource("experiments")
   <S extends Settings> void everyRunHasTheNameOfItsSettings(Experiment<S> experiment)
       throws Exception {
-    Path runs = RESULTS.resolve("runs/" + experiment.name());
-    RunFolder<S> folder = new RunFolder<>(runs, experiment.settingsType());
+    RunFolder<S> folder = RunFolder.of(RESULTS, experiment);
 
-    try (Stream<Path> files = Files.list(runs)) {
-      assertThat(
-              Stream.concat(
-                  folder.all().stream().map(run -> run.settings().hash() + ".json"),
-                  folder.divergences().stream()
-                      .map(run -> run.settings().hash() + ".diverged.json")))
-          .containsExactlyInAnyOrderElementsOf(
-              files
-                  .map(file -> file.getFileName().toString())
-                  .filter(file -> file.endsWith(".json"))
-                  .toList());
-    }
+    assertThat(
+            Stream.concat(
+                folder.all().stream().map(run -> run.settings().hash() + ".json"),
+                folder.divergences().stream().map(run -> run.settings().hash() + ".diverged.json")))
+        .isNotEmpty()
+        .containsExactlyInAnyOrderElementsOf(
+            new RunArchive(PUBLISHED.resolve(experiment.name() + ".jsonl")).read().keySet());
   }
 
   @ParameterizedTest
   @MethodSource("experiments")
-  <S extends Settings> void pageAndTableFollowFromTheRuns(Experiment<S> experiment)
-      throws Exception {
-    Path runs = Files.createDirectories(output.resolve("runs/" + experiment.name()));
-    try (Stream<Path> files = Files.list(RESULTS.resolve("runs/" + experiment.name()))) {
-      for (Path file : files.toList()) {
-        Files.copy(file, runs.resolve(file.getFileName()));
-      }
-    }
+  <S extends Settings> void pageFollowsFromTheRuns(Experiment<S> experiment) throws Exception {
+    Path pages = Files.createDirectories(output.resolve("docs/results"));
+    String archive = experiment.name() + ".jsonl";
+    Files.copy(
+        PUBLISHED.resolve(archive),
+        Files.createDirectories(output.resolve("experiments/published")).resolve(archive));
     PrintStream nowhere =
         new PrintStream(new ByteArrayOutputStream(), true, StandardCharsets.UTF_8);
 
-    new ExperimentRunner<>(experiment, output, experiment.scale(), nowhere).report();
+    new ExperimentRunner<>(experiment, pages, experiment.scale(), nowhere).report();
 
-    for (String ending : List.of(".md", ".json")) {
-      String file = experiment.name() + ending;
-      assertThat(output.resolve(file)).hasSameTextualContentAs(RESULTS.resolve(file));
-    }
+    String page = experiment.name() + ".md";
+    assertThat(pages.resolve(page)).hasSameTextualContentAs(RESULTS.resolve(page));
   }
 
   @Test
@@ -108,8 +99,7 @@ class PublishedResultsTest {
 
   private static <S extends Settings> Runs<S> runs(Experiment<S> experiment, Path results)
       throws IOException {
-    RunFolder<S> folder =
-        new RunFolder<>(results.resolve("runs/" + experiment.name()), experiment.settingsType());
+    RunFolder<S> folder = RunFolder.of(results, experiment);
     return new Runs<>(experiment, folder.all(), folder.divergences(), experiment.scale());
   }
 }

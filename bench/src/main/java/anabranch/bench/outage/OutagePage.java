@@ -16,8 +16,9 @@ import java.util.stream.Stream;
  * What all runs have shown: a file for each, a picture for each, and a page that follows from them.
  *
  * @param output folder of the page
+ * @param runs directory with one JSON file per run
  */
-public record OutagePage(Path output) {
+public record OutagePage(Path output, Path runs) {
 
   private static final ObjectMapper JSON =
       new ObjectMapper().enable(SerializationFeature.INDENT_OUTPUT);
@@ -25,15 +26,16 @@ public record OutagePage(Path output) {
   private static final double GIGABYTE = 1e9;
   private static final double MINUTE = 60;
 
+  /** A page whose runs are stored below its own directory. */
+  public OutagePage(Path output) {
+    this(output, output.resolve("runs").resolve("outage"));
+  }
+
   /** Keeps a run, in the place of an earlier one with the same name, and writes the page anew. */
   public void add(OutageResult result) throws IOException {
     Files.createDirectories(runs());
     JSON.writeValue(runs().resolve(result.settings().name() + ".json").toFile(), result);
     write();
-  }
-
-  private Path runs() {
-    return output.resolve("runs").resolve("outage");
   }
 
   /** Writes page and pictures from the runs that are there. */
