@@ -11,38 +11,41 @@ final class BenchCluster {
 
   private static final int ROCKSDB_MEBIBYTES = 256;
 
-  @Option(names = "--parallelism", defaultValue = "1", description = "of the job (default: 1)")
+  @Option(
+      names = "--parallelism",
+      defaultValue = "1",
+      description = "Job parallelism (default: 1).")
   int parallelism;
 
   @Option(
       names = "--state-backend",
       defaultValue = "hashmap",
-      description = "hashmap or rocksdb (default: hashmap)")
+      description = "State backend: hashmap or rocksdb (default: hashmap).")
   String stateBackend;
 
   @Option(
       names = "--heap",
       defaultValue = "2048",
       paramLabel = "MIB",
-      description = "heap of the TaskManager, a fixed size (default: 2048)")
+      description = "Fixed TaskManager heap size (default: 2048).")
   private int heap;
 
   @Option(
       names = "--jvm-option",
       paramLabel = "FLAG",
-      description = "of the TaskManager's JVM, such as -XX:+UseParallelGC; may be repeated")
+      description = "TaskManager JVM option, such as -XX:+UseParallelGC. Repeatable.")
   private List<String> jvmOptions = List.of();
 
   @Option(
       names = "--flink",
       paramLabel = "KEY=VALUE",
-      description = "a setting of the cluster; may be repeated")
+      description = "Flink configuration option. Repeatable.")
   private Map<String, String> flinkOptions = Map.of();
 
   @Option(
       names = "--set",
       paramLabel = "KEY=VALUE",
-      description = "a key of the federation's configuration; may be repeated")
+      description = "Federation configuration key. Repeatable.")
   List<String> configuration = List.of();
 
   ClusterSettings settings() {

@@ -6,7 +6,7 @@ import picocli.CommandLine.Command;
 /** {@code anabranch bench}: the commands that measure. */
 @Command(
     name = "bench",
-    description = "Measures how fast it is on this machine.",
+    description = "Run performance benchmarks on this machine.",
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {
       BenchKernelsCommand.class,

@@ -14,10 +14,9 @@ import picocli.CommandLine.Option;
     name = "encoders",
     sortOptions = false,
     description = {
-      "Encodes updates of McMahan's network, 1.66 million parameters, with the clients in Java and in"
-          + " Python, by every preset.",
-      "Both have to write the same bytes. What Python needs is installed by pip into a folder of its"
-          + " own. The last line is JSON."
+      "Compare the Java and Python encoders on every preset, with 1.66 million" + " parameters.",
+      "Fails unless both produce the same bytes. Python dependencies are installed in a"
+          + " separate environment. The last line of output is JSON."
     })
 final class BenchEncodersCommand implements Callable<Integer> {
 
@@ -27,14 +26,14 @@ final class BenchEncodersCommand implements Callable<Integer> {
   @Option(
       names = "--rounds",
       defaultValue = "20",
-      description = "updates by each preset, of which the first half warms up (default: 20)")
+      description = "Updates per preset; the first half is warm-up (default: 20).")
   private int rounds;
 
   @Option(
       names = "--package",
       defaultValue = "${sys:anabranch.home:-.}/python",
       paramLabel = "DIR",
-      description = "folder of the package in Python (default: that of these sources)")
+      description = "Directory of the Python package (default: the one in this repository).")
   private Path sources;
 
   @Override

@@ -12,8 +12,8 @@ import picocli.CommandLine.Option;
     name = "fleet",
     sortOptions = false,
     description = {
-      "Measures what a fleet costs the coordinator: check-ins, rounds, snapshots, plans.",
-      "It runs in this process, without broker and cluster. The last line is JSON."
+      "Measure the coordinator's cost for check-ins, rounds and snapshots with many" + " clients.",
+      "Runs in this process, without a broker or cluster. The last line of output is" + " JSON."
     })
 final class BenchFleetCommand implements Callable<Integer> {
 
@@ -21,22 +21,22 @@ final class BenchFleetCommand implements Callable<Integer> {
       names = "--clients",
       split = ",",
       defaultValue = "10000,100000,1000000",
-      description = "fleets to measure, by their size (default: 10000,100000,1000000)")
+      description = "Fleet sizes to measure (default: 10000,100000,1000000).")
   private List<Integer> clients;
 
   @Option(
       names = "--cohort",
       defaultValue = "1000",
-      description = "clients that a round draws (default: 1000)")
+      description = "Clients per round (default: 1000).")
   private int cohort;
 
-  @Option(names = "--rounds", defaultValue = "10", description = "measured (default: 10)")
+  @Option(names = "--rounds", defaultValue = "10", description = "Rounds to measure (default: 10).")
   private int rounds;
 
   @Option(
       names = "--set",
       paramLabel = "KEY=VALUE",
-      description = "a key of the federation's configuration; may be repeated")
+      description = "Federation configuration key. Repeatable.")
   private List<String> configuration = List.of();
 
   @Override

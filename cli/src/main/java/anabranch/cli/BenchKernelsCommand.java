@@ -13,19 +13,19 @@ import picocli.CommandLine.Option;
     name = "kernels",
     sortOptions = false,
     description = {
-      "Measures decoders, sums, encoders and serializers, each in a JVM of its own,",
-      "and their ratio to float[] += float[]."
+      "Run microbenchmarks of decoding, aggregation, encoding and serialization.",
+      "Each runs in its own JVM and is compared with float[] += float[]."
     })
 final class BenchKernelsCommand implements Callable<Integer> {
 
-  @Option(names = "--quick", description = "some of them, in about a minute")
+  @Option(names = "--quick", description = "Run a subset, in about a minute.")
   private boolean quick;
 
   @Option(
       names = "--json",
       defaultValue = "runs/bench-kernels.json",
       paramLabel = "FILE",
-      description = "where the figures go too (default: runs/bench-kernels.json)")
+      description = "Output file for the results (default: runs/bench-kernels.json).")
   private Path json;
 
   @Override

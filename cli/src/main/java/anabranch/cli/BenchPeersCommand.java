@@ -17,9 +17,8 @@ import picocli.CommandLine.Option;
     name = "peers",
     sortOptions = false,
     description = {
-      "Plays the same rounds with Anabranch, NVIDIA FLARE and Flower in turn, with clients that train"
-          + " nothing.",
-      "The other two are installed by pip into a folder of their own. The last line is JSON."
+      "Compare round times with NVIDIA FLARE and Flower, using synthetic clients.",
+      "Both are installed with pip in separate environments. The last line of output is" + " JSON."
     })
 final class BenchPeersCommand implements Callable<Integer> {
 
@@ -28,31 +27,33 @@ final class BenchPeersCommand implements Callable<Integer> {
       split = ",",
       paramLabel = "CLIENTSxPARAMETERS",
       defaultValue = "2x100,8x21797672",
-      description = "federations to time (default: 2x100,8x21797672)")
+      description = "Workloads to measure (default: 2x100,8x21797672).")
   private List<String> cases;
 
   @Option(
       names = "--systems",
       split = ",",
       defaultValue = "anabranch,flare,flower",
-      description = "that take part (default: anabranch,flare,flower)")
+      description = "Systems to compare (default: anabranch,flare,flower).")
   private Set<PeerName> systems;
 
   @Option(
       names = "--turns",
       defaultValue = "2",
-      description = "of each system, which starts anew in each (default: 2)")
+      description = "Runs per system, each with new processes (default: 2).")
   private int turns;
 
   @Option(
       names = "--warm-up",
       paramLabel = "SECONDS",
       defaultValue = "20",
-      description =
-          "of each turn, for rounds that are not timed, of which there is at least one (default: 20)")
+      description = "Warm-up time per run; at least one round (default: 20).")
   private int warmUp;
 
-  @Option(names = "--rounds", defaultValue = "5", description = "timed in a turn (default: 5)")
+  @Option(
+      names = "--rounds",
+      defaultValue = "5",
+      description = "Timed rounds per run (default: 5).")
   private int rounds;
 
   @Mixin private BenchCluster cluster;

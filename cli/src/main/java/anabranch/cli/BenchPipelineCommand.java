@@ -19,8 +19,9 @@ import picocli.CommandLine.Option;
     name = "pipeline",
     sortOptions = false,
     description = {
-      "Measures the job's throughput: rounds lie ready in Kafka, then the job may read them.",
-      "Broker, JobManager and TaskManager are processes of their own. The last line is JSON."
+      "Measure the job's throughput on updates that are already in Kafka.",
+      "The broker, JobManager and TaskManager are separate processes. The last line of"
+          + " output is JSON."
     })
 final class BenchPipelineCommand implements Callable<Integer> {
 
@@ -34,53 +35,54 @@ final class BenchPipelineCommand implements Callable<Integer> {
       names = "--measure",
       split = ",",
       defaultValue = "throughput",
-      description = "throughput, memory or both (default: throughput)")
+      description = "What to measure: throughput, memory or both (default: throughput).")
   private Set<Measure> measures;
 
   @Option(
       names = "--parameters",
       defaultValue = "21797672",
-      description = "of the model (default: 21797672, those of ResNet-34)")
+      description = "Model parameters (default: 21797672, as in ResNet-34).")
   private int parameters;
 
-  @Option(names = "--clients", defaultValue = "10", description = "a round (default: 10)")
+  @Option(
+      names = "--clients",
+      defaultValue = "10",
+      description = "Clients per round (default: 10).")
   private int clients;
 
   @Option(
       names = "--memory-parameters",
       defaultValue = "1000000",
-      description = "of the model when memory is measured (default: 1000000)")
+      description = "Model parameters for the memory measurement (default: 1000000).")
   private int memoryParameters;
 
   @Option(
       names = "--memory-clients",
       split = ",",
       defaultValue = "10,100",
-      description = "numbers of clients whose memory is compared (default: 10,100)")
+      description = "Client counts for the memory measurement (default: 10,100).")
   private List<Integer> memoryClients;
 
   @Option(
       names = "--codec",
       defaultValue = "dense-f32",
       description =
-          "dense-f32, dense-f16, top-k (a tenth) or stc (a hundredth) (default: dense-f32)")
+          "Encoding: dense-f32, dense-f16, top-k (a tenth) or stc (a hundredth) (default:"
+              + " dense-f32).")
   private String codec;
 
   @Option(
       names = "--order",
       defaultValue = "contiguous",
       description =
-          "of the records in the log: random over all clients, or client after client: contiguous"
-              + " (default: contiguous)")
+          "Record order: random, or contiguous for one client after another (default:"
+              + " contiguous).")
   private PartsOrder order;
 
-  @Option(
-      names = "--warm-up",
-      defaultValue = "10",
-      description = "rounds before those that are measured, while the JVMs compile (default: 10)")
+  @Option(names = "--warm-up", defaultValue = "10", description = "Warm-up rounds (default: 10).")
   private int warmUp;
 
-  @Option(names = "--rounds", defaultValue = "5", description = "measured (default: 5)")
+  @Option(names = "--rounds", defaultValue = "5", description = "Rounds to measure (default: 5).")
   private int rounds;
 
   @Mixin private BenchCluster cluster;

@@ -14,7 +14,8 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "protections",
     description =
-        "How long a client takes to seal, mask, encrypt and decrypt; a minute. The last line is JSON.")
+        "Measure a client's time for masking, encryption and decryption. Takes a minute."
+            + " The last line of output is JSON.")
 final class BenchProtectionsCommand implements Callable<Integer> {
 
   /** Of conv-small and of mcmahan-cnn. */

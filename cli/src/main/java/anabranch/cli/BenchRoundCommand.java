@@ -18,8 +18,10 @@ import picocli.CommandLine.Option;
     name = "round",
     sortOptions = false,
     description = {
-      "Times rounds from plan to plan, with clients that train nothing: model down, updates up.",
-      "Broker, JobManager and TaskManager are processes of their own. The last line is JSON."
+      "Measure round latency with synthetic clients that download the model and upload"
+          + " an update.",
+      "The broker, JobManager and TaskManager are separate processes. The last line of"
+          + " output is JSON."
     })
 final class BenchRoundCommand implements Callable<Integer> {
 
@@ -28,25 +30,28 @@ final class BenchRoundCommand implements Callable<Integer> {
       split = ",",
       paramLabel = "CLIENTSxPARAMETERS",
       defaultValue = "2x100,8x21797672",
-      description = "federations to time (default: 2x100,8x21797672)")
+      description = "Workloads to measure (default: 2x100,8x21797672).")
   private List<String> cases;
 
-  @Option(names = "--rounds", defaultValue = "10", description = "timed in each (default: 10)")
+  @Option(
+      names = "--rounds",
+      defaultValue = "10",
+      description = "Timed rounds per workload (default: 10).")
   private int rounds;
 
   @Option(
       names = "--warm-up",
       paramLabel = "SECONDS",
       defaultValue = "20",
-      description = "for rounds that are not timed, of which there is at least one (default: 20)")
+      description = "Warm-up time; at least one round (default: 20).")
   private int warmUp;
 
   @Option(
       names = "--link",
       paramLabel = "BANDWIDTH",
       description =
-          "of each client's line to the broker, up and down, such as 10mbit (default: as fast as it"
-              + " goes)",
+          "Bandwidth of each client's link in both directions, such as 10mbit (default:"
+              + " unlimited).",
       converter = BandwidthConverter.class)
   private Bandwidth link = Bandwidth.UNLIMITED;
 

@@ -16,8 +16,9 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "key",
     description = {
-      "Makes a key for a client, on the client's own machine, and prints its public half.",
-      "That is what an operator enrols. The file stays where it is: whoever has it is the client."
+      "Generate a client's signing key and print the public key.",
+      "Run this on the client's machine and send only the public key to the operator."
+          + " Anyone with the key file can act as the client."
     })
 final class ClientsKeyCommand implements Callable<Integer> {
 
@@ -27,7 +28,7 @@ final class ClientsKeyCommand implements Callable<Integer> {
       names = "--out",
       paramLabel = "FILE",
       required = true,
-      description = "new file for the key, which only its owner may read; PKCS#8 in PEM")
+      description = "New key file (PKCS#8 PEM), readable only by its owner.")
   private Path file;
 
   @Override

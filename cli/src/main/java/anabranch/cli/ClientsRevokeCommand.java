@@ -18,16 +18,15 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "revoke",
     description = {
-      "Takes a client's name from its key: at once the client is drawn no more, and what it sends"
-          + " is refused.",
-      "An update that was complete before stays part of its round."
+      "Revoke a client's key. The client is no longer selected, and its records are" + " rejected.",
+      "An update that was already complete stays in its round."
     })
 final class ClientsRevokeCommand implements Callable<Integer> {
 
   @Spec private CommandSpec spec;
   @Mixin private FederationOptions options;
 
-  @Parameters(paramLabel = "ID", description = "name of the client")
+  @Parameters(paramLabel = "ID", description = "Client name.")
   private String id;
 
   @Override

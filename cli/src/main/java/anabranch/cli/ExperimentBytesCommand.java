@@ -18,9 +18,9 @@ import picocli.CommandLine.Spec;
     name = "bytes",
     sortOptions = false,
     description = {
-      "Tells what updates and versions take in Kafka's log under each encoding.",
-      "A few clients train a few rounds once; every encoding then has the same updates. Ratios are to"
-          + " dense float32, which is measured in the same way."
+      "Measure the size of updates and versions in Kafka for each encoding.",
+      "A few clients train once, and every encoding gets the same updates. Ratios are"
+          + " relative to dense float32."
     })
 final class ExperimentBytesCommand implements Callable<Integer> {
 
@@ -33,7 +33,7 @@ final class ExperimentBytesCommand implements Callable<Integer> {
       names = "--model",
       defaultValue = "mcmahan-cnn",
       paramLabel = "NAME",
-      description = "network (default: mcmahan-cnn, 1,663,370 parameters)")
+      description = "Network (default: mcmahan-cnn, 1,663,370 parameters).")
   private String model;
 
   @Option(
@@ -42,8 +42,8 @@ final class ExperimentBytesCommand implements Callable<Integer> {
       splitSynopsisLabel = ",",
       paramLabel = "NAME",
       description =
-          "encoding presets, separated by commas; ' both ways' may stand behind a name (default:"
-              + " those that claims are about)")
+          "Comma-separated encoding presets. Append ' both ways' to compress the downlink"
+              + " too (default: those in the published results).")
   private List<String> presets =
       List.of(
           "top-k(0.1, f16) both ways",
@@ -57,8 +57,7 @@ final class ExperimentBytesCommand implements Callable<Integer> {
   @Option(
       names = "--logs",
       description =
-          "runs each encoding through a broker and a Flink cluster as well, and takes updates and"
-              + " versions from the sizes of the logs")
+          "Also run each encoding through Kafka and Flink, and measure the size of the" + " logs.")
   private boolean logs;
 
   @Override

@@ -19,7 +19,7 @@ import picocli.CommandLine.Command;
 /** {@code anabranch experiment}: the commands that compare methods. */
 @Command(
     name = "experiment",
-    description = "Compares methods by what they learn and send.",
+    description = "Compare algorithms by accuracy and cost.",
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {ExperimentBytesCommand.class, ExperimentOutageCommand.class})
 final class ExperimentCommand {

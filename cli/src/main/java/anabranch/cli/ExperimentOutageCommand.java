@@ -17,56 +17,60 @@ import picocli.CommandLine.Option;
     name = "outage",
     sortOptions = false,
     description = {
-      "Runs a federation of sites whose lines are cut for minutes, and kills its processes, all at random"
-          + " moments.",
-      "Each site has a network namespace of its own: that takes Linux, and root or the right to make user"
-          + " namespaces. A run that was stopped goes on where it stood when the command is given again."
+      "Run a federation with synthetic updates through random network outages and"
+          + " process kills.",
+      "Each site has its own network namespace, which requires Linux and root or"
+          + " permission to create user namespaces. Repeat the command to resume an"
+          + " interrupted run."
     })
 final class ExperimentOutageCommand implements Callable<Integer> {
 
   @Option(
       names = "--system",
       defaultValue = "anabranch",
-      description = "anabranch or flare (default: anabranch)")
+      description = "System to test: anabranch or flare (default: anabranch).")
   private OutageSystem system;
 
-  @Option(names = "--sites", defaultValue = "7", description = "that take part (default: 7)")
+  @Option(names = "--sites", defaultValue = "7", description = "Number of sites (default: 7).")
   private int sites;
 
   @Option(
       names = "--model",
       defaultValue = "1",
       paramLabel = "MB",
-      description = "size of the model, 10^6 bytes each (default: 1)")
+      description = "Model size in units of 10^6 bytes (default: 1).")
   private int megabytes;
 
-  @Option(names = "--rounds", defaultValue = "20", description = "to complete (default: 20)")
+  @Option(
+      names = "--rounds",
+      defaultValue = "20",
+      description = "Rounds to complete (default: 20).")
   private int rounds;
 
   @Option(
       names = "--training",
       defaultValue = "1",
       paramLabel = "SECONDS",
-      description = "that a site trains in a round (default: 1)")
+      description = "Simulated training time per round (default: 1).")
   private int training;
 
   @Option(
       names = "--cut",
       defaultValue = "5",
       paramLabel = "SECONDS",
-      description = "that each line is dead once; 0 for never (default: 5)")
+      description = "Length of each site's outage, or 0 for none (default: 5).")
   private int cut;
 
   @Option(
       names = "--seed",
       defaultValue = "1",
-      description = "of what is trained and of the moments of all faults (default: 1)")
+      description = "Random seed for updates and fault times (default: 1).")
   private long seed;
 
   @Option(
       names = "--state-backend",
       defaultValue = "hashmap",
-      description = "hashmap or rocksdb (default: hashmap)")
+      description = "State backend: hashmap or rocksdb (default: hashmap).")
   private String stateBackend;
 
   @Option(
@@ -74,22 +78,22 @@ final class ExperimentOutageCommand implements Callable<Integer> {
       defaultValue = "3",
       paramLabel = "NUMBER",
       description =
-          "of processes: in turn a site, the TaskManager, the JobManager and the broker (default: 3)")
+          "Processes to kill, in turn a site, the TaskManager, the JobManager and the"
+              + " broker (default: 3).")
   private int kills;
 
   @Option(
       names = "--harsh",
       description =
-          "besides, the broker is away for two minutes, its disk is full, the TaskManager stands still, and"
-              + " clocks are an hour apart: takes root, a loop device and the program faketime")
+          "Also stop the broker for two minutes, fill its disk, suspend the TaskManager and"
+              + " skew clocks by an hour. Requires root, a loop device and faketime.")
   private boolean harsh;
 
   @Option(
       names = "--folder",
       defaultValue = "runs/outage",
       paramLabel = "FOLDER",
-      description =
-          "for all that the run has on disk, taken away when it has succeeded (default: runs/outage)")
+      description = "Working directory, deleted after a successful run (default: runs/outage).")
   private Path folder;
 
   @Option(
@@ -97,11 +101,13 @@ final class ExperimentOutageCommand implements Callable<Integer> {
       defaultValue = "runs/experiment-quick",
       paramLabel = "FOLDER",
       description =
-          "where page, pictures and results go, beside those of earlier runs (default:"
-              + " runs/experiment-quick)")
+          "Directory for the page, plots and results, including earlier runs (default:"
+              + " runs/experiment-quick).")
   private Path out;
 
-  @Option(names = "--report", description = "makes no run, only writes what is there")
+  @Option(
+      names = "--report",
+      description = "Write the page from the stored runs without running anything.")
   private boolean report;
 
   @Override

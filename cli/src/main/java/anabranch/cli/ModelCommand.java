@@ -7,8 +7,8 @@ import picocli.CommandLine.Command;
 @Command(
     name = "model",
     description = {
-      "Publishes a federation's first model, tells of its newest and exports it.",
-      "Tells what training takes, and finds cuts for a given memory."
+      "Initialize, inspect and export a federation's model.",
+      "Profile training memory and plan stages for a memory limit."
     },
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {

@@ -23,8 +23,8 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "info",
     description = {
-      "Tells of the newest announced model, after it was read whole and verified by its digests.",
-      "It ends with 1 when there is none."
+      "Verify the latest model and describe it.",
+      "Exits with status 1 if there is no model."
     })
 final class ModelInfoCommand implements Callable<Integer> {
 

@@ -28,11 +28,12 @@ import picocli.CommandLine.Spec;
     name = "plan",
     sortOptions = false,
     description = {
-      "With the memories of several clients, tells who of them will train what.",
-      "With one, finds the coarsest cuts of a network for which every stage fits into it.",
-      "The need of a stage is expected from its account and a margin that measurements gave; see"
-          + " docs/benchmarks/memory.md, and './anabranch model profile' to measure it.",
-      "It ends with 1 when no cuts are fine enough, or no client can train anything."
+      "Plan training for clients with limited memory.",
+      "With several sizes, shows what each client will train. With one, finds the"
+          + " fewest stages that each fit.",
+      "Requirements are estimates; see docs/benchmarks/memory.md, and use './anabranch"
+          + " model profile' to measure them.",
+      "Exits with status 1 if nothing fits."
     })
 final class ModelPlanCommand implements Callable<Integer> {
 
@@ -47,11 +48,11 @@ final class ModelPlanCommand implements Callable<Integer> {
       split = ",",
       converter = MemoryConverter.class,
       description =
-          "memory that training may take, such as 200mb, over the idle client;"
-              + " of a fleet one for each client")
+          "Training memory limit on top of the idle client, such as 200mb, or one limit per"
+              + " client.")
   private List<MemorySize> memories;
 
-  @Option(names = "--json", description = "print the plan as one JSON object in the last line")
+  @Option(names = "--json", description = "Print the plan as a JSON object on the last line.")
   private boolean json;
 
   @Override

@@ -29,10 +29,10 @@ import picocli.CommandLine.Spec;
     name = "profile",
     sortOptions = false,
     description = {
-      "Tells what training takes, of the whole network and of each of its stages: memory as"
-          + " accounted and as measured, arithmetic, time.",
-      "Measured is the most that a process of its own has resident over what it has with an idle"
-          + " engine. docs/benchmarks/memory.md explains the columns."
+      "Report the memory, operations and time needed to train a network and each of its"
+          + " stages.",
+      "Measured memory is the peak resident size of a separate process above its idle"
+          + " size. See docs/benchmarks/memory.md."
     })
 final class ModelProfileCommand implements Callable<Integer> {
 
@@ -44,27 +44,29 @@ final class ModelProfileCommand implements Callable<Integer> {
       names = "--repeat",
       paramLabel = "N",
       defaultValue = "5",
-      description = "the peak is the median of so many processes (default: ${DEFAULT-VALUE})")
+      description =
+          "Processes per memory measurement; the median is reported (default:"
+              + " ${DEFAULT-VALUE}).")
   private int repeat;
 
   @Option(
       names = "--steps",
       paramLabel = "N",
       defaultValue = "20",
-      description =
-          "the time of a step is the median of so many; 0 for no times (default: ${DEFAULT-VALUE})")
+      description = "Steps per time measurement, or 0 to skip it (default: ${DEFAULT-VALUE}).")
   private int steps;
 
-  @Option(names = "--no-measure", description = "only account: no memory and no time is measured")
+  @Option(
+      names = "--no-measure",
+      description = "Print estimates only, without measuring memory or time.")
   private boolean noMeasure;
 
   @Option(
       names = "--micro-batches",
-      description =
-          "also memory and time of a step of the whole network, by the samples that pass it at once")
+      description = "Also report memory and step time by micro-batch size.")
   private boolean microBatches;
 
-  @Option(names = "--json", description = "print the figures as one JSON object in the last line")
+  @Option(names = "--json", description = "Print the results as a JSON object on the last line.")
   private boolean json;
 
   /** A stage, or the whole network as stage 0. Measured values are null where nothing is. */

@@ -20,24 +20,23 @@ final class NetworkOptions {
       names = "--model",
       paramLabel = "NAME",
       description =
-          "network: conv-small, mcmahan-cnn, mlp, resnet, resnet-18, resnet-34 or vit-small"
-              + " (default: what suits the data set; without one resnet for 'model plan' and 'model"
-              + " profile', else conv-small)")
+          "Network: conv-small, mcmahan-cnn, mlp, resnet, resnet-18, resnet-34 or vit-small"
+              + " (default: the dataset's network; without a dataset, resnet for 'model plan' and"
+              + " 'model profile', otherwise conv-small).")
   private String name;
 
   @Option(
       names = "--model-setting",
       paramLabel = "KEY=VALUE",
-      description = "a setting of the network, such as hidden=128 or cuts=2,4,6; may be repeated")
+      description = "Network setting, such as hidden=128 or cuts=2,4,6. Repeatable.")
   private Map<String, String> settings = Map.of();
 
   @Option(
       names = "--dataset",
       paramLabel = "NAME",
       description = {
-        "what clients will train on: fashion-mnist or hospital.",
-        "The network is given the inputs and classes that it needs, and is refused if it cannot"
-            + " take the samples."
+        "Dataset that clients will train on: fashion-mnist or hospital.",
+        "Sets the network's inputs and classes. An incompatible network is refused."
       })
   private String dataset;
 

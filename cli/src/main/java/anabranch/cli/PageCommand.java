@@ -14,7 +14,8 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "page",
     description =
-        "Serves the page of a federation, until Ctrl-C. Who has the address that it prints can press its buttons.")
+        "Serve a federation's dashboard until Ctrl-C. Anyone with the printed URL can"
+            + " control the run.")
 final class PageCommand implements Callable<Integer> {
 
   @Spec private CommandSpec spec;

@@ -16,13 +16,14 @@ final class PageOptions {
       paramLabel = "HOST",
       defaultValue = "localhost",
       description =
-          "address of the page (default: localhost); it is not encrypted, and all who reach it may look")
+          "Dashboard address (default: localhost). Traffic is not encrypted, and anyone who"
+              + " can reach it can view it.")
   private String host;
 
   @Option(
       names = "--port",
       defaultValue = "8090",
-      description = "of the page, 0 for a free one (default: 8090)")
+      description = "Dashboard port, or 0 for a free one (default: 8090).")
   private int port;
 
   FederationPage open(FederationConfig config, PrintWriter out) throws IOException {

@@ -21,9 +21,8 @@ final class RunExperimentCommand<S extends Settings> implements Callable<Integer
 
   /** What its help says behind the experiment's description. */
   static final String RUNS =
-      "Finished runs are kept, one file each, and not made again; processes that are started beside"
-          + " each other share the work. At the end page, plots and an array of all runs are written"
-          + " from what is there.";
+      "Finished runs are stored and not repeated, and concurrent processes share the work. At the"
+          + " end, the page, plots and JSON summary are written from all stored runs.";
 
   private static final Path OUTPUT = Path.of("runs/results");
   private static final Path QUICK_OUTPUT = Path.of("runs/experiment-quick");
@@ -36,17 +35,19 @@ final class RunExperimentCommand<S extends Settings> implements Callable<Integer
   /** What is done instead of making the table's runs. */
   private static final class Mode {
 
-    @Option(names = "--quick", description = "a small version in less than three minutes")
+    @Option(names = "--quick", description = "Run a small version in under three minutes.")
     private boolean quick;
 
     @Option(
         names = "--tune",
         description =
-            "makes the runs from which settings are chosen: seeds 101 and 102, a tenth of the"
-                + " training data")
+            "Run the hyperparameter search, on seeds 101 and 102 and part of the training"
+                + " data.")
     private boolean tune;
 
-    @Option(names = "--report", description = "makes no run, only writes what is there")
+    @Option(
+        names = "--report",
+        description = "Write the page from the stored runs without running anything.")
     private boolean report;
   }
 
@@ -57,7 +58,7 @@ final class RunExperimentCommand<S extends Settings> implements Callable<Integer
       split = COMMA,
       splitSynopsisLabel = ",",
       paramLabel = "NAME",
-      description = "separated by commas (default: those of the table)")
+      description = "Comma-separated methods (default: those in the published table).")
   private List<String> methods = List.of();
 
   @Option(
@@ -66,45 +67,46 @@ final class RunExperimentCommand<S extends Settings> implements Callable<Integer
       splitSynopsisLabel = ",",
       paramLabel = "NAME",
       description =
-          "what methods are compared under, such as the split of the data; separated by commas"
-              + " (default: those of the table)")
+          "Comma-separated scenarios, such as data splits (default: those in the published"
+              + " table).")
   private List<String> scenarios = List.of();
 
   @Option(
       names = "--seed",
       split = ",",
       paramLabel = "SEED",
-      description = "separated by commas (default: those of the table)")
+      description = "Comma-separated random seeds (default: those in the published table).")
   private List<Long> seeds = List.of();
 
   @Option(
       names = "--rounds",
       paramLabel = "N",
-      description = "of a run (default: those of the table)")
+      description = "Rounds per run (default: as in the published table).")
   private Integer rounds;
 
   @Option(
       names = "--where",
       defaultValue = "driver",
       description =
-          "cluster (through a broker and Flink) or driver (in one thread; the same bits)"
-              + " (default: driver)")
+          "Where to run: cluster (Kafka and Flink) or driver (one thread, with identical"
+              + " results) (default: driver).")
   private ExecutionMode where;
 
   @Option(
       names = "--data",
       paramLabel = "FOLDER",
       description =
-          "folder with all 60,000 training images, where they are needed (default:"
-              + " /usr/share/datasets/fashion-mnist, where the package dataset-fashion-mnist of Debian"
-              + " and Ubuntu puts them)")
+          "Directory with all 60,000 training images, for experiments that need them"
+              + " (default: /usr/share/datasets/fashion-mnist, from the Debian and Ubuntu package"
+              + " dataset-fashion-mnist).")
   private Path data;
 
   @Option(
       names = "--out",
       paramLabel = "FOLDER",
       description =
-          "where results lie (default: runs/results, which begins with the published runs of tuning; docs/results has all)")
+          "Output directory (default: runs/results, which starts with the published tuning"
+              + " runs). Use docs/results to extend the published results.")
   private Path out;
 
   RunExperimentCommand(Experiment<S> experiment) {

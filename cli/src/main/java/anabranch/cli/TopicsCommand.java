@@ -6,7 +6,7 @@ import picocli.CommandLine.Command;
 /** {@code anabranch topics}. */
 @Command(
     name = "topics",
-    description = "Creates, describes and deletes a federation's Kafka topics.",
+    description = "Create, describe and delete a federation's Kafka topics.",
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {
       TopicsCreateCommand.class,

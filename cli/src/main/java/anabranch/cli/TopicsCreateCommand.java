@@ -22,8 +22,8 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "create",
     description = {
-      "Creates the topics that are missing and says where those that exist differ.",
-      "It ends with 1 while any topic is not as wanted."
+      "Create missing topics and report existing ones whose settings differ.",
+      "Exits with status 1 if any topic still differs."
     })
 final class TopicsCreateCommand implements Callable<Integer> {
 
@@ -33,14 +33,15 @@ final class TopicsCreateCommand implements Callable<Integer> {
   @Option(
       names = "--correct",
       description =
-          "also change settings of topics that differ; with --acls also take away what users may do"
-              + " with this federation beyond their needs")
+          "Also correct topic settings. With --acls, also remove excess permissions on this"
+              + " federation.")
   private boolean correct;
 
   @Option(
       names = "--acls",
       description =
-          "also allow the users of kafka.users.* what they need, and say who may do more than that")
+          "Also grant the users in kafka.users.* the ACLs that they need, and report excess"
+              + " permissions.")
   private boolean acls;
 
   @Override

@@ -15,7 +15,7 @@ import picocli.CommandLine.Spec;
 /** {@code anabranch topics delete}. */
 @Command(
     name = "delete",
-    description = "Deletes the topics with all their records: the model, its history, the clients.")
+    description = "Delete the topics and all their records, including the model and its history.")
 final class TopicsDeleteCommand implements Callable<Integer> {
 
   @Spec private CommandSpec spec;
@@ -25,7 +25,7 @@ final class TopicsDeleteCommand implements Callable<Integer> {
       names = "--yes",
       paramLabel = "FEDERATION",
       required = true,
-      description = "the federation's name once more, since there is no way back")
+      description = "The federation's name, to confirm. This cannot be undone.")
   private String confirmed;
 
   @Override

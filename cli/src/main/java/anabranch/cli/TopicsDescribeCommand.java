@@ -16,8 +16,8 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "describe",
     description = {
-      "Says which topics exist and where they differ from what is wanted.",
-      "It ends with 1 while any topic is not as wanted."
+      "List the topics and report settings that differ from the expected ones.",
+      "Exits with status 1 if any topic is missing or differs."
     })
 final class TopicsDescribeCommand implements Callable<Integer> {
 

@@ -19,7 +19,7 @@ final class TrainingOptions {
       names = "--batch",
       paramLabel = "N",
       defaultValue = "32",
-      description = "samples in a batch, as training.batch-size (default: ${DEFAULT-VALUE})")
+      description = "Batch size, as in training.batch-size (default: ${DEFAULT-VALUE}).")
   private int batch;
 
   @Option(
@@ -27,8 +27,8 @@ final class TrainingOptions {
       paramLabel = "M",
       defaultValue = "0.9",
       description =
-          "of the optimizer, as training.momentum; with 0 it keeps nothing"
-              + " (default: ${DEFAULT-VALUE})")
+          "Optimizer momentum, as in training.momentum. 0 needs no buffers (default:"
+              + " ${DEFAULT-VALUE}).")
   private double momentum;
 
   @Option(
@@ -36,24 +36,24 @@ final class TrainingOptions {
       paramLabel = "MU",
       defaultValue = "0",
       description =
-          "weight of the proximal term, as training.proximal; above 0 the received values of what is"
-              + " trained are kept as well (default: ${DEFAULT-VALUE})")
+          "Weight of the proximal term, as in training.proximal. Above 0, a copy of the"
+              + " received weights is kept (default: ${DEFAULT-VALUE}).")
   private double proximal;
 
   @Option(
       names = "--restricted",
-      description = "training is restricted to what can be sent, as by encoding.restricted")
+      description = "Restrict training to the transmitted subspace, as with encoding.restricted.")
   private boolean restricted;
 
   @Option(
       names = "--no-curriculum",
-      description = "stages are trained without the nHSIC terms and their projection head")
+      description = "Train stages without the nHSIC terms and their projection head.")
   private boolean noCurriculum;
 
   @Option(
       names = "--cuts",
       paramLabel = "N,...",
-      description = "short for --model-setting cuts=N,...")
+      description = "Short for --model-setting cuts=N,...")
   private String cuts;
 
   /**
