@@ -5,6 +5,7 @@ import com.fasterxml.jackson.annotation.JsonFormat;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
 import java.util.OptionalDouble;
@@ -31,9 +32,10 @@ import java.util.OptionalDouble;
  * @param deltaNorm Euclidean norm of the model's change; null when it did not change
  * @param movement of the stage, where a stage ends when its blocks have settled; else null
  * @param epsilon that the most used client has spent so far, at {@code noise.delta}; null without
- *     noise
+ *     noise, and if the claim is withdrawn
  * @param ledger records that came since the report before
  * @param total records that came since the incarnation began
+ * @param privacy what the ε rests on; null without noise, and in reports of earlier releases
  */
 public record RoundReport(
     String federation,
@@ -54,7 +56,8 @@ public record RoundReport(
     StageMovement movement,
     Double epsilon,
     Ledger ledger,
-    Ledger total) {
+    Ledger total,
+    PrivacyClaim privacy) {
 
   /**
    * What the plan said.
@@ -156,6 +159,64 @@ public record RoundReport(
     contributions = List.copyOf(contributions);
   }
 
+  /** A report without a privacy claim. */
+  public RoundReport(
+      String federation,
+      int incarnation,
+      long round,
+      int stage,
+      RoundOutcome outcome,
+      long modelVersion,
+      String note,
+      PlanSummary plan,
+      Cohort cohort,
+      Timing timing,
+      Traffic traffic,
+      Map<String, Double> metrics,
+      List<Contribution> contributions,
+      Mixing mixing,
+      Double deltaNorm,
+      StageMovement movement,
+      Double epsilon,
+      Ledger ledger,
+      Ledger total) {
+    this(
+        federation,
+        incarnation,
+        round,
+        stage,
+        outcome,
+        modelVersion,
+        note,
+        plan,
+        cohort,
+        timing,
+        traffic,
+        metrics,
+        contributions,
+        mixing,
+        deltaNorm,
+        movement,
+        epsilon,
+        ledger,
+        total,
+        null);
+  }
+
+  /** The ε for display, such as {@code 3.71 (self-declared)}; empty if there is none to show. */
+  public String labelledEpsilon() {
+    if (privacy != null && privacy.status().equals(PrivacyClaim.WITHDRAWN)) {
+      return PrivacyClaim.WITHDRAWN;
+    }
+    if (epsilon == null) {
+      return "";
+    }
+    // Earlier releases did not say who added the noise.
+    String status = privacy == null ? "unverified" : privacy.status();
+    return String.format(Locale.ROOT, "%.2f", epsilon)
+        + (status.equals(PrivacyClaim.ENFORCED) ? "" : " (" + status + ")");
+  }
+
   /** Whether updates count that answer earlier plans: some did, or may later. */
   public boolean showsStaleness() {
     return cohort.answering() > 0 || contributions.stream().anyMatch(c -> c.staleness() > 0);
@@ -190,6 +251,7 @@ public record RoundReport(
         movement,
         epsilon,
         ledger,
-        total);
+        total,
+        privacy);
   }
 }

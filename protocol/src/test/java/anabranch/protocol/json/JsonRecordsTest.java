@@ -83,7 +83,20 @@ class JsonRecordsTest {
             "ledger":{"received":9,"folded":1,"late":2,"surplus":1,"duplicate":1,"rejected":1,\
             "expired":4,"open":-1},\
             "total":{"received":28,"folded":1,"late":2,"surplus":3,"duplicate":4,"rejected":5,\
-            "expired":6,"open":7}}""");
+            "expired":6,"open":7},"privacy":null}""");
+  }
+
+  @Test
+  void reportOfAnEarlierReleaseHasAnUnverifiedEpsilon() {
+    String earlier =
+        text(JsonRecords.encode(REPORT))
+            .replace(",\"privacy\":null", "")
+            .replace("\"epsilon\":null", "\"epsilon\":7.0");
+
+    RoundReport read = JsonRecords.decodeRoundReport(earlier.getBytes(StandardCharsets.UTF_8));
+
+    assertThat(read.privacy()).isNull();
+    assertThat(read.labelledEpsilon()).isEqualTo("7.00 (unverified)");
   }
 
   @Test
