@@ -30,6 +30,9 @@ final class ClientRegistry {
   private int nextPage;
   private int size;
 
+  /** Check-ins since the job started, repeated ones included. Not stored. */
+  private long checkIns;
+
   ClientRegistry() {
     pages.put("", ClientPage.empty(nextPage++));
   }
@@ -46,6 +49,7 @@ final class ClientRegistry {
       remove(checkIn.clientId());
       return false;
     }
+    checkIns++;
     ClientPage page = page(checkIn.clientId());
     ClientCheckIn kept = withoutAgent(checkIn);
     ClientCheckIn before = page.put(kept);
@@ -74,6 +78,10 @@ final class ClientRegistry {
         checkIn.samples(),
         checkIn.memoryBytes(),
         ClientFeature.agentOf(ClientFeature.maskOf(checkIn)));
+  }
+
+  long checkIns() {
+    return checkIns;
   }
 
   private void split(ClientPage page) {

@@ -35,6 +35,9 @@ final class Eligibility {
   private final CoordinatorState state;
   private final StageProgress stages;
 
+  /** The value of {@link #recordsFromClients} when the latest round was opened. */
+  private long recordsAtOpening = -1;
+
   /**
    * @param cohort with the memory that this model takes
    */
@@ -43,6 +46,8 @@ final class Eligibility {
     this.policy = policy;
     this.state = state;
     this.stages = state.stages;
+    state.releases.connect(policy, state);
+    state.noise.connect(state.releases.history::withdrawal);
   }
 
   /** Clients that can train the stage whose turn it is. */
@@ -68,13 +73,28 @@ final class Eligibility {
     stages.applyDecisions(state.modelVersion);
     int first = stages.current();
     state.newestEligible = count(first);
-    if (available() < policy.leastClients()) {
+    if (available() < policy.leastClients() || wouldWasteBudget()) {
       return null;
     }
     if (isFit(first)) {
       return fit(stages.position(), first, stages.takeNote());
     }
     return policy.schedule().unfit() == StageSchedule.Unfit.SKIP ? afterSkipping(first) : null;
+  }
+
+  /**
+   * Every round is charged to its cohort, so retrying through an outage would use up the budget. A
+   * paused federation therefore retries only after a client has been heard from; running clients
+   * check in again after a failed round.
+   */
+  private boolean wouldWasteBudget() {
+    return hasBudget()
+        && state.phase == CoordinatorState.Phase.PAUSED
+        && recordsFromClients() == recordsAtOpening;
+  }
+
+  private long recordsFromClients() {
+    return state.registry.checkIns() + state.ledger.toLedger().received();
   }
 
   private Fit afterSkipping(int first) {
@@ -99,10 +119,11 @@ final class Eligibility {
   private Fit fit(StagePosition position, int stage, String note) {
     List<ClientCheckIn> eligible = of(stage);
     state.newestEligible = eligible.size();
+    recordsAtOpening = recordsFromClients();
     return new Fit(position, stage, cohort.requiredMemoryBytes(stage), eligible, note);
   }
 
-  /** Why no round could be opened, if it is for the memory that the stage takes; else empty. */
+  /** Why no round could be opened, if it is for memory or the privacy budget; else empty. */
   String whyNone() {
     int stage = stages.current();
     long least = cohort.leastRequiredMemoryBytes();
@@ -115,9 +136,20 @@ final class Eligibility {
   }
 
   private String want(int stage) {
+    int withMemory = state.registry.countEligible(cohort.requiredMemoryBytes(stage));
+    if (hasBudget() && withMemory >= policy.round().quorum()) {
+      return ("%d of %d clients have privacy budget for another round, round.quorum is %d: raise"
+              + " noise.epsilon (%s) or noise.multiplier (%s)")
+          .formatted(
+              count(stage),
+              withMemory,
+              policy.round().quorum(),
+              policy.training().noise().epsilon(),
+              policy.training().noise().multiplier());
+    }
     return "%d of %d clients have the %d bytes of memory that it takes, round.quorum is %d"
         .formatted(
-            count(stage),
+            withMemory,
             state.registry.size(),
             cohort.requiredMemoryBytes(stage),
             policy.round().quorum());
@@ -148,7 +180,10 @@ final class Eligibility {
 
   /** Why no round can follow though enough clients are there; else empty. */
   String whyFinished(ModelManifest manifest) {
-    if (hasBudget() && !isFit(stages.current()) && everAble() >= policy.leastClients()) {
+    if (hasBudget()
+        && !isFit(stages.current())
+        && available() >= policy.leastClients()
+        && everAble() >= policy.round().quorum()) {
       return "fewer clients than round.quorum have room for another round within noise.epsilon";
     }
     boolean worn =

@@ -4,6 +4,7 @@ package anabranch.udf.round;
 import anabranch.protocol.Bytes;
 import anabranch.protocol.message.Noise;
 import anabranch.protocol.message.Plan;
+import anabranch.protocol.message.PrivacyClaim;
 import anabranch.protocol.message.TrainingSettings;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Segment;
@@ -16,6 +17,7 @@ import java.io.DataOutput;
 import java.io.IOException;
 import java.util.List;
 import java.util.function.Function;
+import java.util.function.Supplier;
 import java.util.stream.LongStream;
 
 /**
@@ -30,8 +32,14 @@ final class JobNoise {
 
   private static final double RATE = 0.2;
 
-  /** Deviation of the count of norms in units of z, at which the sum needs 3 % more noise. */
-  private static final double COUNT_NOISE = 2;
+  /** Deviation of the count of norms in units of z, at which the sum needs 15 % more noise. */
+  static final double COUNT_NOISE = 2;
+
+  /**
+   * What an adaptive round of release 42278f1d really cost, in units of the 1/z² that it was
+   * charged. Its sum cost 15/16, and its count 1/4 rather than the 1/16 that was assumed.
+   */
+  static final double LEGACY_ADAPTIVE_COST = 19.0 / 16;
 
   /**
    * Clients with tiny updates cannot drive the clip lower than this share of the configured one.
@@ -43,6 +51,18 @@ final class JobNoise {
   /** The clip as a share of the configured one, which is its most. */
   private double share = 1;
 
+  private Supplier<String> withdrawal = () -> "";
+
+  /** Sets where plans get the reason why no ε holds, which is empty if one does. */
+  void connect(Supplier<String> reason) {
+    withdrawal = reason;
+  }
+
+  /** Whether adaptive clipping has lowered the clipping norm. */
+  boolean hasAdapted() {
+    return share < 1;
+  }
+
   static boolean isAskedForBy(Plan plan) {
     return plan.training().noise() != null && plan.training().noise().by() == Noise.By.JOB;
   }
@@ -50,12 +70,16 @@ final class JobNoise {
   /** A round begins; returns what its plan says. */
   TrainingSettings begin(TrainingSettings training, boolean adaptive) {
     Noise noise = training.noise();
-    if (noise == null || noise.by() != Noise.By.JOB) {
+    if (noise == null) {
       return training;
+    }
+    TrainingSettings announced = PrivacyClaim.withWithdrawal(training, withdrawal.get());
+    if (noise.by() != Noise.By.JOB) {
+      return announced;
     }
     secret = KeyStream.freshKey();
     share = adaptive ? share : 1;
-    return training.withNoise(
+    return announced.withNoise(
         new Noise(
             noise.by(),
             noise.multiplier(),
@@ -107,9 +131,12 @@ final class JobNoise {
     return clip * StrictMath.exp(-RATE * (shareBelow - QUANTILE));
   }
 
-  /** The multiplier of the sum with which sum and count together cost that of the plan. */
+  /**
+   * The multiplier of the sum with which sum and count together cost that of the plan. Replacing an
+   * update with zeros can change the count of unclipped updates by 1, so that is its sensitivity.
+   */
   static double ofSum(double multiplier, double countDeviation) {
-    return 1 / Math.sqrt(1 / (multiplier * multiplier) - 1 / (4 * countDeviation * countDeviation));
+    return 1 / Math.sqrt(1 / (multiplier * multiplier) - 1 / (countDeviation * countDeviation));
   }
 
   void write(DataOutput out) throws IOException {

@@ -7,13 +7,18 @@ import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.TrainingSettings;
 import anabranch.protocol.privacy.PrivacyLoss;
 import anabranch.udf.message.Layout;
+import anabranch.udf.privacy.PrivacyAccount;
+import anabranch.udf.privacy.PrivacyCaveat;
 import java.io.DataInput;
 import java.io.DataOutput;
 import java.io.IOException;
 import java.util.Collection;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.TreeMap;
+import java.util.TreeSet;
 import java.util.stream.Stream;
 
 /**
@@ -23,6 +28,11 @@ import java.util.stream.Stream;
 final class Releases {
 
   private static final int REMEMBERED = 4096;
+
+  final PrivacyHistory history = new PrivacyHistory();
+
+  /** Factor on the cost of the {@link #unknown} rounds, which an earlier release may have run. */
+  private double unknownCost = 1;
 
   /** What a round costs a client of so many samples; computing it takes milliseconds. */
   private final Map<Map.Entry<TrainingSettings, Long>, PrivacyLoss> ofRound = new HashMap<>();
@@ -37,6 +47,38 @@ final class Releases {
 
   /** How many of these are in what a client has spent. */
   private final Map<String, Long> charged = new HashMap<>();
+
+  /** Applies the configuration, and corrects accounts that release 42278f1d stored. */
+  void connect(FederationPolicy policy, CoordinatorState state) {
+    Noise noise = policy.training().noise();
+    if (noise != null) {
+      boolean adaptive = policy.privacy().adaptiveClip() || state.noise.hasAdapted();
+      unknownCost = policy.privacy().adaptiveClip() ? JobNoise.LEGACY_ADAPTIVE_COST : 1;
+      if (history.sources.isEmpty() && !spent.isEmpty()) {
+        double cost = adaptive ? JobNoise.LEGACY_ADAPTIVE_COST : 1;
+        spent.replaceAll((client, loss) -> new PrivacyLoss(cost * loss.gaussian(), loss.renyi()));
+        history.sources.add(noise.by());
+      }
+    }
+    history.connect(policy);
+    chargeRoundInProgress(state);
+    if (noise != null && spent.isEmpty() && round > unknown && state.modelVersion > 0) {
+      history.caveats.add(PrivacyCaveat.ROUNDS_WITHOUT_NOISE);
+    }
+  }
+
+  /** Release 42278f1d charged the job's noise only when a round closed. */
+  private void chargeRoundInProgress(CoordinatorState state) {
+    OpenRound open = state.open;
+    if (open != null && JobNoise.isAskedForBy(open.plan()) && round < open.plan().round()) {
+      Set<String> clients = new TreeSet<>(open.cohort());
+      clients.addAll(open.submissions().keySet());
+      state.earlier.all().forEach(earlier -> clients.addAll(earlier.awaited()));
+      clients.forEach(client -> charge(client, 1, open.plan().training()));
+      history.roundOpened(open.plan().training().noise());
+      round = open.plan().round();
+    }
+  }
 
   /** A job goes on behind this round, from an older state or from none. */
   void inherit(long newestRound) {
@@ -67,24 +109,26 @@ final class Releases {
             Map.entry(training, samples), key -> PrivacyLoss.ofRound(training, samples));
     return spent
         .getOrDefault(clientId, PrivacyLoss.NONE)
-        .plus(one.times(1 + unknown - charged.getOrDefault(clientId, 0L)));
+        .plus(one.times(1 + unknownCost * (unknown - charged.getOrDefault(clientId, 0L))));
   }
 
-  /** Clients that add noise themselves release what they send, whether it is folded or not. */
+  /**
+   * Charges every client that is drawn. A client charges itself when it sends, also in a round that
+   * fails; if the job counted less, it would keep drawing clients that refuse.
+   */
   void drawn(Plan plan, Stream<ClientCheckIn> cohort) {
     Noise noise = plan.training().noise();
-    // The job's noise is charged when its round closes.
-    round = JobNoise.isAskedForBy(plan) ? plan.round() - 1 : plan.round();
-    if (noise != null && noise.by() != Noise.By.JOB) {
+    round = plan.round();
+    if (noise != null) {
+      history.roundOpened(noise);
       cohort.forEach(client -> charge(client.clientId(), client.samples(), plan.training()));
     }
   }
 
-  /** The job releases the sum of these clients. */
+  /** A version was made from the updates of these clients. */
   void folded(Plan plan, Collection<String> clients) {
-    if (JobNoise.isAskedForBy(plan)) {
-      round = plan.round();
-      clients.forEach(client -> charge(client, 1, plan.training()));
+    if (plan.training().noise() == null && !clients.isEmpty()) {
+      history.caveats.add(PrivacyCaveat.ROUNDS_WITHOUT_NOISE);
     }
   }
 
@@ -112,10 +156,14 @@ final class Releases {
     out.writeLong(round);
     out.writeLong(unknown);
     out.writeInt(spent.size());
+    List<Noise.By> sources = List.copyOf(history.sources);
+    List<PrivacyCaveat> caveats = List.copyOf(history.caveats);
     for (Map.Entry<String, PrivacyLoss> entry : spent.entrySet()) {
       out.writeUTF(entry.getKey());
       out.writeLong(charged.get(entry.getKey()));
-      Layout.of(PrivacyLoss.class).write(entry.getValue(), out);
+      PrivacyLoss loss = entry.getValue();
+      Layout.of(PrivacyAccount.class)
+          .write(new PrivacyAccount(loss.gaussian(), loss.renyi(), sources, caveats), out);
     }
   }
 
@@ -126,7 +174,10 @@ final class Releases {
     for (int left = in.readInt(); left > 0; left--) {
       String client = in.readUTF();
       read.charged.put(client, in.readLong());
-      read.spent.put(client, Layout.of(PrivacyLoss.class).read(in));
+      PrivacyAccount account = Layout.of(PrivacyAccount.class).read(in);
+      read.spent.put(client, new PrivacyLoss(account.gaussian(), account.renyi()));
+      read.history.sources.addAll(account.sources());
+      read.history.caveats.addAll(account.caveats());
     }
     return read;
   }
