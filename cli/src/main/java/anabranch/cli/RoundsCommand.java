@@ -43,7 +43,8 @@ import picocli.CommandLine.Spec;
           + " taken over what was sent. Block-wise rounds have stage, lambda, gamma, the nHSIC"
           + " values that clients measured and who was eligible besides. Where rounds do not wait for"
           + " everybody, staleness is the mean age of the models that updates started from, in"
-          + " versions, and at-work are clients whose answers may still come."
+          + " versions, and at-work are clients whose answers may still come.",
+      "epsilon is the privacy budget that the most used client has spent. It is self-declared if sites clip or add the noise, and withdrawn if a setting invalidates it."
     })
 final class RoundsCommand implements Callable<Integer> {
 
@@ -168,11 +169,15 @@ final class RoundsCommand implements Callable<Integer> {
   private TextTable table(List<RoundReport> reports) {
     boolean aged = reports.stream().anyMatch(RoundReport::showsStaleness);
     boolean staged = reports.stream().anyMatch(RoundReport::showsStages);
+    boolean noised = reports.stream().anyMatch(report -> !report.labelledEpsilon().isEmpty());
     Map<String, String> measured = new LinkedHashMap<>(MEASURED);
     measured.keySet().retainAll(known(reports));
     metrics.forEach(name -> measured.put(name, name));
     List<String> columns = new ArrayList<>(List.of("round", "outcome", "model"));
     columns.addAll(measured.values());
+    if (noised) {
+      columns.add("epsilon");
+    }
     if (staged) {
       columns.addAll(List.of("stage", "lambda", "gamma", "nHSIC(X)", "nHSIC(Y)", "eligible"));
     }
@@ -198,6 +203,9 @@ final class RoundsCommand implements Callable<Integer> {
       List<Object> cells =
           new ArrayList<>(List.of(report.round(), report.outcome().name(), report.modelVersion()));
       measured.keySet().forEach(name -> cells.add(metric(report, name)));
+      if (noised) {
+        cells.add(report.labelledEpsilon());
+      }
       if (staged) {
         cells.addAll(ofStage(report));
       }

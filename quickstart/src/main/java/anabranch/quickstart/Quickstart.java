@@ -156,7 +156,7 @@ public final class Quickstart {
       display.line(
           String.format(
               Locale.ROOT,
-              "noise    %.2f times the clip in every step: no record gets beyond epsilon %s",
+              "noise    %.2f times the clip in every step: at most epsilon %s per record (self-declared by the clients)",
               noise.multiplier(),
               noise.epsilon()));
     }

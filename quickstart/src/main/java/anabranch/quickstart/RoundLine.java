@@ -62,10 +62,7 @@ final class RoundLine {
         blockwise
             .map(stages -> ofStage(round, score, stages))
             .orElseGet(() -> asynchronous ? ofAged(round, score) : ofWhole(round, score));
-    String spent =
-        report.epsilon() == null
-            ? ""
-            : String.format(Locale.ROOT, "  epsilon %.2f", report.epsilon());
+    String spent = report.epsilon() == null ? "" : "  epsilon " + report.labelledEpsilon();
     return line + trainers(report) + spent + (report.note().isEmpty() ? "" : "  " + report.note());
   }
 

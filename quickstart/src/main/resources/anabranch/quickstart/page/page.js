@@ -151,6 +151,14 @@ function drawRounds() {
   });
 }
 
+/** The ε of a report with what it rests on; null if the report has none. */
+function privacyTile(report) {
+  const status = report?.privacy?.status ?? "unverified";
+  if (status === "withdrawn") return ["–", "ε withdrawn"];
+  if (report?.epsilon == null) return null;
+  return [report.epsilon.toFixed(2), status === "enforced" ? "ε spent" : `ε spent, ${status}`];
+}
+
 function draw() {
   const last = view.rounds.at(-1);
   const now = frozen ? { state: "FINISHED", plan: {}, version: last?.modelVersion }
@@ -170,7 +178,7 @@ function draw() {
   tiles("#figures", [
     [curve.points.length ? format(curve.points.at(-1)[1]) : "–", curve.name], [count(now.version ?? 0), "version"],
     [count(last?.cohort.eligible ?? Object.keys(view.clients).length), "clients"],
-    last?.epsilon != null ? [last.epsilon.toFixed(2), "ε spent"] : [sent ? `${(dense / sent).toFixed(1)}×` : "–", "compression"],
+    privacyTile(last) ?? [sent ? `${(dense / sent).toFixed(1)}×` : "–", "compression"],
   ]);
   tiles("#bytes", [[bytes(sent), "sent"], [bytes(dense), "as dense float32"]])
     .style("--share", (row, i) => `${100 * [sent, dense][i] / Math.max(1, sent, dense)}%`);

@@ -3,6 +3,7 @@ package anabranch.udf.round;
 
 import anabranch.protocol.message.Ledger;
 import anabranch.protocol.message.Mixing;
+import anabranch.protocol.message.Noise;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.RoundOutcome;
 import anabranch.protocol.message.RoundReport;
@@ -53,6 +54,9 @@ record RoundReporter(FederationPolicy policy, CoordinatorState state) {
       Timing timing,
       Contributions contributions,
       Mixing mixing) {
+    Noise noise = policy.training().noise();
+    Double epsilon = state.releases.epsilon(policy.training());
+    String withdrawal = noise == null ? "" : state.releases.history.withdrawal();
     return new RoundReport(
         policy.federation(),
         state.incarnation,
@@ -60,7 +64,7 @@ record RoundReporter(FederationPolicy policy, CoordinatorState state) {
         stage,
         outcome,
         state.modelVersion,
-        note,
+        Notes.join(note, withdrawal.isEmpty() ? "" : "epsilon is withdrawn: " + withdrawal),
         PlanSummary.of(plan),
         cohort,
         timing,
@@ -71,9 +75,11 @@ record RoundReporter(FederationPolicy policy, CoordinatorState state) {
         mixing,
         null,
         null,
-        state.releases.epsilon(policy.training()),
+        // Readers that do not know the claim must not show a withdrawn ε either.
+        withdrawal.isEmpty() ? epsilon : null,
         takeLedger(),
-        state.reported);
+        state.reported,
+        noise == null ? null : state.releases.history.claim(epsilon, noise.delta()));
   }
 
   private static Instant ifKnown(long millis) {
