@@ -68,6 +68,7 @@ public final class ConfigWarnings {
               bound,
               bound / numbers));
     }
+    warnings.addAll(PrivacyWarnings.of(config.policy()));
     return warnings;
   }
 }
