@@ -11,6 +11,13 @@ from anabranch.records import Fields
 
 KINDS = "plain", "sealed", "masked", "encrypted"
 NOISES = "job", "clients", "training"
+BASES = {  # what an ε rests on, by who adds the noise
+    "job": "declared by the job: this client cannot verify the job's noise",
+    "clients": "self-declared: this client adds noise and keeps the count; with pinned openers and "
+               "noise.honest above 1 it also relies on other sites' noise",
+    "training": "self-declared: it is computed from the noisySteps that fit returns, and nothing verifies "
+                "that fit clips gradients and adds the noise",
+}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -23,7 +30,8 @@ class PrivacyFloor:
     openers: fingerprint of the only ones that updates are masked for
     model_key: file with the key of an encrypted federation
     noise: who has to add noise: "job", "clients" or "training"
-    epsilon, delta: that this client spends at most, by the count in the folder of its state; 0 is no limit
+    epsilon, delta: that this client spends at most, by the count in the folder of its state; 0 is no limit.
+        With noise by "clients" or "training" the ε is self-declared; see caveats().
     """
 
     protection: str = "plain"
@@ -44,6 +52,10 @@ class PrivacyFloor:
             if bool(getattr(self, name)) != (self.protection in kinds):
                 raise AnabranchError(f"protection '{self.protection}' takes "
                                      f"{'' if self.protection in kinds else 'no '}{name}")
+
+    def caveats(self) -> list[str]:
+        """Returns what this floor does not guarantee, as sentences for the site's operator."""
+        return [f"ε = {self.epsilon} is {BASES[str(self.noise)]}"] if self.epsilon else []
 
     def require(self, plan: Fields) -> None:
         """SitOut if the plan protects less."""

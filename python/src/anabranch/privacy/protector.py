@@ -2,6 +2,7 @@
 """Holds plans against a client's floor, and counts what it has released: that count protects it."""
 from __future__ import annotations
 
+import logging
 import math
 import os
 import pathlib
@@ -10,13 +11,15 @@ import numpy as np
 
 from anabranch.codec.update import has_common_positions
 from anabranch.errors import SitOut
+from anabranch.features import PREFIX
 from anabranch.innovation import is_asked
-from anabranch.privacy.floor import NOISES, PrivacyFloor, kind_of
+from anabranch.privacy.floor import BASES, NOISES, PrivacyFloor, kind_of
 from anabranch.privacy.loss import Release, is_within
 from anabranch.records import Fields
 
 STEPS = "noisySteps"  # the metric by which a loop says that it has added noise
 LEAST_CLIP = 1e-3  # far below it, squares vanish in float32 and nothing is clipped
+LOG = logging.getLogger("anabranch")
 
 
 class Protector:
@@ -27,11 +30,19 @@ class Protector:
         lines = self._file.read_text(encoding="latin-1").splitlines() if self._file.exists() else []
         # Nothing has followed from a line that a crash cut short.
         self._spent = [Release(*map(float, line[:-1].split())) for line in lines if line.endswith(";")]
+        self._warned: set[str] = set()
 
     def admit(self, plan: Fields, samples: int) -> None:
         """SitOut if a plan protects too little: before training, so that it tells nothing of the data."""
         self._floor.require(plan)
         noise, floor = plan["training"]["noise"], self._floor
+        withdrawal = plan["training"]["extra"].get(PREFIX + "epsilon-withdrawn")
+        if withdrawal:
+            self._warn_once(f"The job has withdrawn its privacy guarantee, so no ε holds: {withdrawal}")
+        elif floor.epsilon:
+            self._warn_once(floor.caveats()[0])
+        elif noise and noise["by"] == "TRAINING":
+            self._warn_once(f"This federation's ε is {BASES['training']}")
         if noise and not plan["assignment"]["trainBlocks"]:
             raise SitOut("the plan asks for measurements, which no noise covers")
         if has_common_positions(plan) and (plan["encoding"]["index"] not in ("DENSE", "SEEDED")
@@ -49,7 +60,13 @@ class Protector:
         if floor.epsilon and not is_within(
                 [*self._spent, self._release(plan, samples, steps_of(plan, samples))], floor.epsilon,
                 floor.delta):
-            raise SitOut(f"it would take this client beyond its ε of {floor.epsilon}")
+            label = "withdrawn" if withdrawal else BASES[str(floor.noise)].partition(":")[0]
+            raise SitOut(f"it would take this client beyond its ε of {floor.epsilon} ({label})")
+
+    def _warn_once(self, text: str) -> None:
+        if text not in self._warned:
+            self._warned.add(text)
+            LOG.warning(text)
 
     def release(self, plan: Fields, samples: int, metrics: dict[str, float]) -> dict[str, float]:
         """Counts a training that is about to be sent; returns the metrics that may go with it."""

@@ -7,7 +7,6 @@ import anabranch.client.protection.PrivacyFloor;
 import anabranch.client.round.Participant;
 import anabranch.client.round.ParticipantSettings;
 import anabranch.job.config.FederationConfig;
-import anabranch.protocol.message.Protection;
 import anabranch.protocol.signature.ClientKey;
 import anabranch.training.data.DatasetCatalog;
 import anabranch.training.data.LocalData;
@@ -170,13 +169,7 @@ final class ClientCommand implements Callable<Integer> {
   private PrivacyFloor floor(FederationConfig config) {
     try {
       PrivacyFloor least = floor.floor(config);
-      if (least.kind() == Protection.Kind.SEALED && least.jobKey() == null
-          || least.kind() == Protection.Kind.MASKED && least.openers() == null) {
-        spec.commandLine()
-            .getOut()
-            .println(
-                "whoever writes plans can name keys of its own: pin them by --job-key and --openers");
-      }
+      least.caveats().forEach(spec.commandLine().getOut()::println);
       return least;
     } catch (IllegalArgumentException e) {
       throw new ParameterException(spec.commandLine(), e.getMessage(), e);

@@ -5,7 +5,10 @@ import anabranch.protocol.message.Noise;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.Protection;
 import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Locale;
+import java.util.Optional;
 
 /**
  * The least that a client accepts, whatever a plan says. Keys that come over Kafka alone protect
@@ -16,7 +19,8 @@ import java.util.Locale;
  * @param openers fingerprint of the only ones that it masks for; null for any
  * @param modelKey file with the key of an encrypted federation; else null
  * @param noise who has to add noise; null if nobody has to
- * @param epsilon that it spends at most, by its own count; 0 for no limit
+ * @param epsilon that it spends at most, by its own count; 0 for no limit. See {@link #caveats} for
+ *     what it rests on
  * @param delta δ of that ε
  */
 public record PrivacyFloor(
@@ -58,6 +62,44 @@ public record PrivacyFloor(
         noise == null ? null : noise.by(),
         noise == null ? 0 : noise.epsilon(),
         noise == null ? 0 : noise.delta());
+  }
+
+  /** What this floor does not guarantee, as sentences for the site's operator. */
+  public List<String> caveats() {
+    List<String> caveats = new ArrayList<>(unpinnedKeys().stream().toList());
+    if (epsilon > 0) {
+      caveats.add("ε = %s is %s".formatted(epsilon, basis()));
+    }
+    return caveats;
+  }
+
+  /** The warning for a protection whose keys are taken from the plan, if this is one. */
+  Optional<String> unpinnedKeys() {
+    List<String> missing = new ArrayList<>();
+    if (kind.seals() && jobKey == null) {
+      missing.add("--job-key");
+    }
+    if (kind == Protection.Kind.MASKED && openers == null) {
+      missing.add("--openers");
+    }
+    return missing.isEmpty()
+        ? Optional.empty()
+        : Optional.of(
+            ("protection %s is not guaranteed: whoever writes plans can name keys of its own. Pin them with %s")
+                .formatted(kind.keyword(), String.join(" and ", missing)));
+  }
+
+  /** What the ε rests on; it has a meaning only with noise. */
+  String basis() {
+    return switch (noise) {
+      case JOB -> "declared by the job: this client cannot verify the job's noise";
+      case CLIENTS ->
+          openers == null
+              ? "self-declared: this client adds the noise and keeps the count"
+              : "self-declared: with noise.honest above 1 it also relies on other sites' noise";
+      case TRAINING ->
+          "self-declared: it relies on the trainer to clip gradients and add the noise";
+    };
   }
 
   /**

@@ -9,6 +9,8 @@ import anabranch.protocol.message.InnovationTerms;
 import anabranch.protocol.message.MethodTerms;
 import anabranch.protocol.message.Noise;
 import anabranch.protocol.message.Plan;
+import anabranch.protocol.message.PrivacyClaim;
+import anabranch.protocol.message.Protection;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.privacy.ModelKey;
 import anabranch.protocol.privacy.PrivacyLoss;
@@ -18,14 +20,18 @@ import java.io.UncheckedIOException;
 import java.nio.file.Path;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Stream;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Holds plans against a client's floor, and counts what the client has released: that count is the
  * one that protects it.
  */
 public final class Protector {
+  private static final Logger LOG = LoggerFactory.getLogger(Protector.class);
 
   /** What is computed from a noised update tells no more than that does. */
   private static final Set<String> HARMLESS_METRICS =
@@ -57,6 +63,12 @@ public final class Protector {
   private final ModelKey modelKey;
   private final Journal journal;
   private PrivacyLoss spent;
+
+  /** Why the job has withdrawn its ε, according to the latest plan; null if it has not. */
+  private String withdrawal;
+
+  /** The unpinned keys that the latest warning named. */
+  private String warnedKeys = "";
 
   /**
    * @param signer null where the client has no key
@@ -91,6 +103,8 @@ public final class Protector {
    */
   public void admit(Plan plan, long samples) {
     floor.require(plan);
+    noteWithdrawal(plan);
+    warnOfUnpinnedKeys(plan.protectionOrPlain());
     Noise noise = plan.training().noise();
     Refused.unless(
         noise == null || !plan.evaluates(),
@@ -122,9 +136,41 @@ public final class Protector {
           spent.plus(release(plan, samples, plan.training().stepsOf(samples)).loss());
       Refused.unless(
           after.isWithin(floor.epsilon(), floor.delta()),
-          "this round would take the client beyond its ε of %s",
-          floor.epsilon());
+          "this round would take the client beyond its ε of %s (%s)",
+          floor.epsilon(),
+          label(noise));
     }
+  }
+
+  private void noteWithdrawal(Plan plan) {
+    String reason = PrivacyClaim.withdrawal(plan).orElse(null);
+    if (reason != null && !reason.equals(withdrawal)) {
+      LOG.warn("The job has withdrawn its privacy guarantee, so no ε holds: {}", reason);
+    }
+    withdrawal = reason;
+  }
+
+  /** Names the keys in use, so that the site's operator can verify and pin them. */
+  private void warnOfUnpinnedKeys(Protection asked) {
+    Optional<String> unpinned = floor.unpinnedKeys();
+    if (unpinned.isEmpty()) {
+      return;
+    }
+    String keys =
+        "job key "
+            + asked.jobKey()
+            + (asked.openers() == null ? "" : " and openers " + asked.openers().fingerprint());
+    if (!keys.equals(warnedKeys)) {
+      warnedKeys = keys;
+      LOG.warn("Using {} from the plan; {}", keys, unpinned.get());
+    }
+  }
+
+  private String label(Noise noise) {
+    if (withdrawal != null) {
+      return PrivacyClaim.WITHDRAWN;
+    }
+    return noise.by() == Noise.By.JOB ? "declared by the job" : PrivacyClaim.SELF_DECLARED;
   }
 
   private Release release(Plan plan, long samples, double steps) {
