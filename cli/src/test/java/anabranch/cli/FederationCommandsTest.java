@@ -18,6 +18,7 @@ import anabranch.protocol.message.RoundReport.PlanSummary;
 import anabranch.protocol.message.RoundReport.Timing;
 import anabranch.protocol.message.RoundReport.Traffic;
 import anabranch.protocol.signature.ClientKey;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Instant;
 import java.util.List;
@@ -226,6 +227,24 @@ class FederationCommandsTest {
     assertThat(run("rounds", "rounds", "--last=1", "--metric=f1").out())
         .containsPattern("training-loss +f1 +cohort")
         .containsPattern("0.010 +0.600 +2");
+  }
+
+  @Test
+  void epsilonIsShownWithWhatItRestsOn() throws Exception {
+    run("noised", "topics", "create");
+    String claim = "\"privacy\":{\"status\":\"self-declared\",\"delta\":1e-5}";
+    String json =
+        new String(JsonRecords.encode(report(1)), StandardCharsets.UTF_8)
+            .replace("\"epsilon\":null", "\"epsilon\":3.5")
+            .replace("\"privacy\":null", claim);
+    try (KafkaProducer<byte[], byte[]> producer =
+        new KafkaConnection(broker.bootstrapServers()).openProducer()) {
+      producer
+          .send(new ProducerRecord<>("noised.rounds", json.getBytes(StandardCharsets.UTF_8)))
+          .get();
+    }
+
+    assertThat(run("noised", "rounds").out()).contains("epsilon", "3.50 (self-declared)");
   }
 
   @Test
