@@ -13,6 +13,7 @@ import org.apache.flink.connector.kafka.sink.KafkaCommittable;
 import org.apache.flink.connector.kafka.sink.KafkaSink;
 import org.apache.flink.connector.kafka.sink.KafkaWriterState;
 import org.apache.flink.connector.kafka.sink.TwoPhaseCommittingStatefulSink;
+import org.apache.flink.connector.kafka.sink.internal.KafkaCommitter;
 import org.apache.flink.core.io.SimpleVersionedSerializer;
 import org.apache.flink.streaming.api.connector.sink2.CommittableMessage;
 import org.apache.flink.streaming.api.connector.sink2.SupportsPostCommitTopology;
@@ -94,7 +95,8 @@ final class AdminClosingSink<T>
 
   @Override
   public Committer<KafkaCommittable> createCommitter(CommitterInitContext context) {
-    Committer<KafkaCommittable> committer = sink.createCommitter(context);
+    Committer<KafkaCommittable> committer =
+        new TolerantCommitter((KafkaCommitter) sink.createCommitter(context));
     return new Committer<>() {
       @Override
       public void commit(Collection<CommitRequest<KafkaCommittable>> requests)
