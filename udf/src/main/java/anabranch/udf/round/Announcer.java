@@ -13,6 +13,7 @@ import java.util.Collection;
 import java.util.List;
 import java.util.function.Consumer;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 
 /** Drafts announcements, each with the next sequence number. */
 final class Announcer {
@@ -40,6 +41,11 @@ final class Announcer {
    * @param closed the round that was closed with it, or null
    */
   void announce(Closed closed) {
+    List<Integer> due = dueInPause();
+    if (!due.isEmpty()) {
+      republish(due, List.of(), closed);
+      return;
+    }
     state.sequence++;
     if (closed != null) {
       state.newestReceipts = closed.receipts();
@@ -56,7 +62,17 @@ final class Announcer {
    * before learns all that it said.
    */
   void repeat() {
-    republish(List.of(), List.of(), null);
+    republish(dueInPause(), List.of(), null);
+  }
+
+  /**
+   * A pause may last longer than deltas are kept, so the announcement of a pause comes with a full
+   * version of every block.
+   */
+  private List<Integer> dueInPause() {
+    return state.phase != CoordinatorState.Phase.PAUSED
+        ? List.of()
+        : state.blocks.stream().filter(b -> !b.isWhole()).map(BlockVersion::block).toList();
   }
 
   /**
@@ -90,7 +106,9 @@ final class Announcer {
     if (closed != null) {
       state.newestReceipts = closed.receipts();
     }
-    draft(state.newestReceipts, closed, List.copyOf(blocks), rebuilt);
+    List<Integer> ofRound = closed == null ? List.of() : closed.awaited();
+    List<Integer> awaited = Stream.concat(ofRound.stream(), blocks.stream()).sorted().toList();
+    draft(state.newestReceipts, closed, awaited, rebuilt);
   }
 
   private void draft(

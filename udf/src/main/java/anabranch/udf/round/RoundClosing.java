@@ -474,7 +474,8 @@ final class RoundClosing {
     List<BlockVersion> versions = new ArrayList<>(state.blocks);
     for (int block : plan.assignment().trainBlocks()) {
       BlockVersion old = versions.get(block);
-      BlockVersion next = Versions.next(old, manifest.ring(), downlink, last, now);
+      BlockVersion next =
+          Versions.next(old, manifest.ring(), downlink, last || state.control.paused, now);
       versions.set(block, next);
       state.orders.close(
           manifest.segmentsOf(block),
