@@ -282,7 +282,7 @@ class RealClusterITCase {
     federation.awaitRounds(1);
     page.type("Delete", job);
 
-    assertThat(back.modelVersion()).isLessThan(before.modelVersion());
+    assertThat(back.modelVersion()).isGreaterThan(before.modelVersion());
     assertThat(directory.resolve("MODEL.safetensors")).isNotEmptyFile();
     assertThat(federation.topics()).noneMatch(topic -> topic.startsWith(CountedFederation.NAME));
   }

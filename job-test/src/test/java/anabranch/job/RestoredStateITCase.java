@@ -41,11 +41,11 @@ class RestoredStateITCase {
                 "the rewind",
                 RecordedFederation.PATIENCE,
                 a -> a.incarnation() == 2 && a.plan() != null);
-        assertThat(back.modelVersion()).isEqualTo(2);
+        assertThat(back.modelVersion()).as("2 to 4 name other weights").isEqualTo(5);
         assertThat(back.blocks())
             .extracting(BlockVersion::digest)
             .isEqualTo(old.blocks().stream().map(BlockVersion::digest).toList());
-        participants.play(5, RecordedFederation.PATIENCE);
+        participants.play(7, RecordedFederation.PATIENCE);
         federation.cancel();
       }
       PublishedVersions published = PublishedVersions.read(federation);

@@ -71,6 +71,8 @@ public final class Coordinator {
   /** Whether no further round is to open, as another job will go on from here. */
   private boolean retiring;
 
+  private boolean allowsLostRounds;
+
   /**
    * @param manifestDigest SHA-256 of the manifest record
    * @param state that it continues and changes
@@ -114,6 +116,11 @@ public final class Coordinator {
 
   public FederationPolicy policy() {
     return policy;
+  }
+
+  /** Lets a start without state continue from older weights if the newest version is gone. */
+  public void allowLostRounds() {
+    allowsLostRounds = true;
   }
 
   /** Takes in one header. */
@@ -239,7 +246,7 @@ public final class Coordinator {
     switch (state.phase) {
       case LOADING -> {
         if (now >= state.waitUntil + LOAD_TIMEOUT_MILLIS) {
-          start.fallBack(now);
+          start.fallBack(allowsLostRounds, now);
         }
       }
       case WAITING -> {
@@ -379,9 +386,10 @@ public final class Coordinator {
         : state.blocks.stream().mapToLong(this::wholeDueAt).min().orElse(Long.MAX_VALUE);
   }
 
-  /** The last version must outlast its changes, and the job. */
+  /** The version of a pause and the last version must outlast their deltas, and the job. */
   private long wholeDueAt(BlockVersion block) {
-    return Versions.wholeDueAt(block, state.phase == Phase.FINISHED ? null : policy.downlink());
+    boolean idle = state.phase == Phase.FINISHED || state.phase == Phase.PAUSED;
+    return Versions.wholeDueAt(block, idle ? null : policy.downlink());
   }
 
   private boolean isWaitOver(long now) {

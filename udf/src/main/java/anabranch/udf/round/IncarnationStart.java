@@ -9,8 +9,10 @@ import anabranch.udf.round.CoordinatorState.Phase;
 import anabranch.udf.round.RoundClosing.Closed;
 import anabranch.udf.version.ModelLoad;
 import anabranch.udf.version.ModelMissingException;
+import java.util.Collections;
 import java.util.List;
 import java.util.function.LongConsumer;
+import org.slf4j.LoggerFactory;
 
 /**
  * How an incarnation comes by its model: from the topics, or from a state that is older than they.
@@ -36,14 +38,27 @@ record IncarnationStart(
       closing.expireAll(now);
     }
     closing.expireAllEarlier();
+    long completed = state.rollbacks.completedRounds(state.modelVersion);
     state.rewind(heads, manifest.ring());
+    takeNewVersionNumber(heads);
+    state.rollbacks.continueFrom(completed, state.modelVersion);
     state.blocks =
         state.blocks.stream()
             .map(b -> new BlockVersion(b.block(), b.version(), b.issued(), b.digest(), now))
             .toList();
     backoff.begin(now);
-    announcer.republishAll(takeAbandoned(now));
+    announcer.republishAll(takeAbandoned("", now));
     ready.accept(now);
+  }
+
+  /** Older weights come back under a new number, because a number always names the same weights. */
+  private void takeNewVersionNumber(List<Announcement> heads) {
+    state.modelVersion =
+        1
+            + heads.stream()
+                .mapToLong(Announcement::modelVersion)
+                .reduce(state.modelVersion, Math::max);
+    state.stages.expectNoDecision(state.modelVersion);
   }
 
   boolean readsModel(long now) {
@@ -58,11 +73,11 @@ record IncarnationStart(
   void finishIfWhole(long now) {
     ModelLoad.Choice newest = state.load.newestIfWhole();
     if (newest != null) {
-      finishLoad(newest, now);
+      finishLoad(newest, "", now);
     }
   }
 
-  void fallBack(long now) {
+  void fallBack(boolean allowsLostRounds, long now) {
     ModelLoad.Choice choice = state.load.best();
     if (choice == null) {
       throw new ModelMissingException(
@@ -70,17 +85,52 @@ record IncarnationStart(
                   .formatted(state.load.describe())
               + " a model under a new federation name with './anabranch model init'");
     }
-    finishLoad(choice, now);
+    String loss = describeLoss(choice);
+    if (!loss.isEmpty() && !allowsLostRounds) {
+      throw new ModelMissingException(
+          ("starting without state would lose rounds: %s. Start from a checkpoint or savepoint, which"
+                  + " holds the model, or pass --allow-lost-rounds to continue from the older weights")
+              .formatted(loss));
+    }
+    finishLoad(choice, loss, now);
   }
 
-  private void finishLoad(ModelLoad.Choice choice, long now) {
+  /** Empty if the choice has the weights of the newest announcement. */
+  private String describeLoss(ModelLoad.Choice choice) {
+    List<String> outdated = state.load.outdatedBlocks(choice);
+    Announcement newest = state.load.candidates().get(0);
+    return outdated.isEmpty()
+        ? ""
+        : ("model version %d cannot be rebuilt from the topics, because records of %d of its %d blocks"
+                + " (first '%s') have expired or were deleted. It needs block versions %s and the topics"
+                + " hold %s")
+            .formatted(
+                newest.modelVersion(),
+                outdated.size(),
+                newest.blocks().size(),
+                outdated.get(0),
+                range(newest.blocks().stream().map(BlockVersion::version).toList()),
+                range(state.load.loadedVersions(choice)));
+  }
+
+  private static String range(List<Long> versions) {
+    long lowest = Collections.min(versions);
+    long highest = Collections.max(versions);
+    return lowest == highest ? Long.toString(lowest) : lowest + " to " + highest;
+  }
+
+  /**
+   * @param loss as from {@link #describeLoss}
+   */
+  private void finishLoad(ModelLoad.Choice choice, String loss, long now) {
+    List<Announcement> heads = state.load.candidates();
     Announcement planned = state.load.newestWithPlan();
     state.blocks = state.load.finish(choice, state.blocks, now, state.orders);
     state.load = null;
-    state.modelVersion = choice.announcement().modelVersion();
+    state.modelVersion = (loss.isEmpty() ? heads.get(0) : choice.announcement()).modelVersion();
     state.stages.begin(state.modelVersion, planned);
     backoff.begin(now);
-    Closed abandoned = takeAbandoned(now);
+    Closed abandoned = loss.isEmpty() ? takeAbandoned("", now) : reportLoss(loss, heads, now);
     if (!choice.notWhole().isEmpty()) {
       announcer.republish(choice.notWhole(), choice.rebuilt(), abandoned);
     } else if (abandoned != null) {
@@ -93,16 +143,34 @@ record IncarnationStart(
     }
   }
 
+  /** Treats the loss like a rollback, and reports it in the log, a round report and the state. */
+  private Closed reportLoss(String loss, List<Announcement> heads, long now) {
+    takeNewVersionNumber(heads);
+    state.rollbacks.increment();
+    String note =
+        "rounds were lost (--allow-lost-rounds): %s. Version %d has the older weights"
+            .formatted(loss, state.modelVersion);
+    LoggerFactory.getLogger(IncarnationStart.class).warn("{}: {}", state.federation, note);
+    state.control.answer += note + "; ";
+    if (state.abandoned != null) {
+      return takeAbandoned(note, now);
+    }
+    // Reports are keyed by round, so this one needs a number of its own.
+    state.round++;
+    return closing.withoutResult(
+        RoundOutcome.ABANDONED, null, state.registry.size(), note, now, now);
+  }
+
   /**
    * The round that the start without state ended, or null. The first announcement since has to have
    * its receipts: a client that sees a later one without them takes its update for lost.
    */
-  private Closed takeAbandoned(long now) {
+  private Closed takeAbandoned(String note, long now) {
     Announcement abandoned = state.abandoned;
     state.abandoned = null;
     return abandoned == null
         ? null
         : closing.withoutResult(
-            RoundOutcome.ABANDONED, abandoned.plan(), state.registry.size(), "", now, now);
+            RoundOutcome.ABANDONED, abandoned.plan(), state.registry.size(), note, now, now);
   }
 }

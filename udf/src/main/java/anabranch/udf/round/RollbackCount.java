@@ -18,12 +18,25 @@ final class RollbackCount implements StateSection {
 
   private long count;
 
+  /** Rounds that rewinds have undone. Their version numbers stay taken, but they are repeated. */
+  private long rewound;
+
   long get() {
     return count;
   }
 
   void increment() {
     count++;
+  }
+
+  /** The rounds behind a model version that count against the round limit. */
+  long completedRounds(long modelVersion) {
+    return modelVersion - count - rewound;
+  }
+
+  /** A rewind has published the model after so many rounds under this version number. */
+  void continueFrom(long completedRounds, long modelVersion) {
+    rewound = modelVersion - count - completedRounds;
   }
 
   /** Announces the count while no plan does, so that a job started without state can recover it. */
@@ -49,10 +62,12 @@ final class RollbackCount implements StateSection {
   @Override
   public void write(DataOutput out) throws IOException {
     out.writeLong(count);
+    out.writeLong(rewound);
   }
 
   @Override
   public void read(DataInputStream in) throws IOException {
     count = in.readLong();
+    rewound = in.available() > 0 ? in.readLong() : 0;
   }
 }

@@ -104,7 +104,7 @@ final class RunControl {
   }
 
   private long completedRounds(long modelVersion) {
-    return modelVersion - rollbacks.get();
+    return rollbacks.completedRounds(modelVersion);
   }
 
   void evaluated(long modelVersion) {

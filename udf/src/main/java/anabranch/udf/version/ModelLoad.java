@@ -232,6 +232,36 @@ public final class ModelLoad {
     return blockByBlock();
   }
 
+  /** The names of the blocks for which a choice has older weights than the newest announcement. */
+  public List<String> outdatedBlocks(Choice choice) {
+    List<String> names = new ArrayList<>();
+    for (BlockVersion newest : candidates.get(0).blocks()) {
+      Origin origin = choice.origins().get(newest.block());
+      if (origin == Origin.SNAPSHOT
+          || origin == Origin.OLDER
+          || choice.announcement().blocks().get(newest.block()).version() != newest.version()) {
+        names.add(manifest.blocks().get(newest.block()).name());
+      }
+    }
+    return names;
+  }
+
+  /** The announcements that may be loaded, newest first. */
+  public List<Announcement> candidates() {
+    return List.copyOf(candidates);
+  }
+
+  /** The version of each block that a choice has the weights of. */
+  public List<Long> loadedVersions(Choice choice) {
+    return choice.announcement().blocks().stream()
+        .map(
+            block ->
+                choice.origins().get(block.block()) == Origin.SNAPSHOT
+                    ? block.newestWhole().version()
+                    : block.version())
+        .toList();
+  }
+
   private Choice blockByBlock() {
     List<BlockVersion> blocks = new ArrayList<>();
     List<Origin> origins = new ArrayList<>();

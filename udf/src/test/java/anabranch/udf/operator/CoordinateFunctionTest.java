@@ -310,6 +310,19 @@ class CoordinateFunctionTest {
         .hasStackTraceContaining("1 of 5 segments of version [0, 0, 0] found");
   }
 
+  @Test
+  void startThatWouldLoseRoundsStopsTheJobForGood() throws Exception {
+    harness.close();
+    harness = Harnesses.coordinate(policy, heads(false, Models.announced(0, 9, 4)), null, start);
+    for (int segment = 0; segment < Models.MANIFEST.segments().size(); segment++) {
+      send(Models.loaded(segment, 1, segment));
+    }
+
+    assertThatThrownBy(() -> harness.setProcessingTime(start + 2 * 60_000 + SLACK))
+        .hasStackTraceContaining(SuppressRestartsException.class.getName())
+        .hasStackTraceContaining("--allow-lost-rounds");
+  }
+
   private void restore(Heads heads, OperatorSubtaskState snapshot, long now) throws Exception {
     harness.close();
     harness = Harnesses.coordinate(policy, heads, snapshot, now);

@@ -240,6 +240,7 @@ class DownlinkScheduleTest {
     ControlPlane plane = ControlPlane.fresh(changes(10).build(), List.of(announced()));
     load(plane, 2);
     change(plane, 4, 3);
+    plane.coordinator().allowLostRounds();
     plane.pass(Duration.ofMillis(Coordinator.LOAD_TIMEOUT_MILLIS));
 
     assertThat(plane.output.orders(Order.Load.class))

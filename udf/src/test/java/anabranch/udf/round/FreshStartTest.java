@@ -69,6 +69,7 @@ class FreshStartTest {
       plane.receive(Models.loaded(segment, 3, 200 + segment));
     }
     plane.receive(Models.loaded(0, 4, 300));
+    plane.coordinator().allowLostRounds();
     plane.pass(Duration.ofMillis(Coordinator.LOAD_TIMEOUT_MILLIS - 1));
     assertThat(plane.output.orders).isEmpty();
 
@@ -79,7 +80,7 @@ class FreshStartTest {
         .containsExactly(200L, 201L, 202L, 203L, 204L);
     plane.checkIn("a");
     plane.checkIn("b");
-    assertThat(plane.announcement().modelVersion()).isEqualTo(3);
+    assertThat(plane.announcement().modelVersion()).isEqualTo(5);
     assertThat(plane.announcement().blocks())
         .extracting(BlockVersion::version)
         .containsExactly(3L, 3L, 3L);
@@ -105,6 +106,7 @@ class FreshStartTest {
       }
     }
 
+    plane.coordinator().allowLostRounds();
     plane.pass(Duration.ofMillis(Coordinator.LOAD_TIMEOUT_MILLIS));
 
     assertThat(plane.output.orders(Order.Load.class))
@@ -114,7 +116,7 @@ class FreshStartTest {
         .as("6 was announced with another content, and 7 may have been given out")
         .extracting(Order.Publish::segment, Order.Publish::version)
         .containsExactly(tuple(0, 8L), tuple(1, 8L));
-    assertThat(plane.announcement().modelVersion()).isEqualTo(6);
+    assertThat(plane.announcement().modelVersion()).isEqualTo(7);
     assertThat(plane.announcement().blocks())
         .extracting(BlockVersion::version)
         .containsExactly(8L, 6L, 6L);

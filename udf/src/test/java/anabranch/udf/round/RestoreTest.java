@@ -153,7 +153,7 @@ class RestoreTest {
     Announcement renumbered = old.output.drafts.get(0).announcement();
     assertThat(renumbered.incarnation()).isEqualTo(head.incarnation() + 1);
     assertThat(renumbered.sequence()).isEqualTo(head.sequence() + 1);
-    assertThat(renumbered.modelVersion()).isZero();
+    assertThat(renumbered.modelVersion()).isEqualTo(head.modelVersion() + 1);
     for (int block = 0; block < 3; block++) {
       BlockVersion announced = head.blocks().get(block);
       BlockVersion rolledBack = renumbered.blocks().get(block);
@@ -203,7 +203,7 @@ class RestoreTest {
     assertThat(old.plan().previousPlanId()).isEqualTo(plane.plan().planId());
     old.answer("a");
     old.answer("b");
-    assertThat(old.announcement().modelVersion()).isEqualTo(1);
+    assertThat(old.announcement().modelVersion()).as("4 has the old weights").isEqualTo(5);
   }
 
   private static void advance(ControlPlane plane, int rounds) {
