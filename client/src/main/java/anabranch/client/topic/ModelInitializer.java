@@ -3,6 +3,7 @@ package anabranch.client.topic;
 
 import anabranch.protocol.Topics;
 import anabranch.protocol.message.Announcement;
+import anabranch.protocol.message.RunStart;
 import anabranch.protocol.model.Digest;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.privacy.ModelKey;
@@ -111,6 +112,8 @@ public final class ModelInitializer {
     if (!newestManifest().equals(Optional.of(InitialModel.digest(record))) || hasManifest()) {
       return false;
     }
+    // Without the header, its new timestamp would make this look like a new federation.
+    record.headers().add(RunStart.RESTORED, new byte[0]);
     try (KafkaProducer<byte[], byte[]> producer = connection.openProducer()) {
       producer.send(record);
     }
