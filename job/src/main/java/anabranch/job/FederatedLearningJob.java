@@ -47,12 +47,25 @@ public final class FederatedLearningJob {
   private final FederationConfig config;
   private final TopicSnapshot head;
   private final boolean rewind;
+  private final boolean allowLostRounds;
 
   /**
    * @param head what stands on the topics now; what may change is read again as the job starts
    * @param rewind whether a state older than that goes on under a new incarnation
    */
   public FederatedLearningJob(FederationConfig config, TopicSnapshot head, boolean rewind) {
+    this(config, head, rewind, false);
+  }
+
+  /**
+   * The same with permission to lose rounds.
+   *
+   * @param allowLostRounds whether a start without state may continue from older weights if the
+   *     newest version cannot be rebuilt from the topics
+   */
+  public FederatedLearningJob(
+      FederationConfig config, TopicSnapshot head, boolean rewind, boolean allowLostRounds) {
+    this.allowLostRounds = allowLostRounds;
     this.config = config;
     this.head = head;
     this.rewind = rewind;
@@ -129,7 +142,8 @@ public final class FederatedLearningJob {
                     head.manifest(),
                     policy,
                     new GroupLease(config.topics(), client),
-                    rewind ? head.newestSequence() : -1))
+                    rewind ? head.newestSequence() : -1,
+                    allowLostRounds ? head.newestSequence() : -1))
             .returns(MessageType.ORDER)
             .uid("coordinate")
             .name("coordinate round windows")

@@ -36,6 +36,11 @@ import picocli.CommandLine.ParameterException;
     description = "Runs a federation: reads client updates from Kafka, publishes the model.")
 public final class Main {
 
+  /** The help text of {@code --allow-lost-rounds}. */
+  public static final String ALLOW_LOST_ROUNDS =
+      "without a checkpoint, continue from older weights if the newest version cannot be rebuilt"
+          + " from the topics. They are published under a new version number";
+
   /** How long a job may take beyond its round until all that it announced is readable. */
   private static final Duration HANDOVER = Duration.ofMinutes(2);
 
@@ -63,6 +68,9 @@ public final class Main {
       })
   private boolean takeOver;
 
+  @Option(names = "--allow-lost-rounds", description = ALLOW_LOST_ROUNDS)
+  private boolean allowLostRounds;
+
   private Main() {}
 
   /**
@@ -87,7 +95,7 @@ public final class Main {
   private void run() throws Exception {
     FederationConfig config = config();
     StreamExecutionEnvironment env = StreamExecutionEnvironment.getExecutionEnvironment();
-    define(env, config, rewind, takeOver);
+    define(env, config, rewind, takeOver, allowLostRounds);
     if (!config.signed()) {
       System.out.printf(
           "auth is open: whoever may write to %s and %s takes part, under any name; 'auth: signed'"
@@ -121,6 +129,20 @@ public final class Main {
    */
   public static void define(
       StreamExecutionEnvironment env, FederationConfig config, boolean rewind, boolean takeOver) {
+    define(env, config, rewind, takeOver, false);
+  }
+
+  /**
+   * The same with permission to lose rounds.
+   *
+   * @param allowLostRounds see {@link #ALLOW_LOST_ROUNDS}
+   */
+  public static void define(
+      StreamExecutionEnvironment env,
+      FederationConfig config,
+      boolean rewind,
+      boolean takeOver,
+      boolean allowLostRounds) {
     Properties client = config.kafka().clientProperties();
     TopicSnapshot head = TopicSnapshot.read(config.topics(), client);
     FederationPolicy policy = config.policy();
@@ -137,7 +159,7 @@ public final class Main {
     } catch (IllegalArgumentException | IllegalStateException | FederationTakenException e) {
       throw new SubmissionException(e.getMessage(), e);
     }
-    new FederatedLearningJob(config, head, rewind).define(env);
+    new FederatedLearningJob(config, head, rewind, allowLostRounds).define(env);
   }
 
   /** The most that the updates of a round take, whatever stage it trains. */

@@ -288,7 +288,7 @@ public final class LocalFederation implements AutoCloseable {
     settings.set(CheckpointingOptions.CHECKPOINTS_DIRECTORY, flink.checkpoints());
     StreamExecutionEnvironment env = StreamExecutionEnvironment.getExecutionEnvironment(settings);
     env.setParallelism(start.parallelism());
-    Main.define(env, config, start.rewind(), start.takeOver());
+    Main.define(env, config, start.rewind(), start.takeOver(), start.allowLostRounds());
     beside.accept(env);
     StreamGraph graph = env.getStreamGraph();
     graph.setJobName(Main.jobName(config));

@@ -3,6 +3,7 @@ package anabranch.job.kafka;
 
 import anabranch.protocol.Topics;
 import anabranch.protocol.message.Announcement;
+import anabranch.protocol.message.RunStart;
 import anabranch.udf.message.ConsumedRecord;
 import anabranch.udf.operator.FederationLease;
 import anabranch.udf.operator.FederationTakenException;
@@ -57,7 +58,13 @@ public final class GroupLease implements FederationLease {
         throw takenFrom(job);
       }
       List<Announcement> heads = heads();
+      RunStart start = TopicSnapshot.runStart(topics(), clientProperties, heads);
       return new Held() {
+        @Override
+        public RunStart runStart() {
+          return start;
+        }
+
         @Override
         public List<Announcement> heads() {
           return heads;

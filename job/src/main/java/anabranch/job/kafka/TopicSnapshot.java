@@ -7,6 +7,7 @@ import anabranch.protocol.Topics;
 import anabranch.protocol.avro.Records;
 import anabranch.protocol.avro.UnreadableRecordException;
 import anabranch.protocol.message.Announcement;
+import anabranch.protocol.message.RunStart;
 import anabranch.protocol.model.Digest;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.udf.message.ConsumedRecord;
@@ -88,6 +89,27 @@ public record TopicSnapshot(
   static List<Announcement> announcements(Topics topics, Properties clientProperties) {
     try (KafkaConsumer<byte[], byte[]> consumer = consumer(clientProperties)) {
       return announcements(consumer, topics);
+    }
+  }
+
+  /** Identifies the run of these announcements; unknown if they or their manifest are missing. */
+  static RunStart runStart(
+      Topics topics, Properties clientProperties, List<Announcement> announcements) {
+    if (announcements.isEmpty()) {
+      return RunStart.UNKNOWN;
+    }
+    try (KafkaConsumer<byte[], byte[]> consumer = consumer(clientProperties)) {
+      List<PartitionInfo> partitions = consumer.partitionsFor(topics.model());
+      ConsumerRecord<byte[], byte[]> record =
+          partitions == null || partitions.isEmpty()
+              ? null
+              : manifestRecord(consumer, topics, announcements);
+      return record == null
+          ? RunStart.UNKNOWN
+          : RunStart.of(
+              record.timestamp(),
+              record.headers().lastHeader(RunStart.RESTORED) != null,
+              announcements.get(0));
     }
   }
 
@@ -217,7 +239,13 @@ public record TopicSnapshot(
    */
   private static ModelManifest manifest(
       KafkaConsumer<byte[], byte[]> consumer, Topics topics, List<Announcement> announcements) {
-    List<ModelManifest> found = new ArrayList<>();
+    ConsumerRecord<byte[], byte[]> record = manifestRecord(consumer, topics, announcements);
+    return record == null ? null : Records.decodeModelManifest(record.value());
+  }
+
+  private static ConsumerRecord<byte[], byte[]> manifestRecord(
+      KafkaConsumer<byte[], byte[]> consumer, Topics topics, List<Announcement> announcements) {
+    List<ConsumerRecord<byte[], byte[]>> found = new ArrayList<>();
     read(
         consumer,
         new TopicPartition(topics.model(), ModelManifest.PARTITION),
@@ -226,7 +254,7 @@ public record TopicSnapshot(
               && record.value() != null
               && (announcements.isEmpty()
                   || digest(record).equals(announcements.get(0).manifest()))) {
-            found.add(Records.decodeModelManifest(record.value()));
+            found.add(record);
           }
           return !found.isEmpty();
         });

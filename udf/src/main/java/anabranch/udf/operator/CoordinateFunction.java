@@ -27,6 +27,7 @@ import anabranch.udf.state.Places.Entries;
 import anabranch.udf.version.ModelMissingException;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
+import java.time.Instant;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -73,6 +74,7 @@ public final class CoordinateFunction extends KeyedProcessFunction<Integer, Reco
   private final FederationPolicy policy;
   private final FederationLease lease;
   private final long undone;
+  private final long losable;
 
   private transient FederationLease.Held held;
 
@@ -86,6 +88,10 @@ public final class CoordinateFunction extends KeyedProcessFunction<Integer, Reco
   private transient Entries<Integer, Bytes> clients;
   private transient Roster roster;
   private transient boolean begun;
+
+  /** Whether the restored state takes over topics that were created anew. */
+  private transient boolean takesOverTopics;
+
   private transient CoordinatorState restored;
   private transient Coordinator coordinator;
   private transient ContextOutput output;
@@ -101,6 +107,22 @@ public final class CoordinateFunction extends KeyedProcessFunction<Integer, Reco
    */
   public CoordinateFunction(
       ModelManifest manifest, FederationPolicy policy, FederationLease lease, long undone) {
+    this(manifest, policy, lease, undone, -1);
+  }
+
+  /**
+   * The same with permission to lose rounds.
+   *
+   * @param losable sequence number up to which a start without state may lose the rounds of
+   *     announcements that cannot be rebuilt; -1 if it may lose none
+   */
+  public CoordinateFunction(
+      ModelManifest manifest,
+      FederationPolicy policy,
+      FederationLease lease,
+      long undone,
+      long losable) {
+    this.losable = losable;
     this.manifest = manifest;
     this.policy = policy;
     this.lease = lease;
@@ -127,12 +149,40 @@ public final class CoordinateFunction extends KeyedProcessFunction<Integer, Reco
     }
     if (restored != null && !restored.fits(manifest)) {
       throw new SuppressRestartsException(
-          new IllegalStateException(
+          new ForeignStateException(
               "the savepoint is of another model than the one on the topics of '%s': start without it"
                   .formatted(policy.federation())));
     }
     take();
+    requireSameRun();
     requireNewest(heads);
+  }
+
+  /**
+   * Refuses the state of another federation with the same name. The exception is recovery from the
+   * loss of all topics: a rewind onto topics of the same model on which no job has run.
+   */
+  private void requireSameRun() {
+    if (restored == null || restored.belongsTo(held.runStart(), heads)) {
+      return;
+    }
+    boolean unused =
+        heads.get(0).sequence() == 0 && heads.get(0).manifest().equals(restored.manifest());
+    takesOverTopics = unused && undone == 0;
+    if (!takesOverTopics) {
+      throw new SuppressRestartsException(
+          new ForeignStateException(
+              ("the state (model version %d) belongs to another federation named '%s': the model on the"
+                      + " topics was initialized separately, at %s. Start without the savepoint%s")
+                  .formatted(
+                      restored.modelVersion(),
+                      policy.federation(),
+                      Instant.ofEpochMilli(held.runStart().at()),
+                      unused
+                          ? ", or with --rewind if the topics were lost and the earlier federation is to"
+                              + " continue on these"
+                          : "")));
+    }
   }
 
   private void take() throws FederationTakenException {
@@ -229,6 +279,11 @@ public final class CoordinateFunction extends KeyedProcessFunction<Integer, Reco
     } catch (IllegalArgumentException | IllegalStateException e) {
       throw new SuppressRestartsException(e);
     }
+    state.enterRun(held.runStart());
+    // The permission covers what was on the topics when it was given, and no later loss.
+    if (!heads.isEmpty() && heads.get(0).sequence() <= losable) {
+      coordinator.allowLostRounds();
+    }
     MetricGroup metrics = getRuntimeContext().getMetricGroup().addGroup("fl");
     CoordinatorGauges.of(coordinator)
         .forEach((name, value) -> metrics.gauge(name, (Gauge<Number>) value::get));
@@ -312,7 +367,7 @@ public final class CoordinateFunction extends KeyedProcessFunction<Integer, Reco
     restored.readClients(clients);
     boolean behind = isBehind(heads);
     // There is nothing to rewind to, so what was announced is to be had again.
-    boolean publishesAgain = !behind && restored.sequence() <= undone;
+    boolean publishesAgain = takesOverTopics || !behind && restored.sequence() <= undone;
     restored = null;
     if (behind) {
       try {

@@ -2,6 +2,7 @@
 package anabranch.udf.operator;
 
 import anabranch.protocol.message.Announcement;
+import anabranch.protocol.message.RunStart;
 import anabranch.udf.message.ConsumedRecord;
 import java.io.Serializable;
 import java.util.List;
@@ -30,6 +31,11 @@ public interface FederationLease extends Serializable {
 
     /** The newest announcements, newest first, as they stand since it was taken. */
     List<Announcement> heads();
+
+    /** Identifies the run that {@link #heads} belong to. */
+    default RunStart runStart() {
+      return RunStart.UNKNOWN;
+    }
 
     /**
      * Reads the roster topic to where it ends now.

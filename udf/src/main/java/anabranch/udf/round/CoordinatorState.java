@@ -9,6 +9,7 @@ import anabranch.protocol.message.InnovationTerms;
 import anabranch.protocol.message.Ledger;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.RoundReceipts;
+import anabranch.protocol.message.RunStart;
 import anabranch.protocol.model.Digest;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.udf.message.Fields;
@@ -129,6 +130,7 @@ public final class CoordinatorState {
   final RollbackCount rollbacks = sections.add(new RollbackCount());
 
   final RoundGrids grids = sections.add(new RoundGrids());
+  private final RunIdentity run = sections.add(new RunIdentity());
 
   final RunControl control = new RunControl(rollbacks);
 
@@ -233,6 +235,21 @@ public final class CoordinatorState {
   /** Whether this is the state of a model of as many segments. */
   public boolean fits(ModelManifest manifest) {
     return orders.segments() == manifest.segments().size();
+  }
+
+  /**
+   * Whether the topics hold the run that this state belongs to, and not a new federation with the
+   * same name.
+   *
+   * @param heads the newest announcements, newest first; none if their topic was re-created
+   */
+  public boolean belongsTo(RunStart start, List<Announcement> heads) {
+    return heads.isEmpty() || run.continuesWith(start, blocks, heads);
+  }
+
+  /** Records that this state belongs to the run with this start. */
+  public void enterRun(RunStart start) {
+    run.enter(start);
   }
 
   /** Whether an announcement is newer than this state, or of a job that began after it. */
@@ -411,6 +428,10 @@ public final class CoordinatorState {
       state.newestReceipts = Layout.of(RoundReceipts.class).read(in);
     }
     state.orders = OrderBook.read(in);
+    if (!state.fits(manifest)) {
+      // The rest cannot be read with another model's manifest, and callers refuse such state.
+      return state;
+    }
     state.closed = ClosedPlans.read(in);
     state.earlier = EarlierRounds.read(manifest, in);
     state.ledger = LedgerBook.read(in);
