@@ -2,11 +2,11 @@
 package anabranch.cli;
 
 import anabranch.client.topic.AnnouncementReader;
+import anabranch.job.Main;
 import anabranch.job.config.FederationConfig;
 import anabranch.kafka.broker.LocalBrokerSettings;
 import anabranch.local.JobStart;
 import anabranch.local.LocalFederation;
-import anabranch.local.LocalFlink;
 import anabranch.local.LocalFlinkSettings;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.Plan;
@@ -48,6 +48,9 @@ final class ServeCommand implements Callable<Integer> {
       description = "of topics and checkpoints (default: runs/ and the federation's name)")
   private Path state;
 
+  @Option(names = "--allow-lost-rounds", description = Main.ALLOW_LOST_ROUNDS)
+  private boolean allowLostRounds;
+
   @Override
   public Integer call() throws Exception {
     FederationConfig config = options.load();
@@ -83,8 +86,7 @@ final class ServeCommand implements Callable<Integer> {
     return stop.exitCode();
   }
 
-  private static void follow(LocalFederation federation, Path flink, PrintWriter out)
-      throws Exception {
+  private void follow(LocalFederation federation, Path flink, PrintWriter out) throws Exception {
     try (AnnouncementReader plans =
         new AnnouncementReader(federation.connection(), federation.config().topics())) {
       List<Announcement> news = plans.poll(Duration.ZERO);
@@ -95,11 +97,13 @@ final class ServeCommand implements Callable<Integer> {
       while (news.isEmpty()) {
         news = next(plans);
       }
-      federation.submit(JobStart.PLAIN.from(LocalFlink.newestCheckpoint(flink).orElse(null)));
+      JobStart start = allowLostRounds ? JobStart.PLAIN.allowingLostRounds() : JobStart.PLAIN;
+      ServeCheckpoints job = new ServeCheckpoints(federation, flink, start, out);
+      job.submit();
       out.printf("web UI   %s%nclients  come by './anabranch invite NAME'%n", federation.webUi());
       while (true) {
         news.forEach(each -> out.println(line(each)));
-        federation.requireHealth();
+        job.requireHealth();
         news = next(plans);
       }
     }
