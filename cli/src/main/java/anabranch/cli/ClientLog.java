@@ -11,6 +11,7 @@ import anabranch.protocol.signature.ClientKey;
 import java.io.PrintWriter;
 import java.math.BigDecimal;
 import java.math.MathContext;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Locale;
 import java.util.Map;
@@ -77,6 +78,26 @@ final class ClientLog implements ParticipantListener {
         "the job takes nothing from here: the key is not enrolled as %s, or was revoked. Tries again"
             + " from time to time; the operator runs ./anabranch clients enrol %1$s --key %s",
         clientId, key);
+  }
+
+  @Override
+  public void startedAfresh(Optional<Path> earlierState) {
+    say(
+        "this is a new federation with an old name, so %s starts afresh%s",
+        clientId,
+        earlierState
+            .map(
+                path ->
+                    ". The earlier state was moved to %s; any privacy budget spent there stays spent"
+                        .formatted(path))
+            .orElse(""));
+  }
+
+  @Override
+  public void rolledBack(Plan plan) {
+    say(
+        "round %d: the model was rolled back; residuals and method state are dropped",
+        plan.round());
   }
 
   @Override

@@ -330,6 +330,9 @@ public final class ClientRound {
     needed.addAll(plan.assignment().holdBlocks());
     Map<Integer, float[]> received = model.bringUpToDate(open, needed);
     listener.drawn(plan);
+    if (state.followRollbacks(open)) {
+      listener.rolledBack(plan);
+    }
     try {
       TrainingTask task =
           new TrainingTask(

@@ -131,7 +131,9 @@ public final class Participant implements AutoCloseable {
     try {
       Duration rest = takePart();
       while (!closing.get()) {
-        listener.resting(rest);
+        if (!rest.isZero()) {
+          listener.resting(rest);
+        }
         TimeUnit.MILLISECONDS.sleep(rest.toMillis());
         rest = takePart();
       }
@@ -173,7 +175,11 @@ public final class Participant implements AutoCloseable {
       if (state.isResumed()) {
         round.resumed(checkIn(ClientCheckIn.Status.READY));
       }
-      Duration rest = follow(plans, round, uplink, membership);
+      RunFollower run = new RunFollower(settings, state, down, listener);
+      Duration rest = follow(plans, run, round, uplink, membership);
+      if (run.isOutdated()) {
+        return rest;
+      }
       // An interrupt that is still pending would cut the good-bye short.
       Thread.interrupted();
       uplink.sendLast(checkIn(ClientCheckIn.Status.LEAVING));
@@ -184,12 +190,19 @@ public final class Participant implements AutoCloseable {
 
   /** Returns when the participant is closed, or may rest for the returned time. */
   private Duration follow(
-      AnnouncementReader plans, ClientRound round, Uplink uplink, Membership membership) {
+      AnnouncementReader plans,
+      RunFollower run,
+      ClientRound round,
+      Uplink uplink,
+      Membership membership) {
     RetryBackoff backoff = new RetryBackoff(settings.clientId(), listener);
     Traffic told = Traffic.NONE;
     while (!closing.get()) {
       try {
-        List<Announcement> news = plans.poll(round.isWaiting() ? POLL : Duration.ZERO);
+        List<Announcement> news = run.poll(plans, round.isWaiting() ? POLL : Duration.ZERO);
+        if (run.isOutdated()) {
+          break;
+        }
         for (Announcement announcement : news) {
           round.take(announcement);
           membership.take(announcement);

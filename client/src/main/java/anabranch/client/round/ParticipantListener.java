@@ -7,6 +7,7 @@ import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.Outcome;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.signature.ClientKey;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Map;
 import java.util.Optional;
@@ -27,6 +28,16 @@ public interface ParticipantListener {
    * not enrolled it yet, or has revoked it. It is tried again.
    */
   default void notEnrolled(ClientKey key) {}
+
+  /**
+   * The federation is a new one with the name of an earlier one, so the client's state was emptied.
+   *
+   * @param earlierState the directory to which the old state was moved; empty if it was in memory
+   */
+  default void startedAfresh(Optional<Path> earlierState) {}
+
+  /** The model was rolled back before this plan, so residuals and method state were dropped. */
+  default void rolledBack(Plan plan) {}
 
   /** This client is in a plan's cohort and begins to work on it. */
   default void drawn(Plan plan) {}

@@ -12,6 +12,8 @@ import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.BlockVersion;
 import anabranch.protocol.message.ClientUpdate;
 import anabranch.protocol.message.Plan;
+import anabranch.protocol.message.PlanExtras;
+import anabranch.protocol.message.RunStart;
 import anabranch.protocol.model.Digest;
 import anabranch.protocol.model.ModelManifest;
 import java.nio.file.Path;
@@ -51,7 +53,8 @@ public final class ClientState implements AutoCloseable {
   /** What is on disk, or would be. */
   private StoredState stored;
 
-  private final boolean resumed;
+  private StoredRun run;
+  private boolean resumed;
   private PendingUpdate pending;
 
   private ClientState(
@@ -59,6 +62,7 @@ public final class ClientState implements AutoCloseable {
     this.directory = directory;
     this.vectorStore = directory == null ? new VectorStore.InMemory() : directory;
     this.stored = stored;
+    this.run = directory == null ? StoredRun.NONE : directory.readRun();
     this.resumed = resumed;
     this.pending = pending;
   }
@@ -78,6 +82,7 @@ public final class ClientState implements AutoCloseable {
   public static ClientState open(Path directory, String federation, String clientId) {
     StateDirectory files = StateDirectory.open(directory);
     try {
+      RunArchive.complete(directory);
       Optional<StoredState> found = files.read();
       if (found.isEmpty()) {
         StoredState begun = begun(federation, clientId);
@@ -129,6 +134,63 @@ public final class ClientState implements AutoCloseable {
   /** The number that all check-ins and updates of this client quote, not 0. */
   public long session() {
     return stored.session();
+  }
+
+  /** Whether this state belongs to the federation with this start and newest announcement. */
+  public boolean belongsTo(RunStart start, Announcement newest) {
+    return run.continuesWith(start, newest, stored);
+  }
+
+  /** Records that this state belongs to the federation with this start and newest announcement. */
+  public void enterRun(RunStart start, Announcement newest) {
+    keep(new StoredRun(start.at(), newest.manifest().toHex(), newest.sequence(), run.rollbacks()));
+  }
+
+  /**
+   * Empties the state for a new federation. The session stays, because the client may have checked
+   * in with it already.
+   *
+   * @return the directory to which the old state was moved; empty if the state is in memory
+   */
+  public Optional<Path> startAfresh() {
+    Optional<Path> moved = Optional.ofNullable(directory).map(dir -> RunArchive.move(dir.path()));
+    run = StoredRun.NONE;
+    pending = null;
+    resumed = false;
+    store(null, null, StoredVectors.NONE);
+    return moved;
+  }
+
+  /**
+   * Drops all that methods keep if the model was rolled back since this client last answered a
+   * plan. It holds parts of the undone updates, which the next update would apply again. Call this
+   * before training, when no update is pending.
+   *
+   * @param announcement with the plan that is to be answered
+   * @return whether anything was dropped
+   */
+  public boolean followRollbacks(Announcement announcement) {
+    if (pending != null) {
+      throw new IllegalStateException(
+          "the update for plan %d is pending".formatted(pending.planId()));
+    }
+    long count = PlanExtras.rollbacks(announcement.plan());
+    boolean drops = count != run.rollbacks() && !stored.vectors().all().isEmpty();
+    if (drops) {
+      // Before the count is stored, so that a crash in between cannot keep the vectors.
+      store(stored.answered(), null, StoredVectors.NONE);
+    }
+    long sequence =
+        run.manifest().isEmpty() ? 0 : Math.max(run.sequence(), announcement.sequence());
+    keep(new StoredRun(run.started(), run.manifest(), sequence, count));
+    return drops;
+  }
+
+  private void keep(StoredRun next) {
+    if (directory != null && !next.equals(run)) {
+      directory.write(next);
+    }
+    run = next;
   }
 
   /** Whether the session is from before this process. */

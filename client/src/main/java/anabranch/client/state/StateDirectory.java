@@ -2,6 +2,7 @@
 package anabranch.client.state;
 
 import anabranch.client.train.TrainingProgress;
+import com.fasterxml.jackson.databind.DeserializationFeature;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import com.fasterxml.jackson.databind.SerializationFeature;
@@ -38,6 +39,7 @@ import java.util.zip.CheckedOutputStream;
 final class StateDirectory implements VectorStore, AutoCloseable {
 
   private static final String STATE = "state.json";
+  private static final String RUN = "run.json";
   private static final String RECORDS = "update-*.records";
   private static final String VECTORS = "*.f32";
   private static final String PROGRESS = "training.progress";
@@ -144,7 +146,30 @@ final class StateDirectory implements VectorStore, AutoCloseable {
 
   /** Replaces the state. */
   void write(StoredState state) {
-    Path next = directory.resolve(STATE + ".next");
+    replace(STATE, state);
+  }
+
+  /** Reads which run the state belongs to. */
+  StoredRun readRun() {
+    Path file = directory.resolve(RUN);
+    if (!Files.exists(file)) {
+      return StoredRun.NONE;
+    }
+    try {
+      return JSON.readerFor(StoredRun.class)
+          .without(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES)
+          .readValue(file.toFile());
+    } catch (IOException e) {
+      throw damaged(file, e.getMessage().lines().findFirst().orElse(""));
+    }
+  }
+
+  void write(StoredRun run) {
+    replace(RUN, run);
+  }
+
+  private void replace(String name, Object state) {
+    Path next = directory.resolve(name + ".next");
     try {
       try (FileChannel channel =
           FileChannel.open(
@@ -160,7 +185,7 @@ final class StateDirectory implements VectorStore, AutoCloseable {
       }
       Files.move(
           next,
-          directory.resolve(STATE),
+          directory.resolve(name),
           StandardCopyOption.ATOMIC_MOVE,
           StandardCopyOption.REPLACE_EXISTING);
       syncDirectory();

@@ -10,6 +10,8 @@
  *   lock                held as long as the client runs
  *   state.json          who the client is, its session, what it is sending, and which vectors hold;
  *                       replaced atomically
+ *   run.json            the run that the state belongs to, and the rollbacks it has followed
+ *   moving-to           only while the state of an earlier run is moved away: where it goes
  *   update-*.records    the records of that update, one behind the other, as they are sent, and
  *                       behind them which are acknowledged
  *   training.progress   how far the training of a plan has come, as its trainer wrote it

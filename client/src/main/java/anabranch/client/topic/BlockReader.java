@@ -64,6 +64,11 @@ final class BlockReader {
    * @throws ModelIncompleteException if no such manifest is on the topic
    */
   ModelManifest readManifest(Digest expected) {
+    return Records.decodeModelManifest(manifestRecord(expected).value());
+  }
+
+  /** The same as a Kafka record. */
+  ConsumerRecord<byte[], byte[]> manifestRecord(Digest expected) {
     Set<TopicPartition> partition = Set.of(new TopicPartition(topic, ModelManifest.PARTITION));
     assign(partition);
     consumer.seekToBeginning(partition);
@@ -73,7 +78,7 @@ final class BlockReader {
         if (record.value() != null
             && Arrays.equals(record.key(), ModelManifest.KEY.getBytes(StandardCharsets.UTF_8))
             && Digest.ofContent(record.value(), 0, record.value().length).equals(expected)) {
-          return Records.decodeModelManifest(record.value());
+          return record;
         }
       }
     }

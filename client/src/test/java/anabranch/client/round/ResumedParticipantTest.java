@@ -67,7 +67,8 @@ class ResumedParticipantTest {
         federation.announce(null, receipts(plan));
         sent.awaitEvent("receipt 1 FOLDED");
       }
-      assertThat(directory.toFile().list()).containsExactlyInAnyOrder("lock", "state.json");
+      assertThat(directory.toFile().list())
+          .containsExactlyInAnyOrder("lock", "run.json", "state.json");
     }
   }
 
