@@ -96,11 +96,14 @@ class Client:
         """
         self.receipts_left = rounds
         backoff, left = Backoff(), AFTER_THE_END
+        news: list[Fields] = []  # announcements that have been read but not taken yet
         with self.topics.announcements(RING if self.state.pending else 1) as plans:
             while True:
                 try:
-                    for announcement in plans.poll(0 if self._open else 0.5):
-                        self.take(announcement)
+                    news = news or plans.poll(0 if self._open else 0.5)
+                    self._follow_run(news)
+                    while news:
+                        self.take(news.pop(0))
                     self._take_receipts()
                     if self.newest and self._is_over():
                         left -= 1
@@ -118,6 +121,24 @@ class Client:
                 except Away as away:
                     if backoff.failed():
                         self.listener.say(f"{away}; trying again until it works")
+
+    def _follow_run(self, news: list[Fields]) -> None:
+        """Makes sure that the state belongs to the run that these announcements are from."""
+        if news and self.newest is None:
+            moved = self.state.enter_run(self.topics.run_start(news[-1]), news[-1])
+            if moved:
+                self._older, self._blocks = None, {}
+                self.listener.say(
+                    f"'{self.topics.federation}' is a new federation, so {self.me} starts afresh. The state "
+                    f"of the earlier one was moved to {moved}; any privacy budget spent there stays spent")
+        elif news and self.newest and news[0]["sequence"] < self.newest["sequence"]:
+            with self.topics.announcements() as plans:  # a reader may also have been reset to old records
+                newest = (plans.poll(0) or news)[-1]
+            if not self.state.run.is_continued_by(self.topics.run_start(newest), newest):
+                self.newest = None  # so that nothing of the earlier run is fetched on the way out
+                raise AnabranchError(
+                    f"'{self.topics.federation}' was replaced by a new federation with the same name: call "
+                    "join again with a newly built model")
 
     def _is_over(self) -> bool:
         assert self.newest
@@ -313,6 +334,9 @@ class Client:
             if not plan["assignment"]["trainBlocks"]:
                 self._report(announcement, self.trainer.evaluate(plan, received))
                 return
+            if self.state.follow_rollbacks(announcement):
+                self.listener.say("the model was rolled back: residuals of earlier rounds are dropped, "
+                                  "local tensors are kept")
             encoder = UpdateEncoder(self.me, plan, manifest)
             trained = self.trainer.train({**announcement, "plan": plan}, manifest, received, encoder)
             self._prepare(announcement, plan, encoder, trained)

@@ -38,6 +38,8 @@ class Record(NamedTuple):
     offset: int
     key: bytes | None
     value: bytes | None
+    timestamp: int = 0
+    headers: tuple[str, ...] = ()  # their names
 
 
 class Cluster:
@@ -200,7 +202,8 @@ class Reader:
             assert partition is not None
             self._read.discard(partition)
             records.append(Record(self.topic, partition, int(message.offset() or 0),
-                                  message.key(), message.value()))
+                                  message.key(), message.value(), message.timestamp()[1],
+                                  tuple(dict(message.headers() or ()))))
         elif error.code() == KafkaError._PARTITION_EOF:
             self._read.add(int(partition or 0))
         elif error.code() != KafkaError.GROUP_AUTHORIZATION_FAILED:  # of a group that nobody joins

@@ -13,10 +13,13 @@ from typing import Any, Iterable, Mapping
 
 import numpy as np
 
+from anabranch import features
+from anabranch.archive import archive, complete_archiving
 from anabranch.errors import AnabranchError
 from anabranch.innovation import Expected
 from anabranch.model import Array
 from anabranch.records import Fields
+from anabranch.runs import Run, RunStart, has_had_no_round
 from anabranch.topics import Vector
 
 FORMAT = 1
@@ -70,8 +73,9 @@ class State:
             self._lock.close()
             raise AnabranchError(f"{client} takes part already: another process uses its state in {folder}")
         self._file = folder / "state.json"
-        self.resumed = self._file.exists()  # whether the session is from before this process
         try:
+            complete_archiving(folder)
+            self.resumed = self._file.exists()  # whether the session is from before this process
             self._take_up({"format": FORMAT, "federation": federation, "client": client})
         except AnabranchError:
             self._lock.close()
@@ -84,6 +88,7 @@ class State:
                 f"{self.folder} holds the state of '{stored['client']}' of '{stored['federation']}': choose "
                 "another folder with state=")
         self._who = who
+        self.run = self._read_run()
         self.session: int = stored.get("session") or secrets.randbelow(2**63 - 1) + 1
         self.samples: int = stored.get("samples", 0)  # as checked in last
         self.rounds: int = stored.get("rounds", 0)  # that this client was part of
@@ -104,6 +109,68 @@ class State:
         except (ValueError, KeyError, TypeError):
             raise self._damaged(self._file) from None
         raise AnabranchError(f"{self._file} was written by another release of anabranch: use that one")
+
+    def _read_run(self) -> Run:
+        file = self.folder / "run.json"
+        if not file.exists():
+            return Run()
+        try:
+            stored = json.loads(file.read_text(encoding="utf-8"))
+            return Run(int(stored["started"]), str(stored["manifest"]), int(stored["sequence"]),
+                       int(stored["rollbacks"]))
+        except (ValueError, KeyError, TypeError):
+            raise self._damaged(file) from None
+
+    def _keep_run(self, run: Run) -> None:
+        if run != self.run:
+            self._write("run.json", [json.dumps(run._asdict(), indent=1).encode()])
+            self.run = run
+
+    def enter_run(self, start: RunStart, newest: Fields) -> pathlib.Path | None:
+        """Assigns the state to the run on the topics. Call this before the state is used.
+
+        If the state belongs to another run, it starts empty except for the session and the sample count.
+        Returns the folder to which the old state was moved in that case.
+        """
+        moved = None
+        if not self._belongs_to(start, newest):
+            moved = archive(self.folder)
+            session, samples, self.resumed = self.session, self.samples, False
+            self._take_up(self._who)
+            self.session, self.samples = session, samples
+            self.save()
+        self._keep_run(Run(start.at, newest["manifest"].hex(), newest["sequence"], self.run.rollbacks))
+        return moved
+
+    def _belongs_to(self, start: RunStart, newest: Fields) -> bool:
+        if self.run.started:
+            return self.run.is_continued_by(start, newest)
+        # State from before run.json is kept unless it cannot be from this run.
+        if self._manifest not in ("", newest["manifest"].hex()):
+            return False
+        if max(self.rounds, self.pending.sequence if self.pending else 0) > newest["sequence"]:
+            return False
+        if self._answered is not None and has_had_no_round(newest):
+            return False
+        published = [int(file.name.split("-")[-1]) for file in self.folder.glob("block-*-*-*")
+                     if file.suffix != ".unfinished"]
+        return start.restored or max(published, default=start.at) >= start.at
+
+    def follow_rollbacks(self, announcement: Fields) -> bool:
+        """Drops residuals and innovations if the model was rolled back since this client last trained.
+
+        They hold parts of the undone updates, which the next update would apply again. Call this before
+        training, when no update is pending. Returns whether there was a rollback.
+        """
+        assert not self.pending
+        count = features.rollbacks(announcement["plan"])
+        rolled_back = count != self.run.rollbacks and self._answered is not None
+        if rolled_back:
+            self._residual = {}
+            self.save()  # before the count, so that a crash in between cannot keep them
+        self._keep_run(self.run._replace(sequence=max(self.run.sequence, announcement["sequence"]),
+                                         rollbacks=count))
+        return rolled_back
 
     def _damaged(self, file: pathlib.Path) -> AnabranchError:
         return AnabranchError(f"{file} is damaged: delete the folder {self.folder}, and the client begins "

@@ -15,6 +15,7 @@ from anabranch.errors import Away
 from anabranch.invitation import Invitation
 from anabranch.privacy.model_key import ModelKey
 from anabranch.records import Fields, Records
+from anabranch.runs import RunStart
 
 Vector = npt.NDArray[np.float32]
 
@@ -29,6 +30,7 @@ class Topics:
         self.federation, self.model_key = invitation.federation, model_key
         self.cluster = Cluster(invitation)
         self.records = Records()
+        self._manifests: dict[bytes, bytes] = {}  # the values that have been read, by their SHA-256
 
     def name(self, topic: str) -> str:
         """A topic's whole name."""
@@ -53,12 +55,22 @@ class Topics:
 
     def manifest(self, digest: bytes) -> Fields:
         """The manifest whose record has this SHA-256."""
+        if digest not in self._manifests:
+            self._manifest_record(digest)
+        return self.records.decode(self._manifests[digest])
+
+    def run_start(self, announcement: Fields) -> RunStart:
+        """Reads what identifies the run of the federation that is on the topics now."""
+        return RunStart.of(self._manifest_record(announcement["manifest"]), announcement)
+
+    def _manifest_record(self, digest: bytes) -> Record:
         with self.cluster.reader(self.name("model")) as reader:
             reader.begin(partitions=[0])
             for record in reader.there():
                 if record.key == b"manifest" and record.value:
                     if hashlib.sha256(record.value).digest() == digest:
-                        return self.records.decode(record.value)
+                        self._manifests[digest] = record.value
+                        return record
         raise Away("the announced manifest is not on the model topic")
 
     def blocks(self, named: Iterable[Fields], manifest: Fields, held: Mapping[int, Fields]
