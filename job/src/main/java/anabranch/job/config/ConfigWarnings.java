@@ -63,7 +63,7 @@ public final class ConfigWarnings {
       warnings.add(
           String.format(
               Locale.ROOT,
-              "protection.bits: clients cut a change off at ±%s (model.max-exponent.parameters), and round it"
+              "protection.bits: a parameter's change must be within ±%s (model.max-exponent.parameters), and is rounded"
                   + " to steps of about %.1e",
               bound,
               bound / numbers));
