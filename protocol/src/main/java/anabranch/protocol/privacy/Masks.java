@@ -40,6 +40,9 @@ public final class Masks {
   private final int bits;
   private final long prime;
 
+  /** Which word of a wide number these masks are for, from 1; 0 for a single word. */
+  private final int word;
+
   /**
    * @throws IllegalArgumentException unless there are 8 to 31 bits
    */
@@ -49,6 +52,20 @@ public final class Masks {
     }
     this.bits = bits;
     this.prime = PRIMES[bits];
+    this.word = 0;
+  }
+
+  private Masks(long prime, int word) {
+    this.bits = Integer.SIZE - 1;
+    this.prime = prime;
+    this.word = word;
+  }
+
+  /** Independent masks for the words of a wide number, modulo the largest primes below 2^31. */
+  static List<Masks> ofWords(int count) {
+    int[] primes =
+        IntStream.iterate(PRIMES[Integer.SIZE - 1], Masks::primeBelow).limit(count).toArray();
+    return IntStream.range(0, count).mapToObj(i -> new Masks(primes[i], i + 1)).toList();
   }
 
   private static int primeBelow(long bound) {
@@ -110,7 +127,11 @@ public final class Masks {
   public void mask(long[] numbers, List<byte[]> seeds, long planId, int segment) {
     int low = (1 << bits) - 1;
     for (byte[] seed : seeds) {
-      KeyStream stream = new KeyStream(KeyStream.derive(seed, "mask", planId, segment));
+      KeyStream stream =
+          new KeyStream(
+              word == 0
+                  ? KeyStream.derive(seed, "mask", planId, segment)
+                  : KeyStream.derive(seed, "mask", planId, segment, word));
       int i = 0;
       while (i < numbers.length) {
         int draw = stream.nextInt() & low;
