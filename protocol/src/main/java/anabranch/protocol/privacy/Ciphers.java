@@ -29,7 +29,7 @@ public enum Ciphers {
    * @throws IllegalArgumentException if no cipher has its name
    */
   public static AdditiveCipher of(Encryption encryption) {
-    return named(encryption.cipher()).adding.apply(encryption.publicKey());
+    return named(encryption.cipher()).adding.apply(encryption.bareKey());
   }
 
   /** Bytes of the values of a segment, given by its index, on the model topic. */
@@ -37,7 +37,9 @@ public enum Ciphers {
     int length = manifest.segments().get(segment).length();
     return manifest.encryption() == null
         ? Float.BYTES * length
-        : of(manifest.encryption()).sumBytes(length);
+        : EncryptedBuffers.of(manifest, manifest.segments().get(segment))
+            .map(EncryptedBuffers::storedBytes)
+            .orElseGet(() -> of(manifest.encryption()).sumBytes(length));
   }
 
   static Ciphers named(String label) {

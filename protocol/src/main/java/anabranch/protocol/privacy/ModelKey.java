@@ -4,6 +4,7 @@ package anabranch.protocol.privacy;
 import anabranch.protocol.Bytes;
 import anabranch.protocol.model.Encryption;
 import anabranch.protocol.model.ModelManifest;
+import anabranch.protocol.model.Role;
 import anabranch.protocol.model.Segment;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
@@ -12,6 +13,8 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HexFormat;
 import java.util.List;
+import java.util.Objects;
+import java.util.Optional;
 
 /** The key of an encrypted federation. All clients have it, and the job never does. */
 public final class ModelKey {
@@ -93,18 +96,48 @@ public final class ModelKey {
   }
 
   /**
-   * The manifest of a model under this key; with {@link #NONE} the same.
+   * The manifest of a model under this key; with {@link #NONE} the same. Buffers get the wide
+   * encoding with its default range.
    *
    * @param maxExponent as {@link Encryption#maxExponent}
    */
   public ModelManifest manifest(ModelManifest plain, int maxExponent) {
-    if (this == NONE) {
-      return plain;
+    return manifest(plain, maxExponent, null);
+  }
+
+  /**
+   * The same with a range for buffers.
+   *
+   * @param bufferMaxExponent null for {@link EncryptedBuffers#DEFAULT_MAX_EXPONENT}
+   */
+  public ModelManifest manifest(ModelManifest plain, int maxExponent, Integer bufferMaxExponent) {
+    if (this == NONE || plain.segments().stream().noneMatch(s -> s.role() == Role.BUFFER)) {
+      return singleWordManifest(plain, maxExponent);
     }
-    Encryption encryption = new Encryption(cipher.label(), secret.publicKey(), maxExponent);
-    int longest = Ciphers.of(encryption).longestSegment();
+    return encrypted(
+        plain,
+        new Encryption(cipher.label(), secret.publicKey(), maxExponent)
+            .withWideBuffers(
+                Objects.requireNonNullElse(
+                    bufferMaxExponent, EncryptedBuffers.DEFAULT_MAX_EXPONENT)));
+  }
+
+  /**
+   * The same with buffers in the range of the parameters, which sites of every release can read.
+   */
+  public ModelManifest singleWordManifest(ModelManifest plain, int maxExponent) {
+    return this == NONE
+        ? plain
+        : encrypted(plain, new Encryption(cipher.label(), secret.publicKey(), maxExponent));
+  }
+
+  private static ModelManifest encrypted(ModelManifest plain, Encryption encryption) {
     List<Segment> segments = new ArrayList<>();
     for (Segment segment : plain.segments()) {
+      boolean wide = segment.role() == Role.BUFFER && encryption.bufferMaxExponent().isPresent();
+      int longest =
+          Ciphers.of(encryption).longestSegment()
+              / (wide ? EncryptedBuffers.MAX_NUMBERS_PER_ELEMENT : 1);
       for (int from = 0; from < segment.length(); from += longest) {
         segments.add(
             new Segment(
@@ -135,8 +168,7 @@ public final class ModelKey {
       throw new IllegalStateException(
           "the federation's model is encrypted: ask its dealer for the key, and give it by --model-key");
     }
-    if (this != NONE
-        && (encryption == null || !encryption.publicKey().equals(secret.publicKey()))) {
+    if (this != NONE && (encryption == null || !encryption.bareKey().equals(secret.publicKey()))) {
       throw new IllegalStateException(
           "the federation's model is not encrypted with the key %s: ask its dealer"
               .formatted(fingerprint()));
@@ -159,18 +191,28 @@ public final class ModelKey {
     if (this == NONE) {
       return Bytes.ofFloats(vector, segment.offset(), segment.length());
     }
+    float[] values =
+        Arrays.copyOfRange(vector, segment.offset(), segment.offset() + segment.length());
+    Optional<EncryptedBuffers> wide = EncryptedBuffers.of(manifest, segment);
+    if (wide.isPresent()) {
+      return wide.get().store(secret, values);
+    }
     Encryption encryption = manifest.encryption();
-    long[] numbers = new long[segment.length()];
-    Arrays.setAll(
-        numbers,
-        i ->
-            (long)
-                Math.rint(
-                    Math.scalb((double) vector[segment.offset() + i], -encryption.unitExponent())));
-    if (!areWithinBound(numbers)) {
-      throw new IllegalArgumentException(
-          "block '%s' has values beyond 2^%d: raise model.max-exponent.parameters"
-              .formatted(manifest.blocks().get(segment.block()).name(), encryption.maxExponent()));
+    long[] numbers = new long[values.length];
+    for (int i = 0; i < numbers.length; i++) {
+      double units = Math.rint(Math.scalb((double) values[i], -encryption.unitExponent()));
+      if (!(Math.abs(units) <= 1L << Encryption.VALUE_BITS)) {
+        // Initial weights are the dealer's own, so the message may show the value.
+        throw new IllegalArgumentException(
+            new OutOfRangeException(
+                    OutOfRangeException.tensorAt(manifest, segment, i),
+                    "value",
+                    values[i],
+                    encryption.maxExponent(),
+                    "raise " + OutOfRangeException.PARAMETERS)
+                .withValue());
+      }
+      numbers[i] = (long) units;
     }
     return Ciphers.of(encryption).add(null, secret.encrypt(numbers), numbers.length);
   }
@@ -187,6 +229,19 @@ public final class ModelKey {
       stored.floats().get(vector, segment.offset(), segment.length());
       return;
     }
+    Optional<EncryptedBuffers> wide = EncryptedBuffers.of(manifest, segment);
+    if (wide.isPresent()) {
+      float[] values =
+          wide.get()
+              .load(secret, stored)
+              .orElseThrow(
+                  () ->
+                      new IllegalStateException(
+                          "segment %d does not decrypt to a sum of valid updates: roll back or restore a savepoint"
+                              .formatted(segment.index())));
+      System.arraycopy(values, 0, vector, segment.offset(), values.length);
+      return;
+    }
     long[] numbers = secret.decrypt(stored, segment.length());
     if (!areWithinBound(numbers)) {
       throw new IllegalStateException(
@@ -200,7 +255,7 @@ public final class ModelKey {
     }
   }
 
-  private static boolean areWithinBound(long[] numbers) {
+  static boolean areWithinBound(long[] numbers) {
     return Arrays.stream(numbers)
         .allMatch(number -> Math.abs((double) number) <= 1L << Encryption.VALUE_BITS);
   }
