@@ -32,6 +32,8 @@ final class ImpliedKeys {
     }
   }
 
+  private static final String IMPLIED_BY = "by ";
+
   private final Map<String, ConfigEntry> entries;
 
   private ImpliedKeys(Map<String, ConfigEntry> given) {
@@ -66,6 +68,7 @@ final class ImpliedKeys {
         Protection.Kind.MASKED,
         "protection.bits=28",
         "model.max-exponent.parameters=0",
+        // Only for rounds that cannot use the wide buffer encoding.
         "model.max-exponent.buffers=6",
         "aggregation.clipping=none",
         "training.memory=whole");
@@ -82,6 +85,11 @@ final class ImpliedKeys {
     return all.entries;
   }
 
+  /** Whether a key was set explicitly, and not by default or by another key. */
+  static boolean isSetByOperator(ConfigValues values, ConfigKey<?> key) {
+    return values.isGiven(key) && !values.origin(key.path()).startsWith(IMPLIED_BY);
+  }
+
   private <T> void where(ConfigKey<T> cause, T value, String... keys) {
     if (value.equals(value(cause))) {
       for (String key : keys) {
@@ -90,7 +98,8 @@ final class ImpliedKeys {
             parts[0].equals(EncodingKeys.ENCODING_PRESET.path())
                 && EncodingKeys.AXES.stream().anyMatch(axis -> entries.containsKey(axis.path()));
         if (!settled) {
-          entries.putIfAbsent(parts[0], new ConfigEntry(parts[0], parts[1], "by " + cause.path()));
+          entries.putIfAbsent(
+              parts[0], new ConfigEntry(parts[0], parts[1], IMPLIED_BY + cause.path()));
         }
       }
     }

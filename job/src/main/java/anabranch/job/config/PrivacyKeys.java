@@ -148,6 +148,10 @@ final class PrivacyKeys {
             0),
         values.get(KEY_FILE).orElse(null),
         values.get(OPENING_DEADLINE),
-        values.get(ADAPTIVE));
+        values.get(ADAPTIVE),
+        kind.hides()
+                && ImpliedKeys.isSetByOperator(values, FederationKeys.MODEL_MAX_EXPONENT_BUFFERS)
+            ? Math.toIntExact(values.get(FederationKeys.MODEL_MAX_EXPONENT_BUFFERS))
+            : null);
   }
 }

@@ -55,7 +55,8 @@ public final class OrderBook {
                 terms.downlink(),
                 segment.role() == Role.PARAMETER ? terms.probe() : null,
                 terms.maskBits(),
-                terms.bands())));
+                terms.bands(),
+                buffer ? terms.wideBuffers() : null)));
   }
 
   /**

@@ -4,6 +4,7 @@ package anabranch.udf.message;
 import anabranch.protocol.codec.EncodingSettings;
 import anabranch.protocol.codec.Reference;
 import anabranch.protocol.codec.TransformCode;
+import anabranch.protocol.privacy.MaskedBuffers;
 import anabranch.udf.aggregation.Bands;
 import anabranch.udf.aggregation.optimizer.ServerOptimizer;
 import anabranch.udf.aggregation.rule.AggregationRule;
@@ -21,6 +22,7 @@ import anabranch.udf.aggregation.rule.AggregationRule;
  * @param probe how the movement is measured, or null to leave it
  * @param maskBits of contributions that are masked; else 0
  * @param bands for values of other magnitudes than the grid's; null in rounds of older releases
+ * @param wideBuffers of a masked buffer segment in the wide encoding; else null
  */
 public record RoundTerms(
     AggregationRule rule,
@@ -31,7 +33,8 @@ public record RoundTerms(
     EncodingSettings downlink,
     Probe probe,
     int maskBits,
-    Bands bands) {
+    Bands bands,
+    MaskedBuffers.Terms wideBuffers) {
 
   public RoundTerms(
       AggregationRule rule,
@@ -42,7 +45,21 @@ public record RoundTerms(
       EncodingSettings downlink,
       Probe probe,
       int maskBits) {
-    this(rule, optimizer, reference, transform, unitExponent, downlink, probe, maskBits, null);
+    this(rule, optimizer, reference, transform, unitExponent, downlink, probe, maskBits, null, null);
+  }
+
+  /** Terms without the wide buffer encoding. */
+  public RoundTerms(
+      AggregationRule rule,
+      ServerOptimizer optimizer,
+      Reference reference,
+      TransformCode transform,
+      int unitExponent,
+      EncodingSettings downlink,
+      Probe probe,
+      int maskBits,
+      Bands bands) {
+    this(rule, optimizer, reference, transform, unitExponent, downlink, probe, maskBits, bands, null);
   }
 
   /**

@@ -13,9 +13,14 @@ import java.time.Duration;
  * @param keyFile where every TaskManager has the job's private key; null where nothing is sealed
  * @param openingDeadline time that openers have
  * @param adaptiveClip whether the clip of the job's noise follows the median of the norms
+ * @param bufferMaxExponent the range of wide buffers, if the operator has set one; else null
  */
 public record PrivacyPolicy(
-    Protection protection, String keyFile, Duration openingDeadline, boolean adaptiveClip)
+    Protection protection,
+    String keyFile,
+    Duration openingDeadline,
+    boolean adaptiveClip,
+    Integer bufferMaxExponent)
     implements Serializable {
 
   public static final PrivacyPolicy NONE =
@@ -23,6 +28,12 @@ public record PrivacyPolicy(
 
   /** Their tickets have room in an announcement. */
   private static final int MOST_MASKED = 1000;
+
+  /** A policy that leaves the range of wide buffers to their encoding. */
+  public PrivacyPolicy(
+      Protection protection, String keyFile, Duration openingDeadline, boolean adaptiveClip) {
+    this(protection, keyFile, openingDeadline, adaptiveClip, null);
+  }
 
   public Protection.Kind kind() {
     return protection.kind();

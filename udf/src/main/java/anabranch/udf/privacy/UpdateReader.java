@@ -14,9 +14,12 @@ import anabranch.protocol.message.Envelope;
 import anabranch.protocol.message.Protection;
 import anabranch.protocol.message.Ticket;
 import anabranch.protocol.model.ModelManifest;
+import anabranch.protocol.model.Role;
 import anabranch.protocol.model.Segment;
 import anabranch.protocol.privacy.Ciphers;
+import anabranch.protocol.privacy.EncryptedBuffers;
 import anabranch.protocol.privacy.ExchangeKey;
+import anabranch.protocol.privacy.MaskedBuffers;
 import anabranch.protocol.privacy.OpenerKey;
 import anabranch.protocol.privacy.Positions;
 import anabranch.protocol.privacy.Tickets;
@@ -160,7 +163,7 @@ public final class UpdateReader {
           "segment %d: all send the %d values of %s"
               .formatted(segment.index(), positions.count(), positions.code()));
     }
-    if (hides() && !(part.valueCode() instanceof Hidden && canBeAdded(part))) {
+    if (hides() && !(part.valueCode() instanceof Hidden && canBeAdded(part, segment))) {
       throw new MalformedUpdateException(
           Reason.WRONG_PROTECTION,
           "segment %d does not have %d %s values"
@@ -168,9 +171,16 @@ public final class UpdateReader {
     }
   }
 
-  private boolean canBeAdded(SegmentUpdate part) {
-    return manifest.encryption() == null
-        ? part.values().length() == Hidden.packedBytes(part.count(), protection.bits())
-        : Ciphers.of(manifest.encryption()).isUpdate(part.values(), part.count());
+  private boolean canBeAdded(SegmentUpdate part, Segment segment) {
+    Bytes values = part.values();
+    if (manifest.encryption() != null) {
+      return EncryptedBuffers.of(manifest, segment)
+          .map(wide -> wide.isUpdate(values))
+          .orElseGet(() -> Ciphers.of(manifest.encryption()).isUpdate(values, part.count()));
+    }
+    // The exact length of wide buffers depends on the plan, and is checked when they are added.
+    return values.length() == Hidden.packedBytes(part.count(), protection.bits())
+        || segment.role() == Role.BUFFER
+            && MaskedBuffers.isPossibleLength(segment, values.length());
   }
 }

@@ -6,6 +6,7 @@ import anabranch.protocol.Topic;
 import anabranch.protocol.Topics;
 import anabranch.protocol.codec.Reference;
 import anabranch.protocol.message.ClientCheckIn;
+import anabranch.protocol.message.ClientFeature;
 import anabranch.protocol.message.ClientReceipt;
 import anabranch.protocol.message.MissingRecord;
 import anabranch.protocol.message.Outcome;
@@ -15,6 +16,7 @@ import anabranch.protocol.message.RejectedRecord;
 import anabranch.protocol.message.RoundReceipts;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Role;
+import anabranch.protocol.privacy.MaskedBuffers;
 import anabranch.udf.message.RecordHeader;
 import anabranch.udf.message.RecordId;
 import anabranch.udf.round.CoordinatorState.Phase;
@@ -214,6 +216,10 @@ final class Admission {
           update.round());
     } else if (policy.privacy().kind() == Protection.Kind.MASKED && update.ticket() == null) {
       reject(update, Rejection.WRONG_TICKET, "its envelope has no key of its masks");
+    } else if (MaskedBuffers.Terms.of(round.plan()).isPresent()
+        && !ClientFeature.BUFFER_RANGE.isDeclaredBy(client)) {
+      // The site was restarted with an older release after the plan was made.
+      reject(update, Rejection.WRONG_REFERENCE, "this round needs the wide buffer encoding");
     } else if (update.parts() > manifest.segments().size()) {
       reject(
           update,

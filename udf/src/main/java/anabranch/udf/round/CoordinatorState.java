@@ -166,6 +166,8 @@ public final class CoordinatorState {
   /** The plan that was open at the start without state, whose round is to be reported; or null. */
   Announcement abandoned;
 
+  final UnmaskingSupport unmaskingSupport = sections.add(new UnmaskingSupport());
+
   private CoordinatorState() {}
 
   /**
@@ -180,6 +182,7 @@ public final class CoordinatorState {
     state.orders = new OrderBook(manifest.segments().size());
     state.grids.startFresh();
     state.load = new ModelLoad(manifest, heads);
+    state.unmaskingSupport.assumeWideBuffers();
     state.beginIncarnation(heads, manifest.ring());
     state.modelVersion = heads.get(0).modelVersion();
     state.waitUntil = now;

@@ -109,8 +109,8 @@ final class RoundClosing {
       return "";
     }
     state.unmasking = null;
-    unmasking.end(state.orders, state.ledger);
-    return unmasking.isComplete() ? "" : unmasking.note();
+    unmasking.end(state.orders, state.ledger, manifest);
+    return unmasking.isOpened() ? "" : unmasking.note();
   }
 
   /** Asks the segments of whose part of the comparison nothing was heard. */
@@ -150,12 +150,14 @@ final class RoundClosing {
     Plan plan = round.plan();
     int completed = round.completed();
     boolean byQuota = state.isRoundDue(policy);
+    state.unmaskingSupport.learnFrom(state.unmasking);
     String unopened = endUnmasking();
     RoundOutcome outcome = unopened.isEmpty() ? outcome(round, completed) : RoundOutcome.NOT_OPENED;
     String gap = outcome == RoundOutcome.COMPLETED ? state.epoch.close(round) : "";
     outcome = gap.isEmpty() ? outcome : RoundOutcome.ABANDONED;
     boolean success = outcome == RoundOutcome.COMPLETED;
     Mixing mixing = success ? mix(round).withDamping(policy.aggregation().damping()) : null;
+    String shortStep = success ? ProtectedRanges.shortStep(plan, round.complete()) : "";
     int tooLarge = success ? admission.settle(round.complete()) : 0;
     state.admitted = new TreeMap<>();
     List<Receipt> receipts = new ArrayList<>();
@@ -241,7 +243,7 @@ final class RoundClosing {
         reporter.report(
             round,
             outcome,
-            Notes.join(clipped, unopened, gap, alarms(contributions)),
+            Notes.join(clipped, unopened, gap, shortStep, alarms(contributions)),
             contributions,
             mixing,
             now);

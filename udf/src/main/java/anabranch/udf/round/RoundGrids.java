@@ -60,8 +60,11 @@ final class RoundGrids implements StateSection {
     return new Bands(FixedPointGrid.productBits(contributions), isAdaptive(policy));
   }
 
-  BlockGrid of(Block block, FederationPolicy policy, long maxWeight, int contributions) {
-    int fixed = largest(block, policy.bounds()::gridExponent);
+  BlockGrid of(Block block, FederationPolicy policy, long maxWeight, int contributions, ProtectedRanges ranges) {
+    int fixed =
+        ranges.masksWideBuffers()
+            ? policy.bounds().gridExponent(Role.PARAMETER)
+            : largest(block, policy.bounds()::gridExponent);
     int bits = policy.privacy().protection().bits();
     FixedPointGrid grid =
         bits == 0

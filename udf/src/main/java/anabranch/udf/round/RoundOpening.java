@@ -13,12 +13,14 @@ import anabranch.protocol.message.Span;
 import anabranch.protocol.message.TrainingSettings;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Stage;
+import anabranch.protocol.privacy.MaskedBuffers;
 import anabranch.udf.aggregation.Bands;
 import anabranch.udf.message.RoundTerms;
 import anabranch.udf.privacy.PrivacyPolicy;
 import anabranch.udf.stage.Spans;
 import anabranch.udf.stage.curriculum.Curriculum;
 import anabranch.udf.version.DownlinkPolicy;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Objects;
 import java.util.stream.Stream;
@@ -74,6 +76,7 @@ final class RoundOpening {
         spans.divide(
             cohort.stream().mapToLong(id -> state.registry.get(id).memoryBytes()),
             state.modelVersion);
+    ProtectedRanges ranges = new ProtectedRanges(manifest, policy, state, trained, cohort);
     Plan plan =
         new Plan(
             PlanIds.next(
@@ -93,13 +96,13 @@ final class RoundOpening {
             policy.round().deadline().toMillis(),
             state.noise.begin(
                 state.epoch.begin(
-                    state.grids.declare(training(), policy, contributions),
+                    state.grids.declare(ranges.in(training()), policy, contributions),
                     cohort,
                     policy.settings()),
                 policy.privacy().adaptiveClip()),
             policy.encoding(),
             trained.stream()
-                .map(b -> state.grids.of(manifest.blocks().get(b), policy, greatest, contributions))
+                .map(b -> state.grids.of(manifest.blocks().get(b), policy, greatest, contributions, ranges))
                 .toList(),
             // Who hides an update weighs it, and has to come to the weight that it has here.
             policy.privacy().kind().hides() ? maxWeight : policy.round().maxSamples(),
@@ -124,6 +127,7 @@ final class RoundOpening {
         Notes.join(
             fit.note(),
             clamped,
+            ranges.note(),
             untrainable(divided),
             policy.privacy().protection().clip() > 0 ? "clipped by clients, unchecked" : ""),
         manifest);
@@ -180,7 +184,7 @@ final class RoundOpening {
         Math.min(
             CohortLimits.comparable(manifest, policy.aggregation()),
             Math.min(
-                announceable(fit.eligible()),
+                Math.min(announceable(fit.eligible()), ProtectedRanges.maxUpdates(manifest)),
                 PrivacyPolicy.mostContributors(policy.privacy().protection().bits()))));
   }
 
@@ -205,7 +209,8 @@ final class RoundOpening {
               downlink == null ? null : downlink.encoding().ofBlock(manifest, grid.block()),
               deployed ? policy.schedule().probe(policy.seed()) : null,
               policy.privacy().kind() == Protection.Kind.MASKED ? plan.protection().bits() : 0,
-              bands);
+              bands,
+              MaskedBuffers.Terms.of(plan).orElse(null));
       manifest
           .segmentsOf(grid.block())
           .forEach(
@@ -227,6 +232,7 @@ final class RoundOpening {
    *     of a quorum
    */
   static void requireComparableQuorum(ModelManifest manifest, FederationPolicy policy) {
+    ProtectedRanges.requireRoomForQuorum(manifest, policy);
     int comparable = CohortLimits.comparable(manifest, policy.aggregation());
     if (comparable < policy.round().quorum()) {
       throw new IllegalArgumentException(
@@ -237,25 +243,26 @@ final class RoundOpening {
     }
   }
 
-  /** What the updates of a version will weigh together, where the job cannot divide by it. */
+  /**
+   * What sites divide their weight by before they encrypt: the most that the updates of a version
+   * can weigh. With less, a large site would move the model beyond its own result.
+   */
   private long totalWeight(List<String> cohort, long maxWeight) {
     if (manifest.encryption() == null) {
       return 0;
     }
     Stream<String> awaited =
         state.earlier.all().stream().flatMap(round -> round.awaited().stream());
-    double mean =
-        Stream.concat(cohort.stream(), awaited)
-            .map(state.registry::get)
-            .filter(Objects::nonNull)
-            .mapToLong(client -> Math.min(maxWeight, client.samples()))
-            .average()
-            .orElseThrow();
     long doubled =
         (long) policy.updatesOfVersion()
             << (policy.round().trigger().mostStaleness() == 0 ? state.doublings : 0);
-    return Math.max(
-        1, Math.round(mean * Math.min(doubled, cohort.size() + state.earlier.clients())));
+    return Stream.concat(cohort.stream(), awaited)
+        .map(state.registry::get)
+        .filter(Objects::nonNull)
+        .map(client -> Math.min(maxWeight, client.samples()))
+        .sorted(Comparator.reverseOrder())
+        .limit(doubled)
+        .reduce(0L, (sum, weight) -> sum + Math.min(weight, Long.MAX_VALUE - sum));
   }
 
   /** What clients declare decides, since updates are folded as they come. */

@@ -4,6 +4,9 @@ package anabranch.udf.round;
 import anabranch.protocol.message.Outcome;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.Ticket;
+import anabranch.protocol.model.ModelManifest;
+import anabranch.protocol.model.Role;
+import anabranch.protocol.privacy.MaskedBuffers;
 import anabranch.protocol.privacy.Masks;
 import anabranch.protocol.privacy.Tickets;
 import anabranch.udf.message.OrderBook;
@@ -13,8 +16,11 @@ import java.io.DataOutput;
 import java.io.IOException;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.TreeMap;
+import java.util.function.IntToLongFunction;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 
 /** A masked round whose contributors are settled, and what its openers have answered. */
 final class Unmasking {
@@ -72,35 +78,83 @@ final class Unmasking {
     return true;
   }
 
-  private List<Integer> answered() {
+  private boolean hasWideBuffers() {
+    return MaskedBuffers.Terms.of(round.plan()).isPresent();
+  }
+
+  /** The servers with a complete answer that does, or does not, declare the wide encoding. */
+  private List<Integer> answered(boolean upgraded) {
     return answers.keySet().stream()
         .filter(opener -> answers.get(opener).covers(round.answers()))
+        .filter(
+            opener ->
+                answers.get(opener).metrics().containsKey(MaskedBuffers.SUPPORT_METRIC) == upgraded)
         .toList();
   }
 
-  boolean isComplete() {
-    return answered().size() >= round.plan().protection().openers().threshold();
+  private List<Integer> answered() {
+    return hasWideBuffers()
+        ? answered(true)
+        : Stream.concat(answered(true).stream(), answered(false).stream()).sorted().toList();
   }
 
-  /** Why it is not. */
+  /** The servers whose answers are useless because they do not know the round's encoding. */
+  private List<Integer> outdated() {
+    return hasWideBuffers() ? answered(false) : List.of();
+  }
+
+  private int threshold() {
+    return round.plan().protection().openers().threshold();
+  }
+
+  /** Whether there are enough answers to remove the masks. */
+  boolean isOpened() {
+    return answered().size() >= threshold();
+  }
+
+  /** Whether further answers cannot change the outcome. */
+  boolean isComplete() {
+    int servers = round.plan().protection().openers().signers().size();
+    return isOpened() || servers - outdated().size() < threshold();
+  }
+
+  /** Whether enough servers support the wide buffer encoding; empty if the answers do not tell. */
+  Optional<Boolean> showsWideSupport() {
+    if (answered(true).size() >= threshold()) {
+      return Optional.of(true);
+    }
+    return outdated().isEmpty() ? Optional.empty() : Optional.of(false);
+  }
+
+  /** Why the sum was not opened. */
   String note() {
-    return "%d openers are needed, answered have %s: see what the others say"
-        .formatted(round.plan().protection().openers().threshold(), answered());
+    return outdated().isEmpty()
+        ? "%d openers are needed, answered have %s: see what the others say"
+            .formatted(threshold(), answered())
+        : ("unmasking servers %s do not support the wide buffer encoding: upgrade them. The next"
+                + " rounds use the single-word encoding")
+            .formatted(outdated());
   }
 
   /** Orders the masks off if enough have answered, and counts all answers. */
-  void end(OrderBook orders, LedgerBook ledger) {
-    List<Integer> used = isComplete() ? answered() : List.of();
+  void end(OrderBook orders, LedgerBook ledger, ModelManifest manifest) {
+    List<Integer> used = isOpened() ? answered() : List.of();
+    boolean wide = hasWideBuffers();
     Masks masks = new Masks(round.plan().protection().bits());
     for (int opener : used) {
       long factor = masks.factor(opener, used);
+      long ofBuffers = wide ? MaskedBuffers.answerCode(opener, used) : factor;
+      IntToLongFunction scale =
+          segment -> manifest.segments().get(segment).role() == Role.BUFFER ? ofBuffers : factor;
       answers
           .get(opener)
           .received()
           .forEach(
               part ->
                   IntStream.of(part.segments())
-                      .forEach(segment -> orders.fold(segment, part.id(), 0, factor)));
+                      .forEach(
+                          segment ->
+                              orders.fold(segment, part.id(), 0, scale.applyAsLong(segment))));
     }
     answers.forEach(
         (opener, answer) ->

@@ -8,6 +8,7 @@ import anabranch.protocol.codec.DecodedSegment;
 import anabranch.protocol.codec.EncodingSettings;
 import anabranch.protocol.codec.InfiniteBuffers;
 import anabranch.protocol.codec.Reference;
+import anabranch.protocol.codec.SegmentUpdate;
 import anabranch.protocol.message.ControlRecord;
 import anabranch.protocol.message.GramMatrix;
 import anabranch.protocol.message.Mixing;
@@ -17,6 +18,7 @@ import anabranch.protocol.model.Role;
 import anabranch.protocol.model.Segment;
 import anabranch.protocol.privacy.AdditiveCipher;
 import anabranch.protocol.privacy.Ciphers;
+import anabranch.protocol.privacy.EncryptedBuffers;
 import anabranch.protocol.privacy.KeyStream;
 import anabranch.protocol.privacy.Masks;
 import anabranch.udf.aggregation.Bands;
@@ -133,8 +135,7 @@ final class OpenSegment {
     if (gathering.order instanceof Order.Step) {
       List<Order.Fold> folds = gathering.foldsOf(payload.id());
       if (cipher != null) {
-        Bytes sum = gathering.ciphertext == null ? store.ciphertext.get() : gathering.ciphertext;
-        gathering.ciphertext = cipher.add(sum, payload.update().values(), payload.update().count());
+        gathering.ciphertext = withCiphertext(gathering.ciphertext, payload.update());
       } else if (addsUp()) {
         BandSums bands = bands(gathering.bandSums);
         folds.forEach(fold -> gathering.sums = added(gathering.sums, bands, fold, payload));
@@ -147,6 +148,15 @@ final class OpenSegment {
     } else {
       gathering.payload = payload;
     }
+  }
+
+  /** Adds an encrypted update to the next version, which is null before the round's first. */
+  private Bytes withCiphertext(Bytes next, SegmentUpdate update) {
+    Optional<EncryptedBuffers> wide =
+        EncryptedBuffers.of(manifest, manifest.segments().get(update.segment()));
+    return wide.isPresent()
+        ? wide.get().add(next == null ? store.ciphertext.get() : next, next, update.values())
+        : cipher.add(next == null ? store.ciphertext.get() : next, update.values(), update.count());
   }
 
   /**
@@ -239,6 +249,10 @@ final class OpenSegment {
   }
 
   private long[][] added(long[][] before, BandSums bands, Order.Fold fold, SegmentPayload payload) {
+    if (terms().wideBuffers() != null) {
+      return new WideBufferSum(manifest, fold.segment(), terms().wideBuffers())
+          .add(before, fold, payload.update().values());
+    }
     if (terms().maskBits() > 0) {
       long[][] sum =
           before == null
@@ -308,14 +322,25 @@ final class OpenSegment {
       gathering.folds.forEach(fold -> weight += fold.weight());
     }
     sums.set(together(sums.get(), gathering == null ? null : gathering.sums));
-    if (weight > 0 && !lost && terms().maskBits() > 0) {
+    ServerStep.Mean wide = null;
+    if (weight > 0 && !lost && terms().wideBuffers() != null) {
+      wide =
+          new WideBufferSum(manifest, segment.index(), terms().wideBuffers())
+              .mean(sums.get(), finiteModel(), weight)
+              .orElse(null);
+      lost = wide == null;
+    } else if (weight > 0 && !lost && terms().maskBits() > 0) {
       lost = !new Masks(terms().maskBits()).centre(sums.get()[0]);
     }
     if (weight > 0 && !lost) {
       if (order.noise() != null) {
         perturb(sums.get()[0], order.noise());
       }
-      move(segment, terms(), order.mixing(), gathering);
+      move(
+          segment,
+          terms(),
+          order.mixing(),
+          wide == null ? mean(segment, terms(), gathering) : wide);
     }
     spoiled = lost;
     forgetContributions();
@@ -333,7 +358,7 @@ final class OpenSegment {
   }
 
   /** Where versions travel as changes, the model is what clients hold, and the rest is residual. */
-  private void move(Segment segment, RoundTerms round, Mixing mixing, Gathering gathering) {
+  private void move(Segment segment, RoundTerms round, Mixing mixing, ServerStep.Mean combined) {
     steps++;
     int own = round.optimizer().arrays();
     int arrays = own + (mixing.recalled() > 0 ? 1 : 0);
@@ -345,7 +370,7 @@ final class OpenSegment {
     boolean buffer = segment.role() == Role.BUFFER;
     float[] finite = buffer ? finiteModel() : model.get();
     ServerStep.Mean mean =
-        RoundMean.mixed(mean(segment, round, gathering), mixing, round.reference(), finite);
+        RoundMean.mixed(combined, mixing, round.reference(), finite);
     if (mixing.recalled() > 0) {
       mean = RoundMean.withMemory(mean, mixing.recalled(), kept[own]);
     }

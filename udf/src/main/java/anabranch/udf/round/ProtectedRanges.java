@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.udf.round;
+
+import anabranch.protocol.message.ClientFeature;
+import anabranch.protocol.message.Plan;
+import anabranch.protocol.message.Protection;
+import anabranch.protocol.message.TrainingSettings;
+import anabranch.protocol.model.ModelManifest;
+import anabranch.protocol.model.Role;
+import anabranch.protocol.privacy.EncryptedBuffers;
+import anabranch.protocol.privacy.MaskedBuffers;
+import java.util.List;
+import java.util.Locale;
+
+/** Chooses how a masked or encrypted round encodes buffers, and explains the limits that apply. */
+final class ProtectedRanges {
+
+  private final boolean sitesSupportWide;
+  private final boolean wide;
+  private final Integer maxExponent;
+
+  /**
+   * @param trained the blocks that the round trains
+   */
+  ProtectedRanges(
+      ModelManifest manifest,
+      FederationPolicy policy,
+      CoordinatorState state,
+      List<Integer> trained,
+      List<String> cohort) {
+    sitesSupportWide =
+        policy.privacy().kind() == Protection.Kind.MASKED
+            && trained.stream()
+                .flatMap(block -> manifest.segmentsOf(block).stream())
+                .anyMatch(segment -> segment.role() == Role.BUFFER)
+            && cohort.stream()
+                .map(state.registry::get)
+                .allMatch(ClientFeature.BUFFER_RANGE::isDeclaredBy);
+    wide = sitesSupportWide && state.unmaskingSupport.hasWideBuffers();
+    maxExponent = policy.privacy().bufferMaxExponent();
+  }
+
+  /** Whether buffers use the wide masked encoding and not their block's grid. */
+  boolean masksWideBuffers() {
+    return wide;
+  }
+
+  /** Adds the request for the wide encoding, if the round uses it. */
+  TrainingSettings in(TrainingSettings training) {
+    return wide ? MaskedBuffers.request(training, maxExponent) : training;
+  }
+
+  /** A note for the round report. Sites that lack a feature are reported elsewhere. */
+  String note() {
+    return sitesSupportWide && !wide
+        ? "buffers use the single-word encoding until enough unmasking servers have shown that"
+            + " they support the wide one"
+        : "";
+  }
+
+  /** The number of updates that one version of the model can add up. */
+  static int maxUpdates(ModelManifest manifest) {
+    return manifest.encryption() != null && manifest.encryption().bufferMaxExponent().isPresent()
+        ? EncryptedBuffers.MAX_UPDATES
+        : Integer.MAX_VALUE;
+  }
+
+  /**
+   * @throws IllegalArgumentException if a version cannot hold as many updates as the quorum
+   */
+  static void requireRoomForQuorum(ModelManifest manifest, FederationPolicy policy) {
+    if (policy.round().quorum() > maxUpdates(manifest)) {
+      throw new IllegalArgumentException(
+          "round.quorum is %d, but an encrypted model with buffers takes at most %d updates in a round"
+              .formatted(policy.round().quorum(), maxUpdates(manifest)));
+    }
+  }
+
+  /** A note for an encrypted round whose updates do not have the weight that sites divided by. */
+  static String shortStep(Plan plan, List<Submission> updates) {
+    long planned = plan.protectionOrPlain().totalWeight();
+    long weight = updates.stream().mapToLong(Submission::weight).sum();
+    return planned == 0 || weight == planned
+        ? ""
+        : String.format(
+            Locale.ROOT,
+            "the updates weigh %d instead of the planned %d, so the encrypted parameters moved by"
+                + " %.3g times their mean change",
+            weight,
+            planned,
+            (double) weight / planned);
+  }
+}
