@@ -15,6 +15,7 @@ import anabranch.protocol.message.Ticket;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Role;
 import anabranch.protocol.model.Segment;
+import anabranch.protocol.privacy.MaskedBuffers;
 import anabranch.protocol.privacy.Masks;
 import anabranch.protocol.privacy.OpenerKey;
 import anabranch.protocol.privacy.Positions;
@@ -24,6 +25,7 @@ import java.util.HashMap;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
+import java.util.function.BiFunction;
 import java.util.function.Supplier;
 
 /**
@@ -71,6 +73,11 @@ public final class Opener {
         plan != null && key.openers().equals(plan.protectionOrPlain().openers()),
         "the plan names other openers than %s",
         key.openers().fingerprint());
+    try {
+      MaskedBuffers.Terms.of(plan);
+    } catch (IllegalArgumentException e) {
+      throw Refused.because(e);
+    }
     byte[] context = Masks.context(asking);
     requireContributors(asking, context);
     String question = HexFormat.of().formatHex(context) + Tickets.digest(asking.opening()).toHex();
@@ -97,7 +104,7 @@ public final class Opener {
             0,
             1,
             1,
-            Map.of(),
+            Map.of(MaskedBuffers.SUPPORT_METRIC, 1.0),
             List.of());
     return ProtectedUpdate.sealed(asking.federation(), plan.protection(), head, segments)
         .map(key::sign)
@@ -133,17 +140,21 @@ public final class Opener {
       Plan plan, ModelManifest manifest, Segment segment, List<Map<Integer, byte[]>> seeds) {
     Positions positions = Positions.of(manifest, segment, plan.encoding(), plan.seed());
     int bits = plan.protection().bits();
-    long[] share =
-        key.share(new Masks(bits), seeds, plan.planId(), segment.index(), positions.count());
+    BiFunction<Masks, Integer, long[]> share =
+        (masks, count) -> key.share(masks, seeds, plan.planId(), segment.index(), count);
+    Bytes values =
+        MaskedBuffers.of(plan, manifest, segment)
+            .map(wide -> wide.share(share))
+            .orElseGet(() -> Hidden.pack(share.apply(new Masks(bits), positions.count()), bits));
     boolean buffer = segment.role() == Role.BUFFER;
     return new SegmentUpdate(
         segment.index(),
         buffer ? Reference.WEIGHTS : Reference.DELTA,
-        share.length,
+        positions.count(),
         positions.code(),
         Bytes.EMPTY,
         new Hidden(),
-        Hidden.pack(share, bits),
+        values,
         buffer ? new TransformCode.Plain() : plan.encoding().transformation().code(plan.seed()),
         1);
   }

@@ -7,32 +7,36 @@ import anabranch.protocol.avro.UpdateParts;
 import anabranch.protocol.codec.F32;
 import anabranch.protocol.codec.Hidden;
 import anabranch.protocol.codec.SegmentUpdate;
-import anabranch.protocol.codec.SplitMix64;
 import anabranch.protocol.message.Announcement;
-import anabranch.protocol.message.BlockGrid;
 import anabranch.protocol.message.ClientUpdate;
 import anabranch.protocol.message.Envelope;
 import anabranch.protocol.message.Noise;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.Protection;
 import anabranch.protocol.message.Ticket;
-import anabranch.protocol.model.Encryption;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Role;
 import anabranch.protocol.model.Segment;
+import anabranch.protocol.privacy.EncryptedBuffers;
 import anabranch.protocol.privacy.ExchangeKey;
 import anabranch.protocol.privacy.KeyStream;
+import anabranch.protocol.privacy.MaskedBuffers;
 import anabranch.protocol.privacy.Masks;
 import anabranch.protocol.privacy.ModelKey;
+import anabranch.protocol.privacy.OutOfRangeException;
 import anabranch.protocol.privacy.Tickets;
 import anabranch.protocol.signature.ClientKey;
+import java.util.Arrays;
 import java.util.Collection;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
 import java.util.stream.StreamSupport;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * One update on its way out: clipped, noised, masked or encrypted, and sealed, as far as its plan
@@ -40,11 +44,7 @@ import java.util.stream.StreamSupport;
  */
 public final class ProtectedUpdate {
 
-  /**
-   * With fewer whole numbers on each side of 0 they are rounded at random, which is right in the
-   * mean.
-   */
-  private static final long FINE = 1 << 10;
+  private static final Logger LOG = LoggerFactory.getLogger(ProtectedUpdate.class);
 
   /**
    * Noise is drawn in units of 2^−16 of its deviation: the low bits of a float would tell where it
@@ -100,6 +100,7 @@ public final class ProtectedUpdate {
    * @param plain all its segments, as float32
    * @param received the weights that training began with, by block index
    * @param roundingSeed of this client in this round
+   * @throws Refused if a value does not fit the range of a masked or encrypted round
    */
   public void protect(
       List<SegmentUpdate> plain,
@@ -110,6 +111,13 @@ public final class ProtectedUpdate {
         plain.stream().allMatch(part -> part.valueCode() instanceof F32),
         "the plan's values are no float32");
     double scale = scale(plain);
+    if (scale < 1 && noise == null) {
+      LOG.warn(
+          "round {}: aggregation.clipping scaled the update of {} down to the norm {}",
+          plan.round(),
+          head.clientId(),
+          protection.clip());
+    }
     for (SegmentUpdate part : plain) {
       Segment segment = manifest.segments().get(part.segment());
       float[] values = floats(part);
@@ -119,12 +127,18 @@ public final class ProtectedUpdate {
       if (isNoised()) {
         addNoise(values);
       }
-      Bytes bytes =
-          switch (protection.kind()) {
-            case MASKED -> masked(segment, values, roundingSeed + segment.index());
-            case ENCRYPTED -> encrypted(segment, values, received.get(segment.block()));
-            case PLAIN, SEALED -> Bytes.ofFloats(values);
-          };
+      Bytes bytes;
+      try {
+        bytes =
+            switch (protection.kind()) {
+              case MASKED -> masked(segment, values, received, roundingSeed + segment.index());
+              case ENCRYPTED -> encrypted(segment, values, slice(received, segment));
+              case PLAIN, SEALED -> Bytes.ofFloats(values);
+            };
+      } catch (OutOfRangeException e) {
+        LOG.warn("round {}: {}", plan.round(), e.withValue());
+        throw Refused.because(e);
+      }
       out.accept(
           new SegmentUpdate(
               part.segment(),
@@ -178,45 +192,34 @@ public final class ProtectedUpdate {
     return Math.min(head.samples(), plan.maxSamples());
   }
 
-  private Bytes masked(Segment segment, float[] values, long roundingSeed) {
-    BlockGrid grid =
-        plan.grids().stream()
-            .filter(each -> each.block() == segment.block())
-            .findFirst()
-            .orElseThrow();
-    Masks masks = new Masks(protection.bits());
-    double factor = Math.scalb((double) weight(), -grid.unitExponent());
-    double bound = Math.scalb(1.0, grid.maxExponent());
-    boolean staysClipped = noise != null && noise.by() == Noise.By.JOB;
-    boolean fine = masks.bound(plan.cohort().size()) >= FINE;
-    long[] numbers = new long[values.length];
-    for (int i = 0; i < numbers.length; i++) {
-      double units = factor * Math.max(-bound, Math.min(bound, values[i]));
-      numbers[i] =
-          (long)
-              (staysClipped
-                  ? units
-                  : fine
-                      ? Math.rint(units)
-                      : Math.floor(units + SplitMix64.doubleAt(roundingSeed, i)));
+  private static float[] slice(Map<Integer, float[]> blocks, Segment segment) {
+    return Arrays.copyOfRange(
+        blocks.get(segment.block()), segment.offset(), segment.offset() + segment.length());
+  }
+
+  private Bytes masked(
+      Segment segment, float[] values, Map<Integer, float[]> received, long roundingSeed) {
+    Optional<MaskedBuffers> wide = MaskedBuffers.of(plan, manifest, segment);
+    if (wide.isPresent()) {
+      return wide.get().encode(values, slice(received, segment), weight(), seeds, plan.planId());
     }
-    masks.mask(numbers, seeds, plan.planId(), segment.index());
+    long[] numbers =
+        new SingleWords(plan, manifest, weight()).forMasking(segment, values, roundingSeed);
+    new Masks(protection.bits()).mask(numbers, seeds, plan.planId(), segment.index());
     return Hidden.pack(numbers, protection.bits());
   }
 
-  /** The job only adds, so buffers too are sent as changes. */
   private Bytes encrypted(Segment segment, float[] values, float[] received) {
-    double factor =
-        Math.scalb(
-            (double) weight() / protection.totalWeight(), -manifest.encryption().unitExponent());
-    long bound = 1L << Encryption.VALUE_BITS;
-    long[] numbers = new long[values.length];
-    for (int i = 0; i < numbers.length; i++) {
-      float change =
-          segment.role() == Role.BUFFER ? values[i] - received[segment.offset() + i] : values[i];
-      numbers[i] = Math.max(-bound, Math.min(bound, (long) Math.rint(factor * change)));
+    Optional<EncryptedBuffers> wide = EncryptedBuffers.of(manifest, segment);
+    if (wide.isEmpty()) {
+      return modelKey.encrypt(
+          new SingleWords(plan, manifest, weight()).forEncryption(segment, values, received));
     }
-    return modelKey.encrypt(numbers);
+    Refused.unless(
+        weight() <= 1L << EncryptedBuffers.WEIGHT_BITS,
+        "an encrypted update with buffers can weigh at most 2^%d samples: lower round.max-samples",
+        EncryptedBuffers.WEIGHT_BITS);
+    return modelKey.encrypt(wide.get().encode(values, received, weight()));
   }
 
   /** Its records, each made when it is asked for. */

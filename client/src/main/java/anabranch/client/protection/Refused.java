@@ -12,6 +12,13 @@ public final class Refused extends RuntimeException {
     super(message);
   }
 
+  /** The update cannot be encoded as the plan asks. */
+  static Refused because(IllegalArgumentException cause) {
+    Refused refused = new Refused(cause.getMessage());
+    refused.initCause(cause);
+    return refused;
+  }
+
   static void unless(boolean allowed, String reason, Object... arguments) {
     if (!allowed) {
       throw new Refused(String.format(Locale.ROOT, reason, arguments));
