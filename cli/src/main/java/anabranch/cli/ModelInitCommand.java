@@ -64,6 +64,13 @@ final class ModelInitCommand implements Callable<Integer> {
   @Option(names = "--model-key", paramLabel = "FILE", description = "of an encrypted federation")
   private Path modelKey;
 
+  @Option(
+      names = "--single-word-buffers",
+      description =
+          "with --model-key: store buffers in the range of the parameters, for sites of a release"
+              + " that cannot read wide buffers")
+  private boolean singleWordBuffers;
+
   /** What a federation begins with: a flat vector for each block of the manifest. */
   private record Beginning(ModelManifest manifest, List<float[]> weights) {}
 
@@ -72,6 +79,9 @@ final class ModelInitCommand implements Callable<Integer> {
     if (!local.isEmpty() && (from == null || network.isChosen())) {
       throw new ParameterException(
           spec.commandLine(), "--local is about a model of your own, which --from alone gives");
+    }
+    if (singleWordBuffers && modelKey == null) {
+      throw new ParameterException(spec.commandLine(), "--single-word-buffers needs --model-key");
     }
     ModelDefinition shipped = from == null || network.isChosen() ? define() : null;
     FederationConfig config = options.load();
@@ -82,14 +92,19 @@ final class ModelInitCommand implements Callable<Integer> {
     }
     ModelKey key = ModelKey.read(modelKey);
     Beginning model = begin(shipped, config);
-    ModelManifest manifest = key.manifest(model.manifest, config.bounds().parameters());
+    int maxExponent = config.bounds().parameters();
+    ModelManifest singleWord = key.singleWordManifest(model.manifest, maxExponent);
+    ModelManifest manifest =
+        singleWordBuffers
+            ? singleWord
+            : key.manifest(model.manifest, maxExponent, config.privacy().bufferMaxExponent());
     PrintWriter out = spec.commandLine().getOut();
     ModelInitializer initializer =
         new ModelInitializer(FederationOptions.reach(config), config.topics());
     try {
       initializer.publish(manifest, model.weights, key);
     } catch (ModelExistsException e) {
-      if (initializer.restoreManifest(manifest)) {
+      if (initializer.restoreManifest(manifest) || initializer.restoreManifest(singleWord)) {
         out.printf(
             "%s has the manifest again that was deleted. Submit the job from its newest savepoint or"
                 + " checkpoint with --rewind: it publishes the model once more%n",

@@ -107,7 +107,9 @@ public final class InProcessFederation {
     this.manifest =
         keys.modelKey()
             .manifest(
-                SpanCosts.manifest(definition, config.modelRing()), config.bounds().parameters());
+                SpanCosts.manifest(definition, config.modelRing()),
+                config.bounds().parameters(),
+                config.privacy().bufferMaxExponent());
     int partitions = config.kafka().partitions().model();
     List<ProducerRecord<byte[], byte[]>> written = new ArrayList<>();
     Announcement head =
