@@ -29,10 +29,11 @@ from anabranch.codec.ranges import saturated, tensors_of
 from anabranch.errors import AnabranchError
 from anabranch.invitation import Invitation
 from anabranch.privacy import masks
+from anabranch.privacy.encrypted_buffers import CIPHERS, EncryptedBuffers, bare_key
 from anabranch.privacy.envelope import ExchangeKey
 from anabranch.privacy.floor import kind_of
 from anabranch.privacy.hidden import Numbers, unpack
-from anabranch.privacy.model_key import CIPHERS
+from anabranch.privacy.masked_buffers import MaskedBuffers, is_wide
 from anabranch.records import Fields
 from anabranch.topics import Topics, Vector, digest_of_parts
 
@@ -164,6 +165,8 @@ class Auditor:
                 encoded.add(segment["block"])
             elif self.manifest["encryption"]:
                 content = self.with_ciphertexts(report, segment)
+            elif is_wide(self.opened[plan_id(report)]["plan"], segment):
+                content = self.with_wide_buffers(report, segment)
             else:
                 content = self.with_mean(report, segment)
             digests[segment["block"]] += hashlib.sha256(content.tobytes()).digest()
@@ -191,20 +194,38 @@ class Auditor:
         """The bytes of an encrypted segment's new version."""
         encryption, index = self.manifest["encryption"], segment["index"]
         total = self.model[index, self.versions(report, segment)[0]].tobytes()
-        for each in report["contributions"]:
-            sent = self.updates[answer(report, each)][index]["values"]
-            total = CIPHERS[encryption["cipher"]].add(encryption["publicKey"], total, sent, segment["length"])
+        updates = [self.updates[answer(report, each)][index]["values"] for each in report["contributions"]]
+        if wide := EncryptedBuffers.of(self.manifest, segment):
+            return np.frombuffer(wide.next_version(total, updates), "u1")
+        for sent in updates:
+            total = CIPHERS[encryption["cipher"]].add(bare_key(encryption), total, sent, segment["length"])
         return np.frombuffer(total, "u1")
+
+    def with_wide_buffers(self, report: Fields, segment: Fields) -> Vector:
+        """A masked buffer segment's new version, in the wide encoding."""
+        index, contributions = segment["index"], report["contributions"]
+        updates = [self.updates[answer(report, each)][index]["values"] for each in contributions]
+        # A server that does not know the encoding answers with fewer words, and the job ignores it.
+        answers = {number: values for number, values in self.answers(report, index).items()
+                   if len(values) == len(updates[0])}
+        return MaskedBuffers(self.opened[plan_id(report)]["plan"], self.manifest, segment).mean(
+            updates, answers, self.model[index, self.versions(report, segment)[0]],
+            sum(each["weight"] for each in contributions))
+
+    def answers(self, report: Fields, segment: int) -> dict[int, bytes]:
+        """What the unmasking servers sent for a segment of this round's sum, by their numbers."""
+        plan = plan_id(report)
+        servers = self.opened[plan]["plan"]["protection"]["openers"]["signers"]
+        keys = (self.mask_keys[answer(report, each)] for each in report["contributions"])
+        session = int.from_bytes(digest_of_parts(keys)[:8], "big", signed=True) | 1
+        return {number: found[segment]["values"] for number in range(1, len(servers) + 1)
+                if (found := self.updates.get((plan, f"opener-{number}/{session}")))}
 
     def unmasked(self, report: Fields, sent: list[Fields]) -> Numbers:
         """The sum of masked segments; nonsense unless openers have answered for just these."""
-        plan, one = plan_id(report), sent[0]
-        asked = self.opened[plan]["plan"]["protection"]
-        keys = (self.mask_keys[answer(report, each)] for each in report["contributions"])
-        session = int.from_bytes(digest_of_parts(keys)[:8], "big", signed=True) | 1
-        answers = {number: unpack(found[one["segment"]]["values"], one["count"], asked["bits"])
-                   for number in range(1, len(asked["openers"]["signers"]) + 1)
-                   if (found := self.updates.get((plan, f"opener-{number}/{session}")))}
+        asked, one = self.opened[plan_id(report)]["plan"]["protection"], sent[0]
+        answers = {number: unpack(values, one["count"], asked["bits"])
+                   for number, values in self.answers(report, one["segment"]).items()}
         total = np.sum([unpack(each["values"], one["count"], asked["bits"]) for each in sent], axis=0)
         return masks.opened(total, answers, asked["bits"])
 

@@ -46,6 +46,16 @@ class Lwe:
         both = np.append(expand(update[:KEY_BYTES], count), unpack(update[KEY_BYTES:], count, BITS))
         return pack(unpack(total, len(both), BITS) + both, BITS)
 
+    @staticmethod
+    def sum_bytes(public: str, count: int) -> int:
+        """The length of a sum of so many numbers."""
+        return (length_of_a(count) + count) * BITS // 8
+
+    @staticmethod
+    def zero(public: str, count: int) -> bytes:
+        """The sum of no updates."""
+        return bytes(Lwe.sum_bytes(public, count))
+
     def _times(self, a: Numbers, count: int) -> Numbers:
         """a·S of each run of numbers. It stays below 2^51, where float64 is exact in any order."""
         runs = a.reshape(-1, ROWS).astype(np.float64)

@@ -19,9 +19,10 @@ HEADROOM = 8  # honest sums fill a quarter of the range
 
 
 @functools.cache
-def prime(bits: int) -> int:
-    """The modulus: the greatest prime below 2^bits."""
-    return next(n for n in range(2**bits - 1, 1, -1) if all(n % d for d in range(2, math.isqrt(n) + 1)))
+def prime(bits: int, word: int = 0) -> int:
+    """The modulus: the greatest prime below 2^bits. Each further word of a wide number has the next lower."""
+    above = prime(bits, word - 1) if word > 1 else 2**bits
+    return next(n for n in range(above - 1, 1, -1) if all(n % d for d in range(2, math.isqrt(n) + 1)))
 
 
 def bound(bits: int, contributors: int) -> int:
@@ -49,22 +50,23 @@ def seed(own: ExchangeKey, of_set: bytes, bound_to: bytes) -> bytes:
     return hmac.digest(own.agree(of_set), b"anabranch mask" + own.public + of_set + bound_to, "sha256")
 
 
-def masked(numbers: Numbers, seeds: Iterable[bytes], bits: int, plan_id: int, segment: int) -> Numbers:
-    """The numbers of a segment with the mask of each seed."""
-    total = numbers.copy()
+def masked(numbers: Numbers, seeds: Iterable[bytes], bits: int, plan_id: int, segment: int, word: int = 0
+           ) -> Numbers:
+    """The numbers of a segment with the mask of each seed; word: of a wide number, from 1."""
+    total, p = numbers.copy(), prime(bits, word)
     for each in seeds:
-        stream, done = KeyStream(derive(each, "mask", plan_id, segment)), 0
+        stream, done = KeyStream(derive(each, "mask", plan_id, segment, *([word] if word else []))), 0
         while done < len(total):
             drawn = stream.take(len(total) - done, "<u4") & np.uint32(2**bits - 1)
-            drawn = drawn[drawn < prime(bits)]
+            drawn = drawn[drawn < p]
             total[done:done + len(drawn)] += drawn
             done += len(drawn)
-    return total % prime(bits)
+    return total % p
 
 
-def opened(total: Numbers, answers: Mapping[int, Numbers], bits: int) -> Numbers:
+def opened(total: Numbers, answers: Mapping[int, Numbers], bits: int, word: int = 0) -> Numbers:
     """A sum of masked numbers without its masks; answers: of enough openers, by their numbers from 1."""
-    p = prime(bits)
+    p = prime(bits, word)
     for opener, answer in answers.items():
         lagrange = math.prod(other * pow(other - opener, -1, p) for other in answers if other != opener) % p
         total = (total - lagrange * answer) % p

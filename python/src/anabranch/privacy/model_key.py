@@ -8,12 +8,10 @@ import numpy as np
 
 from anabranch.codec.values import Floats
 from anabranch.errors import AnabranchError
+from anabranch.privacy.encrypted_buffers import CIPHERS, EncryptedBuffers, bare_key
 from anabranch.privacy.keys import read_key
-from anabranch.privacy.lwe import Lwe
-from anabranch.privacy.paillier import Paillier
 from anabranch.records import Fields
 
-CIPHERS: dict[str, type[Lwe] | type[Paillier]] = {"lwe": Lwe, "paillier": Paillier}
 VALUE_BITS = 24
 
 
@@ -31,12 +29,14 @@ class ModelKey:
         if encryption and not self.secret:
             raise AnabranchError("the federation's model is encrypted: ask its dealer for the key, and join "
                                  "with floor=anabranch.PrivacyFloor('encrypted', model_key=FILE)")
-        if self.secret and (not encryption or encryption["publicKey"] != self.secret.public):
+        if self.secret and (not encryption or bare_key(encryption) != self.secret.public):
             raise AnabranchError(f"the federation's model is not encrypted with {self._file}: ask its dealer")
 
     def load(self, manifest: Fields, segment: Fields, stored: bytes) -> Floats:
         """The values of an encrypted segment of the model topic. AnabranchError if no model has such."""
         assert self.secret
+        if wide := EncryptedBuffers.of(manifest, segment):
+            return wide.load(self.secret, stored)
         numbers = self.secret.decrypt(stored, segment["length"])
         if np.abs(numbers).max() > 2**VALUE_BITS:
             raise AnabranchError(f"segment {segment['index']} decrypts to values beyond its bound: the model "

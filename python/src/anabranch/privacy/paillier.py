@@ -48,6 +48,18 @@ class Paillier:
         n = int(public, 16)
         return write((a * b for a, b in zip(read(total, n), read(update, n))), n)
 
+    @staticmethod
+    def sum_bytes(public: str, count: int) -> int:
+        """The length of a sum of so many numbers."""
+        n = int(public, 16)
+        return -(-count // ((n.bit_length() - 2) // LANE_BITS)) * width(n)
+
+    @staticmethod
+    def zero(public: str, count: int) -> bytes:
+        """The sum of no updates."""
+        n = int(public, 16)
+        return write([1] * (Paillier.sum_bytes(public, count) // width(n)), n)
+
     def _both(self, by_p: int, by_q: int) -> int:
         """A number with these two remainders."""
         return (by_p - by_q) * self._of_p + by_q

@@ -2,26 +2,29 @@
 """One update on its way out: clipped, noised, masked or encrypted, and sealed, as far as its plan asks."""
 from __future__ import annotations
 
+import logging
 import math
 from typing import Mapping
 
 import numpy as np
 import numpy.typing as npt
 
-from anabranch.codec import UpdateEncoder, draws, place
+from anabranch.codec import UpdateEncoder, place
 from anabranch.codec.values import Floats
 from anabranch.errors import SitOut
-from anabranch.privacy import masks
+from anabranch.privacy import masks, single_words
+from anabranch.privacy.encrypted_buffers import EncryptedBuffers
 from anabranch.privacy.envelope import OVERHEAD_BYTES, ExchangeKey, seal
 from anabranch.privacy.floor import kind_of
 from anabranch.privacy.hidden import HIDDEN, pack
 from anabranch.privacy.keys import KeyStream
-from anabranch.privacy.model_key import VALUE_BITS, unit
+from anabranch.privacy.masked_buffers import MaskedBuffers, is_wide
+from anabranch.privacy.ranges import OutOfRange
 from anabranch.records import Fields
 from anabranch.signature import Signer
 from anabranch.topics import Topics
 
-FINE = 1 << 10  # with fewer whole numbers on each side of 0 they are rounded at random
+LOG = logging.getLogger("anabranch.privacy")
 NOISE_BITS = 16  # noise is drawn in units: the low bits of a float would tell where it came from
 Doubles = npt.NDArray[np.float64]
 
@@ -45,7 +48,10 @@ class ProtectedUpdate:
                 f"/ticket/{head['clientId']}", context, own.public, 0) if signer else b""}
 
     def protect(self, coded: list[Fields], encoder: UpdateEncoder, old: Mapping[int, Floats]) -> list[Fields]:
-        """All segments as they may be sent; old: what training began from, by block."""
+        """All segments as they may be sent; SitOut if a value does not fit the round's range.
+
+        old: the version that was received, by block
+        """
         noised = self._noise["by"] == "CLIENTS"
         if not noised and self._kind in ("plain", "sealed"):
             return coded
@@ -59,8 +65,15 @@ class ProtectedUpdate:
                    self._noise["clip"] if noised else math.inf)
         for x in clipped if norm > clip else []:
             x[:] = (clip / norm * x).astype(np.float32)
-        return [{**part, **self._fields(self._noised(x) if noised else x, segment, encoder, old)}
-                for part, x, segment in zip(coded, values, encoder.segments)]
+        if norm > clip and not self._noise["by"]:
+            LOG.warning("round %d: aggregation.clipping scaled the update down to the norm %g",
+                        self._plan["round"], clip)
+        try:
+            return [{**part, **self._fields(self._noised(x) if noised else x, segment, encoder, old)}
+                    for part, x, segment in zip(coded, values, encoder.segments)]
+        except OutOfRange as error:
+            LOG.warning("round %d: %s (found %g)", self._plan["round"], error, error.found)
+            raise
 
     def _noised(self, x: Doubles) -> Doubles:
         """Values are cut towards 0 first, which keeps them within the clip."""
@@ -71,26 +84,26 @@ class ProtectedUpdate:
 
     def _fields(self, x: Doubles, segment: Fields, encoder: UpdateEncoder, old: Mapping[int, Floats]
                 ) -> Fields:
-        if self._kind == "masked":
-            return {"valueCode": (HIDDEN, {}), "values": self._masked(x, segment, encoder.seed)}
-        if self._kind != "encrypted":
+        if self._kind not in ("masked", "encrypted"):
             return {"values": x.astype("<f4").tobytes()}
-        if segment["role"] == "BUFFER":  # the job only adds
-            x = x - old[segment["block"]][place(segment)]
-        units = np.rint(self._weight / self._asked["totalWeight"] / unit(encoder.manifest) * x)
-        assert self._topics.model_key.secret
-        return {"valueCode": (HIDDEN, {}), "values": self._topics.model_key.secret.encrypt(
-            units.clip(-2**VALUE_BITS, 2**VALUE_BITS).astype(np.int64))}
+        hide = self._masked if self._kind == "masked" else self._encrypted
+        received = old[segment["block"]][place(segment)]
+        return {"valueCode": (HIDDEN, {}), "values": hide(x, segment, encoder, received)}
 
-    def _masked(self, x: Doubles, segment: Fields, seed: int) -> bytes:
-        plan, bits, index = self._plan, self._asked["bits"], segment["index"]
-        grid = next(each for each in plan["grids"] if each["block"] == segment["block"])
-        most = 2.0**grid["maxExponent"]
-        units = math.ldexp(self._weight, -grid["unitExponent"]) * x.clip(-most, most)
-        if self._noise["by"] != "JOB":  # there it is cut towards 0, to stay within the clip
-            units = (np.rint(units) if masks.bound(bits, len(plan["cohort"])) >= FINE
-                     else np.floor(units + (draws(seed + index, len(x)) >> np.uint64(11)) * 2.0**-53))
-        return pack(masks.masked(units.astype(np.int64), self._seeds, bits, plan["planId"], index), bits)
+    def _masked(self, x: Doubles, segment: Fields, encoder: UpdateEncoder, received: Floats) -> bytes:
+        plan, bits = self._plan, self._asked["bits"]
+        if is_wide(plan, segment):
+            return MaskedBuffers(plan, encoder.manifest, segment).encode(
+                x.astype(np.float32), received, self._weight, self._seeds)
+        numbers = single_words.for_masking(plan, encoder, segment, x, self._weight)
+        return pack(masks.masked(numbers, self._seeds, bits, plan["planId"], segment["index"]), bits)
+
+    def _encrypted(self, x: Doubles, segment: Fields, encoder: UpdateEncoder, received: Floats) -> bytes:
+        assert self._topics.model_key.secret
+        wide = EncryptedBuffers.of(encoder.manifest, segment)
+        return self._topics.model_key.secret.encrypt(
+            wide.encode(x.astype(np.float32), received, self._weight) if wide
+            else single_words.for_encryption(self._plan, encoder.manifest, segment, x, received, self._weight))
 
     def sealed(self, record: bytes) -> bytes:
         """A part as it lies on the topic."""

@@ -1,0 +1,83 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Quantizes a segment to one integer per value, before it is masked or encrypted.
+
+Parameters always use this encoding, and buffers use it where the wide encoding is not available.
+"""
+from __future__ import annotations
+
+import math
+
+import numpy as np
+import numpy.typing as npt
+
+from anabranch.codec import PLAIN, UpdateEncoder, draws
+from anabranch.codec.splitmix import subset
+from anabranch.codec.values import Floats
+from anabranch.privacy import masks
+from anabranch.privacy.hidden import Numbers
+from anabranch.privacy.model_key import VALUE_BITS, unit
+from anabranch.privacy.ranges import BUFFERS, PARAMETERS, OutOfRange, recreate_with, tensor_at
+from anabranch.records import Fields
+
+FINE = 1 << 10  # with fewer integers on each side of zero, rounding is stochastic so that it is unbiased
+Doubles = npt.NDArray[np.float64]
+
+
+def for_masking(plan: Fields, encoder: UpdateEncoder, segment: Fields, x: Doubles, weight: int) -> Numbers:
+    """Raises OutOfRange if a value is outside the range of the plan's grid."""
+    grid = next(each for each in plan["grids"] if each["block"] == segment["block"])
+    fits = np.abs(x) <= 2.0**grid["maxExponent"]
+    if not fits.all():
+        position = int(fits.argmin())
+        raise outside_grid(encoder, segment, position, float(x[position]), grid["maxExponent"])
+    units = math.ldexp(weight, -grid["unitExponent"]) * x
+    noise = plan["training"]["noise"]
+    if noise and noise["by"] == "JOB":  # rounding toward zero keeps the update within the clip
+        return units.astype(np.int64)
+    if masks.bound(plan["protection"]["bits"], len(plan["cohort"])) >= FINE:
+        return np.asarray(np.rint(units), np.int64)
+    uniform = (draws(encoder.seed + segment["index"], len(x)) >> np.uint64(11)) * 2.0**-53
+    return np.asarray(np.floor(units + uniform), np.int64)
+
+
+def outside_grid(encoder: UpdateEncoder, segment: Fields, position: int, found: float, limit: int
+                 ) -> OutOfRange:
+    """Returns the error for the value at a position of a segment's payload."""
+    if segment["role"] == "BUFFER":
+        return OutOfRange(tensor_at(encoder.manifest, segment, position), "value", found, limit,
+                          f"upgrade the job, all sites and all unmasking servers, or raise {BUFFERS}")
+    if encoder.code[0] != PLAIN:  # a transform mixes the tensors of a segment
+        tensor = f"the segment that starts with {tensor_at(encoder.manifest, segment, 0)}"
+    elif encoder.encoding["index"] == "SEEDED":
+        elements = subset(encoder.seed_of(segment), encoder.shares[segment["block"]], segment["length"])
+        tensor = tensor_at(encoder.manifest, segment, int(elements[position]))
+    else:
+        tensor = tensor_at(encoder.manifest, segment, position)
+    return OutOfRange(tensor, "change", found, limit, f"raise {PARAMETERS}")
+
+
+def for_encryption(plan: Fields, manifest: Fields, segment: Fields, x: Doubles, received: Floats, weight: int
+                   ) -> Numbers:
+    """Raises OutOfRange if the update could move the model out of its range.
+
+    The job can only add, so buffers are sent as changes too. If every site's result is within the model's
+    range, so is their weighted mean.
+
+    x: changes of parameters, or values of buffers
+    """
+    buffer, old = segment["role"] == "BUFFER", received.astype(np.float64)
+    share, change = weight / plan["protection"]["totalWeight"], x - old if buffer else x
+    reached = old + max(1, share) * change
+    bound = (2**VALUE_BITS - len(plan["cohort"])) * unit(manifest)  # with a margin for all sites' rounding
+    fits = np.abs(reached) <= np.maximum(bound, np.abs(old))
+    if not fits.all():
+        element = int(fits.argmin())
+        raise OutOfRange(tensor_at(manifest, segment, element), "value", float(reached[element]),
+                         manifest["encryption"]["maxExponent"],
+                         f"create the encrypted model with wide buffers or a larger {PARAMETERS}" if buffer
+                         else recreate_with(PARAMETERS))
+    factor = share / unit(manifest)
+    units = np.rint(factor * change)
+    if buffer:  # rounding must not take a variance below zero
+        units = np.where((x >= 0) & (old >= 0), np.maximum(units, np.ceil(-factor * old)), units)
+    return np.asarray(units, np.int64)
