@@ -78,7 +78,10 @@ class PrivateFederationTest {
 
   @Test
   void everyMaskedVersionHasTheBitsOfThePlainOneOnTheSameGrid() throws Exception {
-    model = VersionHashesTest.STAGED;
+    // Buffers have their own encoding, which ProtectedRangesTest covers.
+    model =
+        Architecture.RESNET.define(
+            Map.of("layers", "1,1", "widths", "4,8", "norm", "group", "cuts", "1", "size", "8"));
 
     assertThat(hashes(run(Protection.Kind.MASKED, 20)))
         .hasSize(20)
