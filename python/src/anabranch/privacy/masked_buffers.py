@@ -6,6 +6,7 @@ integer's residues modulo different primes, and each is masked modulo its prime.
 """
 from __future__ import annotations
 
+import itertools
 import math
 import re
 from collections.abc import Iterator, Mapping, Sequence
@@ -13,6 +14,7 @@ from typing import NamedTuple
 
 import numpy as np
 
+from anabranch.codec.ranges import saturated, tensors_of
 from anabranch.codec.values import Floats
 from anabranch.errors import SitOut
 from anabranch.features import PREFIX
@@ -61,7 +63,7 @@ class MaskedBuffers:
                         for word in range(max(piece.words for piece in self._pieces) + 1)]
 
     def encode(self, trained: Floats, received: Floats, weight: int, seeds: Sequence[bytes]) -> bytes:
-        """Encodes and masks a site's values; raises OutOfRange if a change does not fit."""
+        """Encodes and masks a site's finite values; raises OutOfRange if a change does not fit."""
         words = np.zeros(self._starts[-1], np.int64)
         for piece, runs in self._runs():
             limit, unit = self._grid(piece)
@@ -91,29 +93,26 @@ class MaskedBuffers:
         for word, run in self._words():
             total[run] = masks.opened(total[run], {server: share[run] for server, share in shares.items()},
                                       WORD_BITS, word)
-        mean = current.copy()
+        mean = saturated(current)
         for piece, runs in self._runs():
             primes = [masks.prime(WORD_BITS, word) for word in range(1, piece.words + 1)]
             modulus, shift = math.prod(primes), self._grid(piece)[1] - UNIT_EXPONENT
             basis = [modulus // prime * pow(modulus // prime, -1, prime) for prime in primes]
             residues = np.stack([total[run:run + piece.length] for run in runs], axis=1)
             place = mean[piece.start:piece.start + piece.length]
-            for i in np.flatnonzero(residues.any(axis=1) & np.isfinite(place)):
+            for i in np.flatnonzero(residues.any(axis=1)):
                 number = sum(a * b for a, b in zip(basis, residues[i].tolist(), strict=True))
                 change = (number + modulus // 2) % modulus - modulus // 2
                 units = exact_units(float(place[i])) * weight + (change << shift)
                 place[i] = math.ldexp(float(units) / weight, UNIT_EXPONENT)
-        return mean
+        return np.where(mean == saturated(current), current, mean)
 
     def _change(self, element: int, trained: float, received: float, limit: int) -> int:
-        finite = math.isfinite(trained) and math.isfinite(received)
-        if finite:
-            change = exact_units(trained) - exact_units(received)
-            if abs(change) <= 2**(limit - UNIT_EXPONENT):
-                return change
-        raise OutOfRange(tensor_at(self._manifest, self._segment, element), "change", trained - received,
-                         limit, f"raise {BUFFERS}" if finite
-                         else "an infinite value must stay constant, or its tensor must be local")
+        change = exact_units(trained) - exact_units(received)
+        if abs(change) > 2**(limit - UNIT_EXPONENT):
+            raise OutOfRange(tensor_at(self._manifest, self._segment, element), "change", trained - received,
+                             limit, f"raise {BUFFERS}")
+        return change
 
     def _grid(self, piece: Piece) -> tuple[int, int]:
         """The exponents of a piece's range and of its unit."""
@@ -137,12 +136,8 @@ class MaskedBuffers:
 
 def allocate(manifest: Fields, segment: Fields, wanted: int) -> Iterator[Piece]:
     """Shares a record's spare words evenly among small tensors, and the rest among large ones."""
-    tensors = []
-    for tensor in manifest["blocks"][segment["block"]]["tensors"]:
-        offset = tensor["offset"] - segment["offset"]
-        start, end = max(0, offset), min(segment["length"], offset + math.prod(tensor["shape"]))
-        if tensor["role"] == "BUFFER" and start < end:
-            tensors.append((start, end - start))
+    ends = [min(end, segment["length"]) for _, end in tensors_of(manifest, segment)]
+    tensors = [(start, end - start) for start, end in itertools.pairwise([0, *ends])]
     spare = MAX_SEGMENT_WORDS - segment["length"]
     for small in (True, False):
         group = [(start, length) for start, length in tensors if (length <= SMALL_TENSOR) == small]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 
+from anabranch.codec.ranges import tensors_of
 from anabranch.errors import SitOut
 from anabranch.records import Fields
 
@@ -27,9 +28,7 @@ class OutOfRange(SitOut):
 
 def tensor_at(manifest: Fields, segment: Fields, element: int) -> str:
     """Names the tensor that holds an element of a segment, for a message."""
-    at = segment["offset"] + element
-    return next(f"tensor '{tensor['name']}'" for tensor in manifest["blocks"][segment["block"]]["tensors"]
-                if tensor["role"] != "LOCAL" and 0 <= at - tensor["offset"] < math.prod(tensor["shape"]))
+    return next(f"tensor '{name}'" for name, end in tensors_of(manifest, segment) if element < end)
 
 
 def recreate_with(setting: str) -> str:

@@ -10,6 +10,7 @@ import numpy as np
 import numpy.typing as npt
 
 from anabranch.codec import UpdateEncoder, place
+from anabranch.codec.ranges import saturated
 from anabranch.codec.values import Floats
 from anabranch.errors import SitOut
 from anabranch.privacy import masks, single_words
@@ -87,7 +88,7 @@ class ProtectedUpdate:
         if self._kind not in ("masked", "encrypted"):
             return {"values": x.astype("<f4").tobytes()}
         hide = self._masked if self._kind == "masked" else self._encrypted
-        received = old[segment["block"]][place(segment)]
+        received = saturated(old[segment["block"]][place(segment)])
         return {"valueCode": (HIDDEN, {}), "values": hide(x, segment, encoder, received)}
 
     def _masked(self, x: Doubles, segment: Fields, encoder: UpdateEncoder, received: Floats) -> bytes:

@@ -6,6 +6,7 @@ import anabranch.protocol.avro.Records;
 import anabranch.protocol.avro.UpdateParts;
 import anabranch.protocol.codec.F32;
 import anabranch.protocol.codec.Hidden;
+import anabranch.protocol.codec.InfiniteBuffers;
 import anabranch.protocol.codec.SegmentUpdate;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.ClientUpdate;
@@ -192,9 +193,11 @@ public final class ProtectedUpdate {
     return Math.min(head.samples(), plan.maxSamples());
   }
 
+  /** Infinities become the largest float32, as they are in the update. */
   private static float[] slice(Map<Integer, float[]> blocks, Segment segment) {
-    return Arrays.copyOfRange(
-        blocks.get(segment.block()), segment.offset(), segment.offset() + segment.length());
+    return InfiniteBuffers.saturated(
+        Arrays.copyOfRange(
+            blocks.get(segment.block()), segment.offset(), segment.offset() + segment.length()));
   }
 
   private Bytes masked(

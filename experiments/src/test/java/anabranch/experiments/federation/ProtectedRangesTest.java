@@ -41,7 +41,9 @@ class ProtectedRangesTest {
 
   private static final int PARAMETERS = 6;
   private static final float[] STATISTICS = {400, 2.5e5f, 1e-3f, 1e11f, 3e-7f, 0, -7e4f};
-  private static final float[] CONSTANTS = {1, -1e9f, -Float.MAX_VALUE, -0f, 1.2345678e-30f};
+  private static final float[] CONSTANTS = {
+    1, -1e9f, -Float.MAX_VALUE, -0f, 1.2345678e-30f, Float.NEGATIVE_INFINITY
+  };
   private static final int VARIANCE = PARAMETERS;
   private static final int FIRST_CONSTANT = PARAMETERS + STATISTICS.length;
 
@@ -68,9 +70,7 @@ class ProtectedRangesTest {
         Segmenter.manifest("test", Map.of(), 4, List.of(new BlockShape("model", tensors)));
     LocalKeys keys = LocalKeys.generate(kind, cipher, Files.createTempDirectory(folder, "keys"));
     String[] settings =
-        Stream.concat(
-                Stream.of("round.quorum=3", "round.max-weight-ratio=1000000"), Stream.of(more))
-            .toArray(String[]::new);
+        Stream.concat(Stream.of("round.quorum=3"), Stream.of(more)).toArray(String[]::new);
     FederationConfig config = SteppedFederation.config(keys, sites.size(), settings);
     int maxExponent = config.bounds().parameters();
     ModelManifest manifest =

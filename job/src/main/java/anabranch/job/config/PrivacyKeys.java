@@ -11,6 +11,7 @@ import anabranch.job.config.ValueType.WholeNumber;
 import anabranch.protocol.message.Noise;
 import anabranch.protocol.message.Openers;
 import anabranch.protocol.message.Protection;
+import anabranch.udf.aggregation.MagnitudeBounds;
 import anabranch.udf.privacy.PrivacyPolicy;
 import anabranch.udf.round.clipping.ByNorm;
 import java.time.Duration;
@@ -149,9 +150,15 @@ final class PrivacyKeys {
         values.get(KEY_FILE).orElse(null),
         values.get(OPENING_DEADLINE),
         values.get(ADAPTIVE),
-        kind.hides()
-                && ImpliedKeys.isSetByOperator(values, FederationKeys.MODEL_MAX_EXPONENT_BUFFERS)
-            ? Math.toIntExact(values.get(FederationKeys.MODEL_MAX_EXPONENT_BUFFERS))
-            : null);
+        kind.hides() ? bufferMaxExponent(values) : null);
+  }
+
+  /** Returns null unless the operator has bounded the buffers. */
+  private static Integer bufferMaxExponent(ConfigValues values) {
+    int exponent = Math.toIntExact(values.get(FederationKeys.MODEL_MAX_EXPONENT_BUFFERS));
+    return ImpliedKeys.isSetByOperator(values, FederationKeys.MODEL_MAX_EXPONENT_BUFFERS)
+            && exponent != MagnitudeBounds.DEFAULT_BUFFERS
+        ? exponent
+        : null;
   }
 }

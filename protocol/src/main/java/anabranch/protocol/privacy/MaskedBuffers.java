@@ -156,12 +156,10 @@ public final class MaskedBuffers {
 
   private static List<Piece> tensorsOf(ModelManifest manifest, Segment segment) {
     List<Piece> tensors = new ArrayList<>();
-    for (Tensor tensor : manifest.blocks().get(segment.block()).tensors()) {
+    for (Tensor tensor : manifest.tensorsOf(segment)) {
       int from = Math.max(0, tensor.offset() - segment.offset());
       int to = Math.min(segment.length(), tensor.offset() + tensor.size() - segment.offset());
-      if (tensor.role() == Role.BUFFER && from < to) {
-        tensors.add(new Piece(from, to - from, 1));
-      }
+      tensors.add(new Piece(from, to - from, 1));
     }
     return tensors;
   }
@@ -195,7 +193,7 @@ public final class MaskedBuffers {
   }
 
   /**
-   * Encodes and masks a site's values.
+   * Encodes and masks a site's values. Here and in {@link #mean}, all values are finite.
    *
    * @param received the segment's values in the version that the site trained on
    * @param seeds of the update's masks
@@ -230,22 +228,16 @@ public final class MaskedBuffers {
 
   private BigInteger change(Piece piece, int element, float trained, float received) {
     int range = terms.range(piece.words);
-    boolean finite = Float.isFinite(trained) && Float.isFinite(received);
-    if (finite) {
-      BigInteger change = ExactFloats.units(trained).subtract(ExactFloats.units(received));
-      if (change.abs().compareTo(BigInteger.ONE.shiftLeft(range - ExactFloats.UNIT_EXPONENT))
-          <= 0) {
-        return change;
-      }
+    BigInteger change = ExactFloats.units(trained).subtract(ExactFloats.units(received));
+    if (change.abs().compareTo(BigInteger.ONE.shiftLeft(range - ExactFloats.UNIT_EXPONENT)) > 0) {
+      throw new OutOfRangeException(
+          OutOfRangeException.tensorAt(manifest, segment, element),
+          "change",
+          (double) trained - received,
+          range,
+          "raise " + OutOfRangeException.BUFFERS);
     }
-    throw new OutOfRangeException(
-        OutOfRangeException.tensorAt(manifest, segment, element),
-        "change",
-        (double) trained - received,
-        range,
-        finite
-            ? "raise " + OutOfRangeException.BUFFERS
-            : "an infinite value must stay constant, or its tensor must be local");
+    return change;
   }
 
   /** Returns an unmasking server's share of the sum of the masks. */
@@ -321,7 +313,7 @@ public final class MaskedBuffers {
         if (change.signum() == 0) {
           continue;
         }
-        if (change.abs().compareTo(limit) > 0 || !Float.isFinite(current[i])) {
+        if (change.abs().compareTo(limit) > 0) {
           return Optional.empty();
         }
         BigInteger total =

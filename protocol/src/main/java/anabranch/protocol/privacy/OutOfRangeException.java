@@ -52,12 +52,7 @@ public final class OutOfRangeException extends IllegalArgumentException {
 
   /** Names the tensor that holds an element of a segment, for a message. */
   public static String tensorAt(ModelManifest manifest, Segment segment, int element) {
-    int at = segment.offset() + element;
-    return manifest.blocks().get(segment.block()).tensors().stream()
-        .filter(t -> t.role().travels() && t.offset() <= at && at < t.offset() + t.size())
-        .map(tensor -> "tensor '" + tensor.name() + "'")
-        .findFirst()
-        .orElseThrow();
+    return "tensor '" + manifest.tensorAt(segment, element).name() + "'";
   }
 
   /** The remedy for an encrypted model, whose ranges are fixed when it is created. */

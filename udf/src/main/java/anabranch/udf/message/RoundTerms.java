@@ -45,7 +45,8 @@ public record RoundTerms(
       EncodingSettings downlink,
       Probe probe,
       int maskBits) {
-    this(rule, optimizer, reference, transform, unitExponent, downlink, probe, maskBits, null, null);
+    this(
+        rule, optimizer, reference, transform, unitExponent, downlink, probe, maskBits, null, null);
   }
 
   /** Terms without the wide buffer encoding. */
@@ -59,7 +60,17 @@ public record RoundTerms(
       Probe probe,
       int maskBits,
       Bands bands) {
-    this(rule, optimizer, reference, transform, unitExponent, downlink, probe, maskBits, bands, null);
+    this(
+        rule,
+        optimizer,
+        reference,
+        transform,
+        unitExponent,
+        downlink,
+        probe,
+        maskBits,
+        bands,
+        null);
   }
 
   /**

@@ -60,7 +60,12 @@ final class RoundGrids implements StateSection {
     return new Bands(FixedPointGrid.productBits(contributions), isAdaptive(policy));
   }
 
-  BlockGrid of(Block block, FederationPolicy policy, long maxWeight, int contributions, ProtectedRanges ranges) {
+  BlockGrid of(
+      Block block,
+      FederationPolicy policy,
+      long maxWeight,
+      int contributions,
+      ProtectedRanges ranges) {
     int fixed =
         ranges.masksWideBuffers()
             ? policy.bounds().gridExponent(Role.PARAMETER)

@@ -102,7 +102,10 @@ final class RoundOpening {
                 policy.privacy().adaptiveClip()),
             policy.encoding(),
             trained.stream()
-                .map(b -> state.grids.of(manifest.blocks().get(b), policy, greatest, contributions, ranges))
+                .map(
+                    b ->
+                        state.grids.of(
+                            manifest.blocks().get(b), policy, greatest, contributions, ranges))
                 .toList(),
             // Who hides an update weighs it, and has to come to the weight that it has here.
             policy.privacy().kind().hides() ? maxWeight : policy.round().maxSamples(),

@@ -369,8 +369,7 @@ final class OpenSegment {
     ServerStep step = new ServerStep(round.optimizer(), kept, steps);
     boolean buffer = segment.role() == Role.BUFFER;
     float[] finite = buffer ? finiteModel() : model.get();
-    ServerStep.Mean mean =
-        RoundMean.mixed(combined, mixing, round.reference(), finite);
+    ServerStep.Mean mean = RoundMean.mixed(combined, mixing, round.reference(), finite);
     if (mixing.recalled() > 0) {
       mean = RoundMean.withMemory(mean, mixing.recalled(), kept[own]);
     }
