@@ -19,6 +19,7 @@ import anabranch.protocol.codec.EncodingSettings;
 import anabranch.protocol.codec.SegmentDecoder;
 import anabranch.protocol.codec.Sparsification;
 import anabranch.protocol.message.BlockVersion;
+import anabranch.protocol.message.ClientUpdate;
 import anabranch.protocol.message.Outcome;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.Receipt;
@@ -69,6 +70,30 @@ class NewFederationTest {
     assertThat(aside.resolve("residual-1-a.f32")).exists();
     assertThat(state().resolve("releases")).hasContent(JOURNAL);
     assertThat(state().resolve("notes.txt")).exists();
+  }
+
+  @Test
+  void runningParticipantNoticesThatItsFederationWasReplaced() throws Exception {
+    try (ScriptedFederation pilot = create("replaced");
+        SentRecords events = new SentRecords(pilot)) {
+      leaveResidual(pilot);
+      for (int sequence = 0; sequence < 20; sequence++) {
+        pilot.announce(null, null);
+      }
+      try (Participant participant = participant(pilot, events, 0)) {
+        participant.start();
+        pilot.announce(pilot.plan(2, List.of("ann"), List.of(1), LARGEST), null);
+        events.awaitEvent("sent 2");
+
+        try (ScriptedFederation federation = create("replaced");
+            SentRecords sent = new SentRecords(federation)) {
+          federation.announce(federation.plan(1, List.of("ann"), List.of(1), LARGEST), null);
+
+          assertThat(firstValue(sent.awaitUpdate())).isZero();
+        }
+      }
+    }
+    assertThat(root.resolve("ann.earlier-1/residual-1-a.f32")).exists();
   }
 
   @Test
@@ -179,10 +204,14 @@ class NewFederationTest {
       while (update.round() != round) {
         update = sent.awaitUpdate();
       }
-      DecodedSegment decoded = new DecodedSegment();
-      SegmentDecoder.decode(update.segments().get(0), 90, 16, decoded);
-      return decoded.count() == 0 ? 0 : Math.round(decoded.values()[0]);
+      return firstValue(update);
     }
+  }
+
+  private static float firstValue(ClientUpdate update) throws Exception {
+    DecodedSegment decoded = new DecodedSegment();
+    SegmentDecoder.decode(update.segments().get(0), 90, 16, decoded);
+    return decoded.count() == 0 ? 0 : Math.round(decoded.values()[0]);
   }
 
   /** Its training changes one element by twice {@code step} and another by {@code step}. */
