@@ -102,7 +102,7 @@ final class ClientRecordRules {
     return allowed;
   }
 
-  private static void checkIdentity(String clientId, long session) {
+  static void checkIdentity(String clientId, long session) {
     require(
         CLIENT_ID.matcher(clientId).matches(),
         "clientId of %d characters is not 1 to 128 of A-Z a-z 0-9 . _ -",

@@ -104,6 +104,13 @@ final class RecordFormat<T> {
     }
   }
 
+  boolean hasCurrentHeader(byte[] bytes) {
+    return bytes.length >= HEADER_BYTES
+        && isMarked(bytes, 0, bytes.length)
+        && ByteBuffer.wrap(bytes).order(ByteOrder.LITTLE_ENDIAN).getLong(MARKER.length)
+            == fingerprint;
+  }
+
   static boolean isMarked(byte[] bytes, int offset, int length) {
     return length >= MARKER.length && bytes[offset] == MARKER[0] && bytes[offset + 1] == MARKER[1];
   }

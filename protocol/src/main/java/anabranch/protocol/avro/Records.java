@@ -6,6 +6,7 @@ import anabranch.protocol.codec.MalformedUpdateException.Reason;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.ClientReceipt;
+import anabranch.protocol.message.ClientSkip;
 import anabranch.protocol.message.ClientUpdate;
 import anabranch.protocol.message.ControlRecord;
 import anabranch.protocol.message.Envelope;
@@ -13,6 +14,7 @@ import anabranch.protocol.message.ModelDelta;
 import anabranch.protocol.message.ModelSegment;
 import anabranch.protocol.model.ModelManifest;
 import java.util.Map;
+import java.util.Optional;
 
 /**
  * The records by which clients and the job talk, to bytes and back, in Avro's single-object
@@ -33,6 +35,8 @@ public final class Records {
    */
   public static final int MAX_BYTES = 900_000;
 
+  private static final int MOST_REJECTED_METRICS = 1024;
+
   private static final SchemaStore SCHEMAS = SchemaStore.load();
 
   static final RecordFormat<ClientCheckIn> CHECK_IN = format(ClientCheckIn.class);
@@ -44,6 +48,7 @@ public final class Records {
   static final RecordFormat<ControlRecord> CONTROL = format(ControlRecord.class);
   static final RecordFormat<ClientReceipt> RECEIPT = format(ClientReceipt.class);
   static final RecordFormat<Envelope> ENVELOPE = format(Envelope.class);
+  static final RecordFormat<ClientSkip> SKIP = format(ClientSkip.class);
 
   private Records() {}
 
@@ -182,6 +187,45 @@ public final class Records {
       return update;
     } catch (UnreadableRecordException e) {
       throw new MalformedUpdateException(Reason.UNREADABLE, e.getMessage());
+    }
+  }
+
+  /** Encodes a client's report that it skips a round. */
+  public static byte[] encode(ClientSkip record) {
+    return SKIP.encode(record);
+  }
+
+  /**
+   * Decodes a record of the updates topic if it is a skip report.
+   *
+   * @throws MalformedUpdateException if it has that fingerprint but is not valid
+   */
+  public static Optional<ClientSkip> decodeIfClientSkip(byte[] bytes)
+      throws MalformedUpdateException {
+    if (!SKIP.hasCurrentHeader(bytes)) {
+      return Optional.empty();
+    }
+    try {
+      ClientSkip skip = SKIP.decode(bytes);
+      ClientRecordRules.checkIdentity(skip.clientId(), skip.session());
+      return Optional.of(skip);
+    } catch (UnreadableRecordException e) {
+      throw new MalformedUpdateException(Reason.UNREADABLE, e.getMessage());
+    }
+  }
+
+  /**
+   * Decodes an update that was rejected for the range of a field, to find out whose it is. Only its
+   * client id and session are checked.
+   */
+  public static Optional<ClientUpdate> decodeRejectedUpdate(byte[] bytes, ModelManifest manifest) {
+    try {
+      ClientUpdate update =
+          UPDATE.decode(bytes, 0, bytes.length, MOST_REJECTED_METRICS + manifest.segments().size());
+      ClientRecordRules.checkIdentity(update.clientId(), update.session());
+      return Optional.of(update);
+    } catch (UnreadableRecordException e) {
+      return Optional.empty();
     }
   }
 

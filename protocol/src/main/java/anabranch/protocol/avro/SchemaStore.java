@@ -27,7 +27,8 @@ final class SchemaStore {
           "ModelDelta",
           "ControlRecord",
           "ClientReceipt",
-          "Envelope");
+          "Envelope",
+          "ClientSkip");
 
   private final Map<String, Schema> current = new HashMap<>();
   private final Map<Long, Schema> byFingerprint = new HashMap<>();

@@ -7,6 +7,7 @@ import anabranch.protocol.avro.UnreadableRecordException;
 import anabranch.protocol.message.Enrolment;
 import anabranch.protocol.message.RejectedRecord;
 import anabranch.protocol.message.RoundReport;
+import anabranch.protocol.message.SiteNotice;
 import com.fasterxml.jackson.annotation.JsonFormat;
 import com.fasterxml.jackson.core.JsonProcessingException;
 import com.fasterxml.jackson.databind.DeserializationFeature;
@@ -23,7 +24,10 @@ import java.io.OutputStream;
 import java.io.UncheckedIOException;
 import java.time.Instant;
 import java.util.HexFormat;
+import java.util.List;
+import java.util.Objects;
 import java.util.TimeZone;
+import java.util.stream.Stream;
 
 /**
  * The records for people to JSON and back: one object in UTF-8, with the names of the record's
@@ -69,6 +73,18 @@ public final class JsonRecords {
    */
   public static byte[] encode(RejectedRecord rejected) {
     return write(rejected);
+  }
+
+  /** The value of an announcement's {@link SiteNotice#HEADER}. */
+  public static byte[] encodeNotices(List<SiteNotice> notices) {
+    return write(notices);
+  }
+
+  /**
+   * @throws UnreadableRecordException if the bytes are no array of notices
+   */
+  public static List<SiteNotice> decodeNotices(byte[] bytes) {
+    return Stream.of(read(bytes, SiteNotice[].class)).filter(Objects::nonNull).toList();
   }
 
   public static byte[] encode(Enrolment enrolment) {

@@ -3,6 +3,7 @@ package anabranch.protocol.message;
 
 import anabranch.protocol.Bytes;
 import anabranch.protocol.signature.RecordSignature;
+import com.fasterxml.jackson.annotation.JsonInclude;
 import java.time.Instant;
 import java.util.regex.Pattern;
 
@@ -13,8 +14,14 @@ import java.util.regex.Pattern;
  * @param key the client's public key, Ed25519, 32 bytes; hexadecimal in JSON
  * @param enrolledAt when an operator enrolled it
  * @param revokedAt since when it counts no more, or null while it does
+ * @param maxSamples the most samples that count for this client, at least 1; null for no bound
  */
-public record Enrolment(String clientId, Bytes key, Instant enrolledAt, Instant revokedAt) {
+public record Enrolment(
+    String clientId,
+    Bytes key,
+    Instant enrolledAt,
+    Instant revokedAt,
+    @JsonInclude(JsonInclude.Include.NON_NULL) Long maxSamples) {
 
   private static final Pattern CLIENT_ID = Pattern.compile("[A-Za-z0-9._-]{1,128}");
 
@@ -33,10 +40,18 @@ public record Enrolment(String clientId, Bytes key, Instant enrolledAt, Instant 
     if (enrolledAt == null) {
       throw new IllegalArgumentException("enrolledAt is missing");
     }
+    if (maxSamples != null && maxSamples < 1) {
+      throw new IllegalArgumentException("the sample bound must be at least 1, not " + maxSamples);
+    }
+  }
+
+  /** Without a bound on the client's samples. */
+  public Enrolment(String clientId, Bytes key, Instant enrolledAt, Instant revokedAt) {
+    this(clientId, key, enrolledAt, revokedAt, null);
   }
 
   /** The same client, which may take part no more. */
   public Enrolment revoked(Instant at) {
-    return new Enrolment(clientId, key, enrolledAt, at);
+    return new Enrolment(clientId, key, enrolledAt, at, maxSamples);
   }
 }

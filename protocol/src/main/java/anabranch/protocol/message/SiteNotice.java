@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.protocol.message;
+
+import com.fasterxml.jackson.annotation.JsonFormat;
+import java.util.regex.Pattern;
+
+/**
+ * Reports that a site's update did not count as it was trained, or stands out.
+ *
+ * <p>Notices travel as a JSON array in a header of announcements. Older readers ignore the header,
+ * and a site receives a notice together with its receipt.
+ *
+ * @param round in which it happened
+ * @param clientId of the site
+ * @param kind null if a newer release has added it
+ * @param message one line with the cause, and the tensor and setting involved
+ */
+public record SiteNotice(
+    long round,
+    String clientId,
+    @JsonFormat(with = JsonFormat.Feature.READ_UNKNOWN_ENUM_VALUES_AS_NULL) Kind kind,
+    String message) {
+  /** The name of the Kafka header. */
+  public static final String HEADER = "anabranch-notices";
+
+  private static final int MAX_MESSAGE = 500;
+  private static final Pattern INVISIBLE = Pattern.compile("[\\p{Cc}\\p{Cf}\\p{Zl}\\p{Zp}]");
+
+  /** What happened to the update. */
+  public enum Kind {
+    SKIPPED,
+    REJECTED,
+    CLIPPED,
+    CAPPED,
+    /** It was aggregated unchanged, but is much larger than the others. */
+    OUTLIER
+  }
+
+  public SiteNotice {
+    message = printable(message);
+  }
+
+  /**
+   * Makes a client's text safe for terminals and bounds its length. Semicolons are replaced because
+   * they separate the parts of a report's note.
+   */
+  static String printable(String text) {
+    String cut = text.length() <= MAX_MESSAGE ? text : text.substring(0, MAX_MESSAGE - 1) + "…";
+    return INVISIBLE.matcher(cut).replaceAll(" ").replace(';', ',');
+  }
+
+  /** The notice as a line for operators. */
+  public String describe() {
+    return clientId + ": " + message;
+  }
+}
