@@ -3,8 +3,10 @@ package anabranch.job.kafka;
 
 import anabranch.protocol.Topic;
 import anabranch.protocol.Topics;
+import anabranch.protocol.message.SiteNotice;
 import anabranch.udf.message.OutputRecord;
 import java.util.Arrays;
+import java.util.List;
 import java.util.Optional;
 import org.apache.flink.connector.kafka.lineage.DefaultKafkaDatasetFacet;
 import org.apache.flink.connector.kafka.lineage.DefaultKafkaDatasetIdentifier;
@@ -12,6 +14,7 @@ import org.apache.flink.connector.kafka.lineage.KafkaDatasetFacet;
 import org.apache.flink.connector.kafka.lineage.KafkaDatasetFacetProvider;
 import org.apache.flink.connector.kafka.sink.KafkaRecordSerializationSchema;
 import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.common.header.internals.RecordHeader;
 
 /**
  * Sends each publication to its topic. It names all its topics because pooled transactional ids
@@ -37,7 +40,10 @@ final class PublicationRecords
         partition,
         publication.timestamp(),
         publication.key(),
-        publication.value());
+        publication.value(),
+        publication.notices() == null
+            ? null
+            : List.of(new RecordHeader(SiteNotice.HEADER, publication.notices())));
   }
 
   private Topics topics() {

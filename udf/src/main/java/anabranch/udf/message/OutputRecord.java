@@ -12,12 +12,25 @@ import anabranch.protocol.Topic;
  * @param value record value
  * @param timestamp in milliseconds since 1970
  * @param awaited whether a client or the job itself can only go on once it has read the record
+ * @param notices the value of an announcement's notices header, or null
  */
 public record OutputRecord(
-    Topic topic, int partition, byte[] key, byte[] value, long timestamp, boolean awaited) {
+    Topic topic,
+    int partition,
+    byte[] key,
+    byte[] value,
+    long timestamp,
+    boolean awaited,
+    byte[] notices) {
 
   /** Lets the producer choose by the key. */
   public static final int ANY_PARTITION = -1;
+
+  /** A record without headers. */
+  public OutputRecord(
+      Topic topic, int partition, byte[] key, byte[] value, long timestamp, boolean awaited) {
+    this(topic, partition, key, value, timestamp, awaited, null);
+  }
 
   /** A record that nobody waits for. */
   public OutputRecord(Topic topic, int partition, byte[] key, byte[] value, long timestamp) {

@@ -3,6 +3,7 @@ package anabranch.udf.message;
 
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.RoundReport;
+import anabranch.protocol.message.SiteNotice;
 import java.util.List;
 
 /**
@@ -14,11 +15,22 @@ import java.util.List;
  * @param awaited indices of the blocks whose segments must be sealed first
  * @param rebuilt those of them that were put together from an older version and changes, which must
  *     come out with the digests that the announcement has
+ * @param notices for the announcement's header
  */
 public record PendingAnnouncement(
-    Announcement announcement, RoundReport report, List<Integer> awaited, List<Integer> rebuilt) {
+    Announcement announcement,
+    RoundReport report,
+    List<Integer> awaited,
+    List<Integer> rebuilt,
+    List<SiteNotice> notices) {
+
+  public PendingAnnouncement(
+      Announcement announcement, RoundReport report, List<Integer> awaited, List<Integer> rebuilt) {
+    this(announcement, report, awaited, rebuilt, List.of());
+  }
 
   public PendingAnnouncement {
+    notices = List.copyOf(notices);
     awaited = List.copyOf(awaited);
     rebuilt = List.copyOf(rebuilt);
   }

@@ -6,6 +6,7 @@ import anabranch.protocol.codec.MalformedUpdateException.Reason;
 import anabranch.protocol.codec.Reference;
 import anabranch.protocol.codec.TransformCode;
 import anabranch.protocol.message.ClientCheckIn;
+import anabranch.protocol.message.ClientSkip;
 import anabranch.protocol.message.CommitProof;
 import anabranch.protocol.message.Enrolment;
 import anabranch.protocol.message.GramMatrix;
@@ -123,6 +124,22 @@ public sealed interface RecordHeader {
       long planId,
       Bytes prefix)
       implements FromClient {
+
+    /** The reason given for a client's report that it skips a round. */
+    public static final String SKIPPED = "SKIPPED";
+
+    /** A skip report ends like a rejected update: it is counted, and the client is not awaited. */
+    public static Unusable skipped(ConsumedRecord record, ClientSkip skip) {
+      return new Unusable(
+          record.id(),
+          record.size(),
+          SKIPPED,
+          skip.reason(),
+          skip.clientId(),
+          skip.session(),
+          skip.planId(),
+          Bytes.EMPTY);
+    }
 
     /** Of a record on a topic that clients do not write to. */
     public static Unusable of(ConsumedRecord record, Reason reason, String detail) {

@@ -17,6 +17,7 @@ import anabranch.udf.message.PendingAnnouncement;
 import anabranch.udf.message.RecordHeader;
 import anabranch.udf.message.type.MessageType;
 import anabranch.udf.roster.Roster;
+import anabranch.udf.round.ChangedDefaults;
 import anabranch.udf.round.Coordinator;
 import anabranch.udf.round.CoordinatorGauges;
 import anabranch.udf.round.CoordinatorState;
@@ -46,6 +47,8 @@ import org.apache.flink.streaming.api.checkpoint.CheckpointedFunction;
 import org.apache.flink.streaming.api.functions.KeyedProcessFunction;
 import org.apache.flink.util.Collector;
 import org.apache.flink.util.OutputTag;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Runs the {@link Coordinator} in Flink: one key, one subtask, processing-time timers. Its state
@@ -69,6 +72,8 @@ public final class CoordinateFunction extends KeyedProcessFunction<Integer, Reco
    * key context, and perhaps no client will ever send.
    */
   private static final long PULSE_MILLIS = 10_000;
+
+  private static final Logger LOG = LoggerFactory.getLogger(CoordinateFunction.class);
 
   private final ModelManifest manifest;
   private final FederationPolicy policy;
@@ -284,6 +289,10 @@ public final class CoordinateFunction extends KeyedProcessFunction<Integer, Reco
     if (!heads.isEmpty() && heads.get(0).sequence() <= losable) {
       coordinator.allowLostRounds();
     }
+    if (policy.signed()) {
+      coordinator.limitSamples(roster::maxSamples);
+    }
+    ChangedDefaults.affecting(policy, state).forEach(LOG::warn);
     MetricGroup metrics = getRuntimeContext().getMetricGroup().addGroup("fl");
     CoordinatorGauges.of(coordinator)
         .forEach((name, value) -> metrics.gauge(name, (Gauge<Number>) value::get));

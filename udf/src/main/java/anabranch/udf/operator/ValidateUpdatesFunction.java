@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.operator;
 
+import anabranch.protocol.avro.Records;
 import anabranch.protocol.codec.DecodedSegment;
 import anabranch.protocol.codec.Dense;
 import anabranch.protocol.codec.MalformedUpdateException;
@@ -12,6 +13,7 @@ import anabranch.protocol.codec.SegmentTransform;
 import anabranch.protocol.codec.SegmentUpdate;
 import anabranch.protocol.codec.TransformCode;
 import anabranch.protocol.codec.Transformation;
+import anabranch.protocol.message.ClientSkip;
 import anabranch.protocol.message.ClientUpdate;
 import anabranch.protocol.message.Ticket;
 import anabranch.protocol.model.ModelManifest;
@@ -28,6 +30,7 @@ import anabranch.udf.round.AggregationPolicy;
 import anabranch.udf.similarity.UpdateSketch;
 import java.util.BitSet;
 import java.util.Map;
+import java.util.Optional;
 import org.apache.flink.api.common.functions.OpenContext;
 import org.apache.flink.streaming.api.functions.ProcessFunction;
 import org.apache.flink.util.Collector;
@@ -115,12 +118,19 @@ public final class ValidateUpdatesFunction extends ProcessFunction<ConsumedRecor
       if (record.value() == null) {
         throw new MalformedUpdateException(Reason.UNREADABLE, "the record has no value");
       }
+      Optional<ClientSkip> skip = Records.decodeIfClientSkip(record.value());
+      if (skip.isPresent()) {
+        return RecordHeader.Unusable.skipped(record, skip.get());
+      }
       UpdateReader.Opened opened = reader.read(record.value());
       update = opened.update();
       RecordHeader.Update header = check(record, update, reader.ticket(opened));
       payloads.remember(record.id(), record.size(), update.segments());
       return header;
     } catch (MalformedUpdateException e) {
+      if (update == null && record.value() != null) {
+        update = reader.readRejected(record.value()).orElse(null);
+      }
       return new RecordHeader.Unusable(
           record.id(),
           record.size(),

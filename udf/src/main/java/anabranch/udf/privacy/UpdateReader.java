@@ -29,6 +29,7 @@ import java.io.Serializable;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.util.Arrays;
+import java.util.Optional;
 
 /**
  * Takes updates out of their envelopes, and checks what can be checked of values that are hidden.
@@ -104,6 +105,23 @@ public final class UpdateReader {
                         Reason.NOT_OPENABLE,
                         "not sealed for this federation and the key " + protection.jobKey()));
     return new Opened(Records.decodeClientUpdate(record, manifest), envelope);
+  }
+
+  /**
+   * What can be read of a record that {@link #read} has refused, so that its sender can be told.
+   */
+  public Optional<ClientUpdate> readRejected(byte[] value) {
+    // Also where it should have been sealed and is not.
+    Optional<ClientUpdate> plain = Records.decodeRejectedUpdate(value, manifest);
+    if (key == null || plain.isPresent()) {
+      return plain;
+    }
+    try {
+      return key.open(Envelope.purpose(source.federation()), Records.decodeEnvelope(value).sealed())
+          .flatMap(record -> Records.decodeRejectedUpdate(record, manifest));
+    } catch (MalformedUpdateException e) {
+      return Optional.empty();
+    }
   }
 
   /** The number of the opener that has signed a record, from 1; 0 if none has. */

@@ -27,8 +27,13 @@ public final class Roster {
    * @param key the client's public key
    * @param revoked whether it counts no more
    * @param number of its newest check-in, or 0
+   * @param maxSamples the most samples that count for it, or null
    */
-  public record Member(Bytes key, boolean revoked, long number) {}
+  public record Member(Bytes key, boolean revoked, long number, Long maxSamples) {
+    public Member(Bytes key, boolean revoked, long number) {
+      this(key, revoked, number, null);
+    }
+  }
 
   /** Where the holder of a key learns that its check-in, or it itself, counts no more. */
   public interface Answers {
@@ -75,6 +80,12 @@ public final class Roster {
     return next.get();
   }
 
+  /** The most samples that count for a client. */
+  public long maxSamples(String clientId) {
+    Member member = members.get(clientId);
+    return member == null || member.maxSamples() == null ? Long.MAX_VALUE : member.maxSamples();
+  }
+
   /** What the coordinator is to see instead of a header. */
   public RecordHeader admit(RecordHeader header) {
     if (header instanceof Signed signed) {
@@ -103,7 +114,9 @@ public final class Roster {
       boolean revoked = enrolment.revokedAt() != null;
       // Nobody else can have signed with a new key, while an old one may have been stolen.
       long number = sameKey ? before.number() : 0;
-      members.put(enrolled.clientId(), new Member(enrolment.key(), revoked, number));
+      members.put(
+          enrolled.clientId(),
+          new Member(enrolment.key(), revoked, number, enrolment.maxSamples()));
       goesOn = sameKey && !revoked;
     }
     if (goesOn || before == null || before.revoked()) {
@@ -136,7 +149,7 @@ public final class Roster {
           "number %d, its newest has %d".formatted(signed.number(), member.number()));
     }
     if (header instanceof CheckIn) {
-      members.put(clientId, new Member(member.key(), false, signed.number()));
+      members.put(clientId, new Member(member.key(), false, signed.number(), member.maxSamples()));
     }
     return header;
   }

@@ -2,29 +2,28 @@
 package anabranch.udf.round;
 
 import anabranch.protocol.Bytes;
-import anabranch.protocol.Topic;
 import anabranch.protocol.Topics;
 import anabranch.protocol.codec.Reference;
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.ClientFeature;
 import anabranch.protocol.message.ClientReceipt;
-import anabranch.protocol.message.MissingRecord;
 import anabranch.protocol.message.Outcome;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.Protection;
 import anabranch.protocol.message.RejectedRecord;
 import anabranch.protocol.message.RoundReceipts;
+import anabranch.protocol.message.SiteNotice;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Role;
 import anabranch.protocol.privacy.MaskedBuffers;
 import anabranch.udf.message.RecordHeader;
 import anabranch.udf.message.RecordId;
 import anabranch.udf.round.CoordinatorState.Phase;
-import anabranch.udf.round.RoundPolicy.DiscardReporting;
 import anabranch.udf.round.clipping.ByNorm;
 import anabranch.udf.round.clipping.Clipping;
 import java.util.BitSet;
 import java.util.List;
+import java.util.function.ToLongFunction;
 
 /**
  * Judges update records: the first rule that applies decides. Payloads that are to count are
@@ -38,6 +37,10 @@ final class Admission {
   private final CoordinatorState state;
   private final AgedUpdates aged;
   private final Coordinator.Output output;
+  final Refusals refusals;
+
+  /** The most samples that count for a client, by its id. */
+  ToLongFunction<String> sampleLimits = client -> Long.MAX_VALUE;
 
   Admission(
       ModelManifest manifest,
@@ -50,40 +53,7 @@ final class Admission {
     this.state = state;
     this.aged = AgedUpdates.of(policy);
     this.output = output;
-  }
-
-  /** Counts a record that could not be used; one that is no update is only reported. */
-  void refuse(RecordHeader.Unusable header) {
-    boolean update = header.id().topic() == Topic.UPDATES;
-    if (update) {
-      state.traffic.recordBytes += header.size();
-      state.ledger.end(Outcome.REJECTED);
-      noteRefusal(header.clientId(), header.session(), header.planId());
-    }
-    output.reject(
-        new RejectedRecord(
-            header.reason(),
-            header.detail(),
-            topics.of(header.id().topic()),
-            header.id().partition(),
-            header.id().offset(),
-            header.clientId(),
-            header.planId() == 0 ? null : header.planId(),
-            header.prefix()));
-  }
-
-  /** Tells of an admitted record that could not be folded everywhere. */
-  void reportLoss(MissingRecord record, String detail) {
-    output.reject(
-        new RejectedRecord(
-            Rejection.GONE.name(),
-            detail + ", and its round had ended: segments that lacked it stay as they were",
-            topics.updates(),
-            record.partition(),
-            record.offset(),
-            null,
-            null,
-            Bytes.EMPTY));
+    this.refusals = new Refusals(topics, state, output, this::giveUp);
   }
 
   /** Judges a record that decodes, or waits for the check-in that it may have overtaken. */
@@ -141,9 +111,10 @@ final class Admission {
       if (state.phase == Phase.OPEN && !state.open.submissions().containsKey(update.clientId())) {
         tellNotDrawn(update, state.open);
       }
-      reject(update, Rejection.UNKNOWN_CLIENT, "'%s' has not checked in", update.clientId());
+      refusals.reject(
+          update, Rejection.UNKNOWN_CLIENT, "'%s' has not checked in", update.clientId());
     } else if (client.session() != update.session()) {
-      reject(update, Rejection.UNKNOWN_SESSION, "not the session of the newest check-in");
+      refusals.reject(update, Rejection.UNKNOWN_SESSION, "not the session of the newest check-in");
     } else if (state.phase == Phase.OPEN && state.open.plan().planId() == update.planId()) {
       state.open.updateCame(now);
       judge(update, client, state.open);
@@ -163,14 +134,15 @@ final class Admission {
       tell(update, outcome);
     }
     if (outcome == Outcome.SURPLUS) {
-      leaveUnused(update, Outcome.SURPLUS, policy.round().surplus());
+      refusals.leaveUnused(update, Outcome.SURPLUS, policy.round().surplus());
     } else if (outcome == Outcome.LATE) {
-      leaveUnused(update, Outcome.LATE, policy.round().late());
+      refusals.leaveUnused(update, Outcome.LATE, policy.round().late());
     } else if (update.round() > state.round) {
-      reject(
+      refusals.reject(
           update, Rejection.FUTURE_PLAN, "round %d, the newest is %d", update.round(), state.round);
     } else {
-      reject(update, Rejection.UNKNOWN_PLAN, "plan id %x was never given", update.planId());
+      refusals.reject(
+          update, Rejection.UNKNOWN_PLAN, "plan id %x was never given", update.planId());
     }
   }
 
@@ -205,53 +177,62 @@ final class Admission {
     Submission submission = round.submissions().get(update.clientId());
     if (!round.inCohort(update.clientId())) {
       tellNotDrawn(update, round);
-      reject(update, Rejection.NOT_IN_COHORT, "plan %x did not draw it", update.planId());
+      refusals.reject(update, Rejection.NOT_IN_COHORT, "plan %x did not draw it", update.planId());
     } else if (update.round() != round.plan().round() && policy.updates().common() != null) {
       // Its positions were checked against those of the round that it names.
-      reject(
+      refusals.reject(
           update,
           Rejection.UNKNOWN_PLAN,
           "plan %x is not that of round %d",
           update.planId(),
           update.round());
     } else if (policy.privacy().kind() == Protection.Kind.MASKED && update.ticket() == null) {
-      reject(update, Rejection.WRONG_TICKET, "its envelope has no key of its masks");
+      refusals.reject(update, Rejection.WRONG_TICKET, "its envelope has no key of its masks");
     } else if (MaskedBuffers.Terms.of(round.plan()).isPresent()
         && !ClientFeature.BUFFER_RANGE.isDeclaredBy(client)) {
       // The site was restarted with an older release after the plan was made.
-      reject(update, Rejection.WRONG_REFERENCE, "this round needs the wide buffer encoding");
+      refusals.reject(
+          update, Rejection.WRONG_REFERENCE, "this round needs the wide buffer encoding");
+    } else if (exceedsInvitation(update, round)) {
+      refusals.reject(
+          update,
+          Rejection.TOO_MANY_SAMPLES,
+          "the invitation allows %d samples, and a protected update cannot be reweighted: declare no more than that, or raise --max-samples",
+          sampleLimits.applyAsLong(update.clientId()));
     } else if (update.parts() > manifest.segments().size()) {
-      reject(
+      refusals.reject(
           update,
           Rejection.TOO_MANY_PARTS,
           "%d parts, the manifest has %d segments",
           update.parts(),
           manifest.segments().size());
     } else if (submission != null && submission.has(update.part())) {
-      leaveUnused(update, Outcome.DUPLICATE, policy.round().duplicate());
+      refusals.leaveUnused(update, Outcome.DUPLICATE, policy.round().duplicate());
     } else if (submission != null && !submission.agreesWith(update)) {
-      reject(update, Rejection.PARTS_INCONSISTENT, "parts or samples differ from an earlier part");
+      refusals.reject(
+          update, Rejection.PARTS_INCONSISTENT, "parts or samples differ from an earlier part");
     } else if (firstOutside(update.segments(), round.segments()) >= 0) {
-      reject(
+      refusals.reject(
           update,
           Rejection.SEGMENT_NOT_IN_PLAN,
           "segment %d, the plan trains blocks %s",
           firstOutside(update.segments(), round.segments()),
           round.plan().assignment().trainBlocks());
     } else if (submission != null && submission.overlaps(update.segments())) {
-      reject(update, Rejection.SEGMENT_TWICE, "another part brought one of its segments");
+      refusals.reject(update, Rejection.SEGMENT_TWICE, "another part brought one of its segments");
     } else if (update.parameters() != null
         && update.parameters() != round.plan().encoding().reference()) {
-      reject(update, Rejection.WRONG_REFERENCE, "expected %s", round.plan().encoding().reference());
+      refusals.reject(
+          update, Rejection.WRONG_REFERENCE, "expected %s", round.plan().encoding().reference());
     } else if (update.parameters() != null && !update.transform().equals(round.transform())) {
-      reject(
+      refusals.reject(
           update,
           Rejection.WRONG_TRANSFORM,
           "%s, the plan asks for %s",
           update.transform(),
           round.transform());
     } else if (bytesWith(submission, update) > round.maxUpdateBytes()) {
-      reject(
+      refusals.reject(
           update,
           Rejection.OVERSIZE,
           "%d payload bytes, at most %d",
@@ -517,7 +498,8 @@ final class Admission {
     takeBack(submission);
     state.ledger.endOpen(Outcome.REJECTED, submission.records());
     round.submissions().remove(last.clientId());
-    round.refused().add(last.clientId());
+    refusals.noteRefusal(
+        last.clientId(), last.session(), last.planId(), Rejection.SEGMENTS_MISSING.name(), detail);
   }
 
   /**
@@ -526,11 +508,34 @@ final class Admission {
    */
   private long weight(RecordHeader.Update update, ClientCheckIn client, OpenRound round) {
     if (round.plan().evaluates()) {
-      return Math.min(update.samples(), round.maxWeight());
+      return Math.min(
+          Math.min(update.samples(), sampleLimits.applyAsLong(client.clientId())),
+          round.maxWeight());
     }
-    long samples =
-        Math.min(Math.min(update.samples(), client.samples()), policy.round().maxSamples());
-    return Math.min(policy.weight(samples), round.maxWeight());
+    UpdateWeight weight =
+        UpdateWeight.of(
+            policy,
+            update.samples(),
+            client.samples(),
+            sampleLimits.applyAsLong(client.clientId()),
+            round.maxWeight());
+    if (!weight.cappedBy().isEmpty()) {
+      state.notices.add(
+          new SiteNotice(
+              round.plan().round(),
+              client.clientId(),
+              SiteNotice.Kind.CAPPED,
+              "weight capped at %d samples by %s".formatted(weight.value(), weight.cappedBy())));
+    }
+    return weight.value();
+  }
+
+  /** A hidden update carries its own weight, so the job can only accept or reject it. */
+  private boolean exceedsInvitation(RecordHeader.Update update, OpenRound round) {
+    return policy.privacy().kind().hides()
+        && !round.plan().evaluates()
+        && Math.min(policy.weight(update.samples()), round.maxWeight())
+            > sampleLimits.applyAsLong(update.clientId());
   }
 
   /**
@@ -552,46 +557,5 @@ final class Admission {
         state.orders.fold(segment, id, sign * submission.weight(), submission.scale());
       }
     }
-  }
-
-  private void leaveUnused(
-      RecordHeader.Update update, Outcome outcome, DiscardReporting treatment) {
-    state.ledger.end(outcome);
-    state.registry.answered(update.clientId());
-    if (treatment == DiscardReporting.RECORD) {
-      report(update, outcome.name(), "plan %x".formatted(update.planId()));
-    }
-  }
-
-  private void reject(
-      RecordHeader.Update update, Rejection reason, String detail, Object... arguments) {
-    state.ledger.end(Outcome.REJECTED);
-    noteRefusal(update.clientId(), update.session(), update.planId());
-    report(update, reason.name(), detail.formatted(arguments));
-  }
-
-  /** Whoever speaks in a client's name without its session must not mark it as refused. */
-  private void noteRefusal(String clientId, long session, long planId) {
-    OpenRound round = state.open;
-    if (round == null || round.plan().planId() != planId || !round.inCohort(clientId)) {
-      return;
-    }
-    ClientCheckIn client = state.registry.get(clientId);
-    if (client != null && client.session() == session) {
-      round.refused().add(clientId);
-    }
-  }
-
-  private void report(RecordHeader.Update update, String reason, String detail) {
-    output.reject(
-        new RejectedRecord(
-            reason,
-            detail,
-            topics.updates(),
-            update.id().partition(),
-            update.id().offset(),
-            update.clientId(),
-            update.planId(),
-            update.prefix()));
   }
 }

@@ -39,8 +39,11 @@ final class Announcements {
           case WAITING ->
               state.round > 0
                   ? ""
-                  : "%d of %d clients are here: the first round begins with the last of them"
-                      .formatted(state.registry.size(), policy.leastClients());
+                  : state.registry.size() >= policy.leastClients() && !state.whyNoRound.isEmpty()
+                      ? "no round can open with these %d clients: %s"
+                          .formatted(state.registry.size(), state.whyNoRound)
+                      : "%d of %d clients are here: the first round begins with the last of them"
+                          .formatted(state.registry.size(), policy.leastClients());
           default -> state.control.outlook();
         };
     return new Announcement(

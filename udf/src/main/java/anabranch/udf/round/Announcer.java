@@ -119,6 +119,7 @@ final class Announcer {
             Announcements.of(state, policy, manifestDigest, receipts),
             closed == null ? null : closed.report(),
             awaited,
-            rebuilt));
+            rebuilt,
+            state.notices.announce(receipts != null)));
   }
 }

@@ -2,7 +2,6 @@
 package anabranch.udf.round;
 
 import anabranch.protocol.message.Announcement;
-import anabranch.protocol.message.BlockVersion;
 import anabranch.protocol.message.ClientReceipt;
 import anabranch.protocol.message.CommitProof;
 import anabranch.protocol.message.MissingRecord;
@@ -19,8 +18,8 @@ import anabranch.udf.round.CoordinatorState.Phase;
 import anabranch.udf.round.RoundClosing.Closed;
 import anabranch.udf.stage.Spans;
 import anabranch.udf.version.ModelMissingException;
-import anabranch.udf.version.Versions;
 import java.util.List;
+import java.util.function.ToLongFunction;
 import java.util.stream.LongStream;
 
 /**
@@ -64,6 +63,7 @@ public final class Coordinator {
   private final RoundClosing closing;
   private final EvaluationRounds evaluations;
   private final Announcer announcer;
+  private final FullVersions fullVersions;
   private final RoundBackoff backoff;
   private final IncarnationStart start;
   private final FirstClients firstClients = new FirstClients();
@@ -105,6 +105,7 @@ public final class Coordinator {
     closing = new RoundClosing(manifest, policy, state, admission);
     evaluations = new EvaluationRounds(manifest, policy, cohort, state);
     announcer = new Announcer(manifest, policy, manifestDigest, state, output::draft);
+    fullVersions = new FullVersions(policy, state, announcer);
     backoff = new RoundBackoff(policy.round(), state);
     start =
         new IncarnationStart(manifest, state, closing, announcer, backoff, this::openIfPossible);
@@ -123,13 +124,17 @@ public final class Coordinator {
     allowsLostRounds = true;
   }
 
+  /** Sets the most samples that count for each client, by its id. */
+  public void limitSamples(ToLongFunction<String> limits) {
+    admission.sampleLimits = limits;
+  }
+
   /** Takes in one header. */
   public void receive(RecordHeader header, long now) {
     if (header instanceof RecordHeader.Update update) {
       admission.receive(update, now);
       if (state.phase == Phase.OPEN) {
-        state.open.heardOf(update.clientId(), state.registry);
-        closeIfDue(now);
+        heardOf(update.clientId(), now);
       }
     } else if (header instanceof RecordHeader.Answer answer) {
       admission.receive(answer);
@@ -137,7 +142,10 @@ public final class Coordinator {
         end(now);
       }
     } else if (header instanceof RecordHeader.Unusable unusable) {
-      admission.refuse(unusable);
+      admission.refusals.refuse(unusable);
+      if (state.phase == Phase.OPEN && unusable.session() != 0) {
+        heardOf(unusable.clientId(), now);
+      }
     } else if (header instanceof RecordHeader.CheckIn checkIn) {
       boolean returns = state.registry.silent().isDoubted(checkIn.checkIn().clientId());
       boolean newSession = state.registry.checkIn(checkIn.checkIn());
@@ -153,7 +161,7 @@ public final class Coordinator {
         backoff.resume(now);
       }
       openIfPossible(now);
-      if (state.phase == Phase.WAITING && eligibility.awaitsFirstClients()) {
+      if (state.phase == Phase.WAITING && state.round == 0) {
         firstClients.counted(state.registry.size(), now);
       }
       reckonWithDeparture(checkIn.checkIn().clientId(), now);
@@ -198,8 +206,9 @@ public final class Coordinator {
     return LongStream.of(
             state.commits.wakeAt(state.sequence, now),
             state.early.dueAt(),
+            state.retries.endsAt(),
             phaseWakesAt(now),
-            wholeDueAt())
+            fullVersions.dueAt())
         .min()
         .orElseThrow();
   }
@@ -213,7 +222,7 @@ public final class Coordinator {
       case WAITING ->
           Math.min(
               state.backoffUntil > now ? state.backoffUntil : state.waitUntil,
-              eligibility.awaitsFirstClients() ? firstClients.dueAt() : Long.MAX_VALUE);
+              state.round == 0 ? firstClients.dueAt() : Long.MAX_VALUE);
       // Clients cannot answer a plan that they cannot see: until then, look again later.
       case OPEN -> (state.open.visibleAt() == 0 ? now : state.open.visibleAt()) + deadline();
       case SELECTING -> state.comparison.answeredAt(now) + COMPARISON_TIMEOUT_MILLIS;
@@ -228,15 +237,11 @@ public final class Coordinator {
   /** Does what is due. Calling it too early or too often does no harm. */
   public void wake(long now) {
     admission.judgeEarly(now);
-    if (wholeDueAt() <= now) {
-      announcer.republish(
-          state.blocks.stream()
-              .filter(block -> wholeDueAt(block) <= now)
-              .map(BlockVersion::block)
-              .toList(),
-          List.of(),
-          null);
+    if (state.retries.endsAt() <= now) {
+      state.open.stopWaitingForRetries(state.registry);
+      closeIfDue(now);
     }
+    fullVersions.publishIfDue(now);
     if (state.commits.isSilent(now)) {
       announcer.repeat();
     }
@@ -255,7 +260,8 @@ public final class Coordinator {
           state.stages.giveUpDecision(state.modelVersion);
           openIfPossible(now);
         }
-        if (firstClients.tells(state.registry.size(), now) && eligibility.awaitsFirstClients()) {
+        if (firstClients.tells(state.registry.size(), now) && state.round == 0) {
+          state.whyNoRound = eligibility.awaitsFirstClients() ? "" : eligibility.whyNone();
           announcer.announce(null);
         }
         if (isWaitOver(now) && eligibility.awaitsFirstClients()) {
@@ -379,19 +385,6 @@ public final class Coordinator {
     }
   }
 
-  /** When the next block has to be published whole. */
-  private long wholeDueAt() {
-    return state.phase == Phase.LOADING
-        ? Long.MAX_VALUE
-        : state.blocks.stream().mapToLong(this::wholeDueAt).min().orElse(Long.MAX_VALUE);
-  }
-
-  /** The version of a pause and the last version must outlast their deltas, and the job. */
-  private long wholeDueAt(BlockVersion block) {
-    boolean idle = state.phase == Phase.FINISHED || state.phase == Phase.PAUSED;
-    return Versions.wholeDueAt(block, idle ? null : policy.downlink());
-  }
-
   private boolean isWaitOver(long now) {
     return state.phase == Phase.WAITING && state.backoffUntil <= now && state.waitUntil <= now;
   }
@@ -412,8 +405,17 @@ public final class Coordinator {
     }
   }
 
+  private void heardOf(String clientId, long now) {
+    state.open.heardOf(clientId, state.registry);
+    state.retries.heardOf(clientId, now);
+    closeIfDue(now);
+    if (state.phase == Phase.OPEN && state.notices.takeUrgent()) {
+      announcer.repeat();
+    }
+  }
+
   private void closeIfDue(long now) {
-    if (state.phase == Phase.OPEN && state.isRoundDue(policy)) {
+    if (state.phase == Phase.OPEN && (state.isRoundDue(policy) || state.isRoundLost(policy))) {
       close(now);
     }
   }
@@ -434,7 +436,7 @@ public final class Coordinator {
       abandon(what, now);
     } else {
       state.epoch.end();
-      admission.reportLoss(record, what);
+      admission.refusals.reportLoss(record, what);
     }
   }
 

@@ -65,6 +65,9 @@ public final class CoordinatorState {
     FINISHED
   }
 
+  /** Whether it was read from a release with other defaults; not stored. */
+  boolean upgraded;
+
   /** Whose state it is; empty until a coordinator has it. */
   String federation = "";
 
@@ -113,6 +116,9 @@ public final class CoordinatorState {
   ReceivedBytes traffic = new ReceivedBytes();
   int failuresInRow;
 
+  /** Why the first round cannot open although enough clients are there; for display only. */
+  String whyNoRound = "";
+
   /** Of the newest updates, where versions are made of few. */
   RecentPulls pulls = new RecentPulls();
 
@@ -131,6 +137,10 @@ public final class CoordinatorState {
 
   final RoundGrids grids = sections.add(new RoundGrids());
   private final RunIdentity run = sections.add(new RunIdentity());
+
+  final SiteNotices notices = sections.add(new SiteNotices());
+
+  final RetryWindow retries = sections.add(new RetryWindow(() -> open));
 
   final RunControl control = new RunControl(rollbacks);
 
@@ -233,6 +243,11 @@ public final class CoordinatorState {
   /** Whether a round is open that ends before its deadline. */
   boolean isRoundDue(FederationPolicy policy) {
     return open != null && open.isDue(policy, doublings, earlier.clients());
+  }
+
+  /** Whether a round is open that can no longer reach its quorum. */
+  boolean isRoundLost(FederationPolicy policy) {
+    return open != null && open.cannotReachQuorum(policy.round(), earlier.clients());
   }
 
   /** Whether this is the state of a model of as many segments. */
@@ -467,6 +482,7 @@ public final class CoordinatorState {
     state.releases = Releases.read(in);
     state.noise = JobNoise.read(in);
     state.unmasking = in.readBoolean() ? Unmasking.read(state.open, in) : null;
+    state.upgraded = format == WITHOUT_SECTIONS;
     if (format > WITHOUT_SECTIONS) {
       state.sections.read(in);
     }

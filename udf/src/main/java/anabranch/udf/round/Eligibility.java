@@ -131,6 +131,11 @@ final class Eligibility {
       return "%d of %d clients have the samples and the %d bytes of memory that training takes at least, and %d are wanted"
           .formatted(available(), state.registry.size(), least, policy.leastClients());
     }
+    if (available() < policy.leastClients() && available() < state.registry.size()) {
+      return "%d of %d clients have the %d samples of cohort.min-samples, and %d are needed"
+          .formatted(
+              available(), state.registry.size(), cohort.minSamples(), policy.leastClients());
+    }
     boolean unfit = available() >= policy.round().quorum() && !isFit(stage);
     return unfit ? "stage %d waits: %s".formatted(stage, want(stage)) : "";
   }

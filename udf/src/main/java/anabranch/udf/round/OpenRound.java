@@ -37,6 +37,12 @@ final class OpenRound {
   private final TreeSet<String> refused = new TreeSet<>();
   private final TreeSet<String> awaited = new TreeSet<>();
 
+  /** Of the refused clients, those that may still send a valid update. */
+  private final Set<String> retrying = new TreeSet<>();
+
+  /** Of the refused clients, those that have no complete update and will not send one. */
+  private final Set<String> declined = new TreeSet<>();
+
   /**
    * Who of the cohort is not waited for: it has no complete update, and has left, or is doubted and
    * has sent nothing yet.
@@ -215,6 +221,51 @@ final class OpenRound {
     return refused;
   }
 
+  /**
+   * A record of a client's update was rejected, or the client has skipped the round.
+   *
+   * @param skipped if not, a valid copy of the record may still follow
+   */
+  void refuse(String clientId, boolean skipped, ClientRegistry registry) {
+    refused.add(clientId);
+    if (skipped) {
+      retrying.remove(clientId);
+      declined.add(clientId);
+    } else if (!declined.contains(clientId)) {
+      retrying.add(clientId);
+    }
+    reckonWith(clientId, registry);
+  }
+
+  /** Refused clients that the round no longer waits for. */
+  Set<String> declined() {
+    return declined;
+  }
+
+  /** Refused clients that the round still waits for. */
+  Set<String> retrying() {
+    return retrying;
+  }
+
+  /** Stops waiting for refused clients to send again. */
+  void stopWaitingForRetries(ClientRegistry registry) {
+    List<String> clients = List.copyOf(retrying);
+    retrying.clear();
+    declined.addAll(clients);
+    clients.forEach(client -> reckonWith(client, registry));
+  }
+
+  /**
+   * Whether skips and rejections leave too few clients for the quorum.
+   *
+   * @param answering clients that still answer earlier plans
+   */
+  boolean cannotReachQuorum(RoundPolicy policy, int answering) {
+    return !plan.evaluates()
+        && !declined.isEmpty()
+        && cohort.size() - declined.size() + joined + answering < policy.quorum();
+  }
+
   /** Once it is closed: clients whose answers may still count in a later round. */
   Set<String> awaited() {
     return awaited;
@@ -255,6 +306,11 @@ final class OpenRound {
    * drawn before, and nothing is awaited of it.
    */
   void sessionBegan(String clientId) {
+    if (refused.remove(clientId)) {
+      retrying.remove(clientId);
+      declined.remove(clientId);
+      unexpected.remove(clientId);
+    }
     Submission submission = submissions.get(clientId);
     if (plan.draw() != null && (submission == null || !submission.complete())) {
       cohort.remove(clientId);
@@ -264,12 +320,16 @@ final class OpenRound {
 
   /** Finds out who of the cohort is waited for. */
   void reckonWithAll(ClientRegistry registry) {
+
     cohort.forEach(client -> reckonWith(client, registry));
   }
 
   /** Something of a client was judged: it may be waited for now, or no longer. */
   void heardOf(String clientId, ClientRegistry registry) {
-    boolean doubted = unexpected.contains(clientId) || registry.silent().isDoubted(clientId);
+    boolean doubted =
+        unexpected.contains(clientId)
+            || retrying.contains(clientId)
+            || registry.silent().isDoubted(clientId);
     if (doubted && cohort.contains(clientId)) {
       reckonWith(clientId, registry);
     }
@@ -280,7 +340,11 @@ final class OpenRound {
     Submission submission = submissions.get(clientId);
     boolean answered = submission != null && submission.complete();
     boolean answers = submission != null || !registry.silent().isDoubted(clientId);
-    if (answered || answers && registry.get(clientId) != null) {
+    if (answered) {
+      retrying.remove(clientId);
+      declined.remove(clientId);
+    }
+    if (answered || answers && !declined.contains(clientId) && registry.get(clientId) != null) {
       unexpected.remove(clientId);
     } else {
       unexpected.add(clientId);
@@ -362,14 +426,14 @@ final class OpenRound {
     return read;
   }
 
-  private static void writeIds(Collection<String> clients, DataOutput out) throws IOException {
+  static void writeIds(Collection<String> clients, DataOutput out) throws IOException {
     out.writeInt(clients.size());
     for (String client : clients) {
       out.writeUTF(client);
     }
   }
 
-  private static List<String> readIds(DataInput in) throws IOException {
+  static List<String> readIds(DataInput in) throws IOException {
     int count = in.readInt();
     List<String> clients = new ArrayList<>();
     for (int i = 0; i < count; i++) {

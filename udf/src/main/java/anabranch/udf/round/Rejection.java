@@ -29,6 +29,8 @@ enum Rejection {
   WRONG_TRANSFORM,
   /** A masked update without a ticket that openers would take. */
   WRONG_TICKET,
+  /** A masked or encrypted update that weighs more than its client's invitation allows. */
+  TOO_MANY_SAMPLES,
   /** More payload bytes than the plan's encoding can take. */
   OVERSIZE,
   /** It was admitted, and is gone from the log before all its values were folded. */

@@ -27,6 +27,7 @@ import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
 import java.util.OptionalInt;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.Function;
@@ -158,7 +159,7 @@ final class RoundClosing {
     boolean success = outcome == RoundOutcome.COMPLETED;
     Mixing mixing = success ? mix(round).withDamping(policy.aggregation().damping()) : null;
     String shortStep = success ? ProtectedRanges.shortStep(plan, round.complete()) : "";
-    int tooLarge = success ? admission.settle(round.complete()) : 0;
+    int tooLarge = success ? settle(round) : 0;
     state.admitted = new TreeMap<>();
     List<Receipt> receipts = new ArrayList<>();
     List<EarlierReceipt> earlier = new ArrayList<>();
@@ -243,7 +244,14 @@ final class RoundClosing {
         reporter.report(
             round,
             outcome,
-            Notes.join(clipped, unopened, gap, shortStep, alarms(contributions)),
+            Notes.join(
+                clipped,
+                state.notices.close(folded.keySet()),
+                new OlderClients(manifest, policy, state).note(round),
+                unopened,
+                gap,
+                shortStep,
+                alarms(contributions)),
             contributions,
             mixing,
             now);
@@ -252,6 +260,15 @@ final class RoundClosing {
             plan.planId(), plan.round(), outcome, receipts, earlier, plan.draw() != null),
         report,
         awaited);
+  }
+
+  /** Applies clipping and reports it; returns how many updates were too large beside the others. */
+  private int settle(OpenRound round) {
+    NormNotices notices = new NormNotices(policy, state);
+    notices.addOutliers(round);
+    int tooLarge = admission.settle(round.complete());
+    notices.addClipped(round);
+    return tooLarge;
   }
 
   /** Closes an evaluation round. Who still answers an earlier plan is awaited as before. */
@@ -282,7 +299,14 @@ final class RoundClosing {
     String note = success && contributions.metrics().isEmpty() ? "no client holds out samples" : "";
     return new Closed(
         new RoundReceipts(plan.planId(), plan.round(), outcome, receipts, List.of(), false),
-        reporter.report(round, outcome, note, contributions, null, now),
+        reporter.report(
+            round,
+            outcome,
+            Notes.join(
+                note, state.notices.close(success ? round.submissions().keySet() : Set.of())),
+            contributions,
+            null,
+            now),
         List.of());
   }
 
@@ -381,6 +405,11 @@ final class RoundClosing {
 
   /** Notes who has not answered, unless nobody has: the plan may have reached no one. */
   private void reckonWithSilence(OpenRound round, boolean byQuota) {
+    if (state.isRoundLost(policy)) {
+      // The others were not given their time.
+      round.refused().forEach(client -> letPass(client, false));
+      return;
+    }
     if (round.completed() == 0 || round.completed() == round.cohort().size()) {
       return;
     }
@@ -449,7 +478,9 @@ final class RoundClosing {
     if (completed >= round.quorum(policy.round())) {
       return round.plan().evaluates() ? RoundOutcome.EVALUATED : RoundOutcome.COMPLETED;
     }
-    return round.submissions().isEmpty() && !round.refused().isEmpty()
+    boolean othersHadTime =
+        !state.isRoundLost(policy) || round.refused().containsAll(round.cohort());
+    return round.submissions().isEmpty() && !round.refused().isEmpty() && othersHadTime
         ? RoundOutcome.ALL_REJECTED
         : RoundOutcome.QUORUM_MISSED;
   }
@@ -514,7 +545,7 @@ final class RoundClosing {
             state.round,
             state.stages.current(),
             outcome,
-            note,
+            Notes.join(note, state.notices.close(Set.of())),
             plan,
             new Cohort(
                 eligible,

@@ -172,7 +172,8 @@ public final class VersionAnnouncer {
             announcement.ringKey().getBytes(StandardCharsets.UTF_8),
             Records.encode(announcement),
             now,
-            /* awaited= */ true));
+            /* awaited= */ true,
+            draft.notices().isEmpty() ? null : JsonRecords.encodeNotices(draft.notices())));
     proofs.announced(sequence, now, out);
     if (draft.report() != null) {
       StageMovement movement = judge(draft.report(), moved);

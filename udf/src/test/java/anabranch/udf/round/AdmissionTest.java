@@ -280,8 +280,10 @@ class AdmissionTest {
   }
 
   private void assertRefused(RecordHeader.Update header, String reason) {
-    // Its check-in may still come.
-    plane.pass(Duration.ofMillis(EarlyUpdates.PATIENCE_MILLIS));
+    if (reason.startsWith("UNKNOWN_")) {
+      // Its check-in may still come.
+      plane.pass(Duration.ofMillis(EarlyUpdates.PATIENCE_MILLIS));
+    }
     assertThat(plane.output.rejected).extracting("reason").endsWith(reason);
     for (int segment : header.segments()) {
       assertThat(plane.orderFor(header.id(), segment)).isNull();

@@ -52,11 +52,13 @@ class FailedRoundTest {
   @Test
   void roundWithNothingButRefusalsIsToldSo() {
     plane.send(answer("a", plane.plan()).part(0, 1, 0, 1));
-    plane.passDeadline();
+    plane.send(answer("b", plane.plan()).part(0, 1, 0, 1));
+    plane.visible();
+    plane.pass(Duration.ofSeconds(2));
 
     assertThat(plane.lastReport().outcome()).isEqualTo(RoundOutcome.ALL_REJECTED);
     assertThat(plane.announcement().receipts().receipts())
-        .containsExactly(new Receipt("a", Outcome.REJECTED));
+        .containsExactly(new Receipt("a", Outcome.REJECTED), new Receipt("b", Outcome.REJECTED));
     assertThat(plane.announcement().modelVersion()).isZero();
   }
 

@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.udf.round;
+
+import anabranch.protocol.message.SiteNotice;
+import anabranch.udf.aggregation.rule.SummingRule;
+import anabranch.udf.round.clipping.Clippings;
+import anabranch.udf.round.clipping.Relative;
+import java.util.Locale;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+
+/** Reports the updates of a round that were clipped, or that are much larger than the others. */
+record NormNotices(FederationPolicy policy, CoordinatorState state) {
+  private static final Relative OUT_OF_LINE = new Relative(30);
+
+  /** Reports what relative clipping would have scaled down, if nothing guards against it. */
+  void addOutliers(OpenRound round) {
+    AggregationPolicy aggregation = policy.aggregation();
+    boolean unguarded =
+        !aggregation.clipping().isOn()
+            && !aggregation.selection().isOn()
+            && aggregation.rule() instanceof SummingRule rule
+            && rule.isLinear();
+    if (!unguarded) {
+      return;
+    }
+    NormLimits limits = NormLimits.of(OUT_OF_LINE, round.complete(), state.pulls);
+    round
+        .submissions()
+        .forEach(
+            (client, update) -> {
+              double scale =
+                  update.complete()
+                      ? Math.min(limits.scale(update), limits.bufferScale(update))
+                      : 1;
+              if (scale < 1) {
+                add(
+                    round,
+                    client,
+                    SiteNotice.Kind.OUTLIER,
+                    "sample count × update norm is %s times the round's 75th percentile. The update was aggregated unchanged, which is right for a large site. If the site is not trusted, set aggregation.clipping or round.max-weight-ratio, or use invite --max-samples"
+                        .formatted(rounded(OUT_OF_LINE.factor() / scale)));
+              }
+            });
+  }
+
+  /** Reports clipping, except under the job's noise, which does not cover who was clipped. */
+  void addClipped(OpenRound round) {
+    if (JobNoise.isAskedForBy(round.plan())) {
+      return;
+    }
+    round
+        .submissions()
+        .forEach(
+            (client, update) -> {
+              String parts =
+                  Stream.of(
+                          update.isClipped()
+                              ? "parameter changes by " + rounded(update.clip())
+                              : "",
+                          update.bufferScale() < 1
+                              ? "buffer changes by " + rounded(update.bufferScale())
+                              : "")
+                      .filter(part -> !part.isEmpty())
+                      .collect(Collectors.joining(" and "));
+              if (update.complete() && !parts.isEmpty()) {
+                add(
+                    round,
+                    client,
+                    SiteNotice.Kind.CLIPPED,
+                    "update clipped: aggregation.clipping %s multiplied its %s"
+                        .formatted(Clippings.ALL.format(policy.aggregation().clipping()), parts));
+              }
+            });
+  }
+
+  private void add(OpenRound round, String client, SiteNotice.Kind kind, String message) {
+    state.notices.add(new SiteNotice(round.plan().round(), client, kind, message));
+  }
+
+  private static String rounded(double value) {
+    return String.format(Locale.ROOT, value >= 100 && value < 1e6 ? "%.0f" : "%.3g", value);
+  }
+}

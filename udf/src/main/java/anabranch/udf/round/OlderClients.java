@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.udf.round;
+
+import anabranch.protocol.message.ClientCheckIn;
+import anabranch.protocol.message.ClientFeature;
+import anabranch.protocol.message.MethodTerms;
+import anabranch.protocol.message.Plan;
+import anabranch.protocol.model.ModelManifest;
+import anabranch.protocol.model.Role;
+import java.util.List;
+import java.util.Set;
+
+/** Names the cohort members that lack a feature which would have mattered in a round. */
+record OlderClients(ModelManifest manifest, FederationPolicy policy, CoordinatorState state) {
+  private static final int MAX_NAMED = 5;
+
+  /** The text for the round's report; empty if there is nothing to say. */
+  String note(OpenRound round) {
+    Plan plan = round.plan();
+    boolean keepsState =
+        plan.encoding().errorFeedback()
+            || state.innovation != null
+            || !MethodTerms.nameIn(plan.training()).isEmpty();
+    boolean hiddenBuffers =
+        policy.privacy().kind().hides()
+            && round.segments().stream()
+                .anyMatch(segment -> manifest.segments().get(segment).role() == Role.BUFFER);
+    Set<String> everyone = round.cohort();
+    return Notes.join(
+        lacking(
+            ClientFeature.BUFFER_RANGE,
+            hiddenBuffers ? everyone : Set.of(),
+            "protected buffers use the narrow range, and those sites clamp values beyond it"),
+        lacking(
+            ClientFeature.ROLLBACK,
+            keepsState && state.rollbacks.get() > 0 ? everyone : Set.of(),
+            "residuals and method state from before the rollback are still in use"),
+        lacking(
+            ClientFeature.SKIP_REPORTS,
+            round.refused(),
+            "those sites are not told why an update was rejected"));
+  }
+
+  private String lacking(ClientFeature feature, Set<String> clients, String consequence) {
+    List<String> older =
+        clients.stream()
+            .map(state.registry::get)
+            .filter(client -> client != null && !feature.isDeclaredBy(client))
+            .map(ClientCheckIn::clientId)
+            .toList();
+    if (older.isEmpty()) {
+      return "";
+    }
+    String named = String.join(", ", older.subList(0, Math.min(older.size(), MAX_NAMED)));
+    return "upgrade %s%s: without the client feature %s, %s"
+        .formatted(
+            named,
+            older.size() > MAX_NAMED ? " and %d more".formatted(older.size() - MAX_NAMED) : "",
+            feature.keyword(),
+            consequence);
+  }
+}

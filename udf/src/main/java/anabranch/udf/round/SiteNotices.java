@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.udf.round;
+
+import anabranch.protocol.message.SiteNotice;
+import anabranch.udf.message.Layout;
+import java.io.DataInput;
+import java.io.DataInputStream;
+import java.io.DataOutput;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+
+/** Collects the notices of the open round, and keeps those of the round that closed last. */
+final class SiteNotices implements StateSection {
+  /** Every site downloads every notice, so a round has at most this many. */
+  private static final int MAX_NOTICES = 200;
+
+  /** Each one takes a place in the ring of announcements, where sites look for their receipts. */
+  private static final int MAX_EXTRA_ANNOUNCEMENTS = 3;
+
+  private static final int MAX_IN_NOTE = 10;
+  private static final Comparator<SiteNotice> ORDER =
+      Comparator.comparing(SiteNotice::kind).thenComparing(SiteNotice::clientId);
+
+  private final TreeSet<SiteNotice> open = new TreeSet<>(ORDER);
+  private List<SiteNotice> closed = List.of();
+  private int dropped;
+  private int extraAnnouncements;
+  private boolean unannounced;
+
+  /** Keeps the first notice of each kind for each site. */
+  void add(SiteNotice notice) {
+    if (open.add(notice)) {
+      unannounced |= isRefusal(notice);
+      if (open.size() > MAX_NOTICES) {
+        open.pollLast();
+        dropped++;
+      }
+    }
+  }
+
+  private static boolean isRefusal(SiteNotice notice) {
+    return notice.kind() == SiteNotice.Kind.SKIPPED || notice.kind() == SiteNotice.Kind.REJECTED;
+  }
+
+  /** Whether to announce now, so that a skip or a rejection is known before the round ends. */
+  boolean takeUrgent() {
+    if (!unannounced || extraAnnouncements == MAX_EXTRA_ANNOUNCEMENTS) {
+      return false;
+    }
+    extraAnnouncements++;
+    return true;
+  }
+
+  /** The notices for an announcement; those of the closed round go with its receipts. */
+  List<SiteNotice> announce(boolean withReceipts) {
+    unannounced = false;
+    return Stream.concat(
+            withReceipts ? closed.stream() : Stream.empty(),
+            open.stream().filter(SiteNotices::isRefusal))
+        .toList();
+  }
+
+  /**
+   * Ends the round and returns the text for its report.
+   *
+   * @param counted the sites whose updates were aggregated
+   */
+  String close(Set<String> counted) {
+    // A site may have sent a valid update after a rejected one; a cap matters only if it applied.
+    closed =
+        open.stream()
+            .filter(notice -> isRefusal(notice) != counted.contains(notice.clientId()))
+            .toList();
+    int more = Math.max(0, closed.size() - MAX_IN_NOTE) + dropped;
+    open.clear();
+    dropped = 0;
+    extraAnnouncements = 0;
+    unannounced = false;
+    return Notes.join(
+        closed.stream()
+            .limit(MAX_IN_NOTE)
+            .map(SiteNotice::describe)
+            .collect(Collectors.joining("; ")),
+        more == 0 ? "" : "%d more notices".formatted(more));
+  }
+
+  @Override
+  public String name() {
+    return "notices";
+  }
+
+  @Override
+  public void write(DataOutput out) throws IOException {
+    for (Collection<SiteNotice> notices : List.of(open, closed)) {
+      out.writeInt(notices.size());
+      for (SiteNotice notice : notices) {
+        Layout.of(SiteNotice.class).write(notice, out);
+      }
+    }
+    out.writeInt(dropped);
+    out.writeInt(extraAnnouncements);
+    out.writeBoolean(unannounced);
+  }
+
+  @Override
+  public void read(DataInputStream in) throws IOException {
+    open.addAll(readList(in));
+    closed = readList(in);
+    dropped = in.readInt();
+    extraAnnouncements = in.readInt();
+    unannounced = in.readBoolean();
+  }
+
+  private static List<SiteNotice> readList(DataInput in) throws IOException {
+    List<SiteNotice> notices = new ArrayList<>();
+    for (int left = in.readInt(); left > 0; left--) {
+      notices.add(Layout.of(SiteNotice.class).read(in));
+    }
+    return notices;
+  }
+}
