@@ -7,6 +7,7 @@ import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.Outcome;
 import anabranch.protocol.message.Plan;
+import anabranch.protocol.message.SiteNotice;
 import anabranch.protocol.signature.ClientKey;
 import java.io.PrintWriter;
 import java.math.BigDecimal;
@@ -134,6 +135,11 @@ final class ClientLog implements ParticipantListener {
   @Override
   public void receipt(long round, Optional<Outcome> outcome) {
     say("round %d: %s", round, outcome.map(Outcome::name).orElse("the job had nothing from here"));
+  }
+
+  @Override
+  public void notice(SiteNotice notice) {
+    say("round %d: %s", notice.round(), notice.message());
   }
 
   @Override

@@ -10,6 +10,8 @@ import anabranch.local.LocalFederation;
 import anabranch.local.LocalFlinkSettings;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.Plan;
+import anabranch.protocol.message.RoundOutcome;
+import anabranch.protocol.message.RoundReceipts;
 import anabranch.quickstart.page.FederationPage;
 import java.io.PrintWriter;
 import java.nio.file.Path;
@@ -102,6 +104,10 @@ final class ServeCommand implements Callable<Integer> {
       job.submit();
       out.printf("web UI   %s%nclients  come by './anabranch invite NAME'%n", federation.webUi());
       while (true) {
+        plans
+            .takeNotices()
+            .forEach(
+                notice -> out.printf("notice   round %d, %s%n", notice.round(), notice.describe()));
         news.forEach(each -> out.println(line(each)));
         job.requireHealth();
         news = next(plans);
@@ -117,15 +123,24 @@ final class ServeCommand implements Callable<Integer> {
 
   private static String line(Announcement news) {
     Plan plan = news.plan();
-    return "%-8s version %d, %s"
-        .formatted(
-            news.state().name().toLowerCase(Locale.ROOT),
-            news.modelVersion(),
-            plan == null
-                ? news.stateReason().isEmpty() ? "waits for clients" : news.stateReason()
-                : "round %d waits for %s"
-                    .formatted(
-                        plan.round(),
-                        plan.cohort().isEmpty() ? "its cohort" : String.join(", ", plan.cohort())));
+    RoundReceipts closed = news.receipts();
+    boolean failed =
+        closed != null
+            && plan == null
+            && closed.outcome() != RoundOutcome.COMPLETED
+            && closed.outcome() != RoundOutcome.EVALUATED;
+    return (failed ? "failed   round %d, %s%n".formatted(closed.round(), closed.outcome()) : "")
+        + "%-8s version %d, %s"
+            .formatted(
+                news.state().name().toLowerCase(Locale.ROOT),
+                news.modelVersion(),
+                plan == null
+                    ? news.stateReason().isEmpty() ? "waits for clients" : news.stateReason()
+                    : "round %d waits for %s"
+                        .formatted(
+                            plan.round(),
+                            plan.cohort().isEmpty()
+                                ? "its cohort"
+                                : String.join(", ", plan.cohort())));
   }
 }

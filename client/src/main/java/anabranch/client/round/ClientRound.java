@@ -18,6 +18,7 @@ import anabranch.protocol.avro.Records;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.ClientReceipt;
+import anabranch.protocol.message.ClientSkip;
 import anabranch.protocol.message.ClientUpdate;
 import anabranch.protocol.message.EarlierReceipt;
 import anabranch.protocol.message.Outcome;
@@ -66,6 +67,9 @@ public final class ClientRound {
 
   /** What the job knows of this client; null until it has checked in. */
   private ClientCheckIn declared;
+
+  /** The skip that the job has not been told of yet, or null. */
+  private ClientSkip unreported;
 
   /** Id of the plan that was open before that, null when there was none. */
   private Long older;
@@ -282,6 +286,32 @@ public final class ClientRound {
 
   /** Does what can be done now. */
   public void advance() throws InterruptedException {
+    answerOpenPlan();
+    if (unreported != null) {
+      sender.skip(unreported);
+      unreported = null;
+    }
+  }
+
+  private void skip(Plan plan, RuntimeException cause) {
+    listener.satOut(plan, cause);
+    // The message of a trainer's exception may quote the site's data.
+    boolean shareable =
+        cause instanceof Refused
+            || cause instanceof MemoryLimit.Exceeded
+            || cause instanceof UnsendableUpdateException;
+    unreported =
+        new ClientSkip(
+            clientId,
+            state.session(),
+            plan.planId(),
+            shareable
+                ? cause.getMessage()
+                : "training failed with %s, see the site's log"
+                    .formatted(cause.getClass().getSimpleName()));
+  }
+
+  private void answerOpenPlan() throws InterruptedException {
     if (open == null) {
       return;
     }
@@ -323,7 +353,7 @@ public final class ClientRound {
     } catch (MemoryLimit.Exceeded | Refused e) {
       // Before anything is fetched: the blocks alone may be too much.
       LOG.info("{} sits out round {}: {}", clientId, plan.round(), e.getMessage());
-      listener.satOut(plan, e);
+      skip(plan, e);
       return Optional.empty();
     }
     List<Integer> needed = new ArrayList<>(plan.assignment().trainBlocks());
@@ -351,7 +381,7 @@ public final class ClientRound {
       throw e;
     } catch (RuntimeException e) {
       LOG.warn("{} sits out round {}", clientId, plan.round(), e);
-      listener.satOut(plan, e);
+      skip(plan, e);
       return Optional.empty();
     }
   }

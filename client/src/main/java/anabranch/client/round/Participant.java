@@ -17,6 +17,7 @@ import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.ClientFeature;
 import anabranch.protocol.message.Plan;
+import anabranch.protocol.message.SiteNotice;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -209,6 +210,7 @@ public final class Participant implements AutoCloseable {
         }
         takeReceipts(round);
         if (!news.isEmpty()) {
+          plans.takeNotices().forEach(this::tell);
           listener.announced(news.get(news.size() - 1));
         }
         if (membership.isDoubtful()) {
@@ -274,6 +276,16 @@ public final class Participant implements AutoCloseable {
               down);
     }
     receipts.poll(Duration.ZERO).forEach(round::take);
+  }
+
+  private void tell(SiteNotice notice) {
+    // The site knows of its own skip, and an outlier is for the operator to judge.
+    if (settings.clientId().equals(notice.clientId())
+        && notice.kind() != SiteNotice.Kind.SKIPPED
+        && notice.kind() != SiteNotice.Kind.OUTLIER) {
+      LOG.warn("round {}: {}", notice.round(), notice.describe());
+      listener.notice(notice);
+    }
   }
 
   private void closeReceipts() {

@@ -6,6 +6,7 @@ import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.Outcome;
 import anabranch.protocol.message.Plan;
+import anabranch.protocol.message.SiteNotice;
 import anabranch.protocol.signature.ClientKey;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -91,6 +92,9 @@ public interface ParticipantListener {
    * has finished.
    */
   default void announced(Announcement announcement) {}
+
+  /** The job has rejected or clipped this client's update, or capped its weight. */
+  default void notice(SiteNotice notice) {}
 
   /** The participant gives up: it is not allowed to take part, or something is broken here. */
   default void stopped(Throwable cause) {}

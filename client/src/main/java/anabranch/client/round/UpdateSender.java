@@ -2,6 +2,7 @@
 package anabranch.client.round;
 
 import anabranch.client.state.EncodedParts;
+import anabranch.protocol.message.ClientSkip;
 
 /** Where a client gives its updates to. */
 public interface UpdateSender {
@@ -16,4 +17,7 @@ public interface UpdateSender {
    *     anew
    */
   boolean send(EncodedParts parts) throws InterruptedException;
+
+  /** Tells the job that a plan is skipped. After a failure it is called again. */
+  default void skip(ClientSkip skip) throws InterruptedException {}
 }

@@ -7,6 +7,7 @@ import anabranch.client.state.EncodedParts;
 import anabranch.protocol.Topics;
 import anabranch.protocol.avro.Records;
 import anabranch.protocol.message.ClientCheckIn;
+import anabranch.protocol.message.ClientSkip;
 import anabranch.protocol.signature.ClientKey;
 import anabranch.protocol.signature.RecordSignature;
 import java.nio.charset.StandardCharsets;
@@ -120,6 +121,12 @@ final class Uplink implements UpdateSender, AutoCloseable {
       checkingIn = null;
       throw e;
     }
+  }
+
+  @Override
+  public void skip(ClientSkip skip) throws InterruptedException {
+    // The producer keeps trying, so there is no need to hand the record over again on a slow link.
+    isAcknowledged(handOver(topics.updates(), Records.encode(skip)), TURN.toNanos());
   }
 
   @Override

@@ -6,6 +6,7 @@ import anabranch.client.link.BandwidthLimiter;
 import anabranch.protocol.Topics;
 import anabranch.protocol.avro.Records;
 import anabranch.protocol.message.Announcement;
+import anabranch.protocol.message.SiteNotice;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -26,6 +27,7 @@ public final class AnnouncementReader implements AutoCloseable {
   private final BandwidthLimiter downlink;
   private final int lookBack;
   private final TopicPartition partition;
+  private final NoticeInbox notices = new NoticeInbox();
   private boolean atHead;
 
   /** Begins with the newest announcement, on a line that is not narrowed. */
@@ -72,12 +74,17 @@ public final class AnnouncementReader implements AutoCloseable {
     return announcements(Downlink.poll(consumer, patience, downlink));
   }
 
-  private static List<Announcement> announcements(
-      Iterable<ConsumerRecord<byte[], byte[]>> records) {
+  /** The notices about all sites that have come with announcements since the last call. */
+  public List<SiteNotice> takeNotices() {
+    return notices.take();
+  }
+
+  private List<Announcement> announcements(Iterable<ConsumerRecord<byte[], byte[]>> records) {
     List<Announcement> announcements = new ArrayList<>();
     for (ConsumerRecord<byte[], byte[]> record : records) {
       if (!StrayRecord.is(record)) {
         announcements.add(Records.decodeAnnouncement(record.value()));
+        notices.read(record);
       }
     }
     return announcements;

@@ -197,6 +197,9 @@ class ParticipantTest {
       sent.awaitCheckIn();
       federation.announce(federation.plan(1, List.of("ann"), List.of(0)), null);
       sent.awaitEvent("sat out 1 out of disk");
+      assertThat(sent.awaitSkip().reason())
+          .contains("IllegalStateException")
+          .doesNotContain("out of disk");
       federation.announce(federation.plan(2, List.of("ann"), List.of(3)), null);
 
       assertThat(sent.awaitUpdate().round()).isEqualTo(2);

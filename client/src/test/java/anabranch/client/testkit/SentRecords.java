@@ -5,6 +5,7 @@ import anabranch.client.round.ParticipantListener;
 import anabranch.protocol.Topics;
 import anabranch.protocol.avro.Records;
 import anabranch.protocol.message.ClientCheckIn;
+import anabranch.protocol.message.ClientSkip;
 import anabranch.protocol.message.ClientUpdate;
 import anabranch.protocol.message.Outcome;
 import anabranch.protocol.message.Plan;
@@ -34,6 +35,7 @@ public final class SentRecords implements ParticipantListener, AutoCloseable {
   private final Topics topics;
   private final Queue<ClientCheckIn> checkIns = new ArrayDeque<>();
   private final Queue<ClientUpdate> updates = new ArrayDeque<>();
+  private final Queue<ClientSkip> skips = new ArrayDeque<>();
   private final BlockingQueue<String> events = new LinkedBlockingQueue<>();
 
   public SentRecords(ScriptedFederation federation) {
@@ -60,6 +62,11 @@ public final class SentRecords implements ParticipantListener, AutoCloseable {
     return await(updates, "update");
   }
 
+  /** The next report of a skipped round. */
+  public ClientSkip awaitSkip() throws Exception {
+    return await(skips, "skip");
+  }
+
   private <T> T await(Queue<T> queue, String what) throws Exception {
     long deadline = System.nanoTime() + PATIENCE.toNanos();
     while (queue.isEmpty()) {
@@ -69,6 +76,8 @@ public final class SentRecords implements ParticipantListener, AutoCloseable {
       for (ConsumerRecord<byte[], byte[]> record : consumer.poll(Duration.ofMillis(100))) {
         if (record.topic().equals(topics.clients())) {
           checkIns.add(Records.decodeClientCheckIn(record.value()));
+        } else if (Records.decodeIfClientSkip(record.value()).isPresent()) {
+          skips.add(Records.decodeIfClientSkip(record.value()).orElseThrow());
         } else {
           updates.add(Records.decodeClientUpdate(record.value()));
         }
