@@ -40,10 +40,19 @@ final class ClientsEnrolCommand implements Callable<Integer> {
       description = "what './anabranch clients key' printed on the client's machine")
   private String key;
 
+  @Mixin private SampleBoundOption sampleBound;
+
   @Override
   public Integer call() throws ConfigException {
-    Enrolment enrolment = enrolment();
+    Enrolment unbounded = enrolment();
     FederationConfig config = options.load();
+    Enrolment enrolment =
+        new Enrolment(
+            id,
+            unbounded.key(),
+            unbounded.enrolledAt(),
+            null,
+            sampleBound.value(config, spec.commandLine()));
     RosterTopic roster = new RosterTopic(FederationOptions.reach(config), config.topics());
     PrintWriter out = spec.commandLine().getOut();
     enrol(enrolment, roster, roster.read().get(id), out);
@@ -65,6 +74,13 @@ final class ClientsEnrolCommand implements Callable<Integer> {
     out.printf(
         "%s is enrolled%s%n",
         enrolment.clientId(), replaces ? ", and its key before counts no more" : "");
+    if (enrolment.maxSamples() != null) {
+      out.printf("At most %d of its samples count%n", enrolment.maxSamples());
+    } else if (before != null && before.maxSamples() != null) {
+      out.printf(
+          "Its bound of %d samples is removed; pass --max-samples to keep one%n",
+          before.maxSamples());
+    }
   }
 
   private Enrolment enrolment() {

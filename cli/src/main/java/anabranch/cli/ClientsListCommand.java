@@ -23,14 +23,15 @@ final class ClientsListCommand implements Callable<Integer> {
   @Override
   public Integer call() throws ConfigException {
     FederationConfig config = options.load();
-    TextTable table = new TextTable("client", "key", "enrolled", "revoked");
+    TextTable table = new TextTable("client", "key", "enrolled", "revoked", "max samples");
     for (Enrolment client :
         new RosterTopic(FederationOptions.reach(config), config.topics()).read().values()) {
       table.row(
           client.clientId(),
           client.key().toHex(),
           time(client.enrolledAt()),
-          client.revokedAt() == null ? "" : time(client.revokedAt()));
+          client.revokedAt() == null ? "" : time(client.revokedAt()),
+          client.maxSamples() == null ? "" : client.maxSamples());
     }
     table.print(spec.commandLine().getOut());
     return 0;

@@ -3,6 +3,7 @@ package anabranch.cli;
 
 import anabranch.job.config.ConfigException;
 import anabranch.job.config.ConfigWarnings;
+import anabranch.job.config.ExposureWarning;
 import anabranch.job.config.FederationConfig;
 import java.nio.file.Path;
 import java.util.concurrent.Callable;
@@ -54,6 +55,8 @@ final class ConfigCheckCommand implements Callable<Integer> {
             clients == null ? config.cohort().minAvailable() : clients,
             stages == null ? config.cohort().requiredMemoryBytes().size() : stages)
         .forEach(warning -> spec.commandLine().getOut().println("warning: " + warning));
+    ExposureWarning.of(config)
+        .ifPresent(warning -> spec.commandLine().getOut().println("warning: " + warning));
     return 0;
   }
 }

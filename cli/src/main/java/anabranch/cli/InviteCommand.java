@@ -92,9 +92,16 @@ final class InviteCommand implements Callable<Integer> {
               + " counts no more")
   private boolean force;
 
+  @Mixin private SampleBoundOption sampleBound;
+
   @Override
   public Integer call() throws ConfigException, IOException {
     FederationConfig config = options.load();
+    if (sampleBound.value(config, spec.commandLine()) != null && withoutKey) {
+      throw new ParameterException(
+          spec.commandLine(),
+          "--without-key enrols nothing: pass --max-samples to 'clients enrol' instead");
+    }
     Invitation invitation = invitation(config);
     Path file = output == null ? Path.of(name + ".invite") : output;
     if (Files.isDirectory(file) || Files.exists(file) && !force) {
@@ -155,7 +162,15 @@ final class InviteCommand implements Callable<Integer> {
               .formatted(name));
     }
     ClientsEnrolCommand.enrol(
-        new Enrolment(name, key.publicKey(), Instant.now(), null), roster, before, out);
+        new Enrolment(
+            name,
+            key.publicKey(),
+            Instant.now(),
+            null,
+            sampleBound.value(config, spec.commandLine())),
+        roster,
+        before,
+        out);
   }
 
   private void tell(Invitation invitation, Path file, FederationConfig config, PrintWriter out) {
