@@ -18,6 +18,7 @@ from anabranch.client import Client, Trained, Vectors
 from anabranch.cluster import Record
 from anabranch.codec import UpdateEncoder
 from anabranch.errors import Away
+from anabranch.notices import Inbox
 from anabranch.records import Fields
 from anabranch.runs import RESTORED
 from anabranch.state import State
@@ -84,7 +85,7 @@ class Federation(Topics):
             if not self.script:
                 raise KeyboardInterrupt
             return self.script.pop(0)
-        return contextlib.nullcontext(mock.Mock(poll=poll))
+        return contextlib.nullcontext(mock.Mock(poll=poll, notices=Inbox()))
 
 
 class Site:

@@ -11,6 +11,7 @@ from anabranch.errors import AnabranchError, Away, SitOut
 from anabranch.features import declare_all
 from anabranch.innovation import innovation, is_asked
 from anabranch.invitation import Invitation
+from anabranch.notices import Notice
 from anabranch.privacy.floor import PrivacyFloor
 from anabranch.privacy.protector import Protector
 from anabranch.privacy.update import ProtectedUpdate
@@ -75,6 +76,7 @@ class Client:
         self.trainer, self.listener = trainer, listener
         self.uplink = Uplink(invitation, topics.cluster, topics.records)
         self.check_ins = CheckIns()
+        self.notices: list[Notice] = []  # about this client
         self.newest: Fields | None = None  # announcement
         self.receipts_left: int | None = None  # to take, None: until the federation is finished
         self._open: Fields | None = None  # the announcement whose plan is to be answered
@@ -104,6 +106,7 @@ class Client:
                     self._follow_run(news)
                     while news:
                         self.take(news.pop(0))
+                    self._take_notices(plans.notices.take())
                     self._take_receipts()
                     if self.newest and self._is_over():
                         left -= 1
@@ -139,6 +142,13 @@ class Client:
                 raise AnabranchError(
                     f"'{self.topics.federation}' was replaced by a new federation with the same name: call "
                     "join again with a newly built model")
+
+    def _take_notices(self, notices: list[Notice]) -> None:
+        # The site knows of its own skip, and an outlier is for the operator to judge.
+        for notice in notices:
+            if notice.site == self.me and notice.kind not in ("SKIPPED", "OUTLIER"):
+                self.notices.append(notice)
+                self.listener.say(f"round {notice.round}: {notice.message}")
 
     def _is_over(self) -> bool:
         assert self.newest
@@ -326,7 +336,7 @@ class Client:
         try:
             method = plan["training"]["extra"].get("training.method", "").split("(")[0]
             if method not in PLAIN_ON_THE_WIRE:
-                raise SitOut(f"training.method {method} takes the client in Java")
+                raise SitOut(f"training.method {method} needs the Java client: choose another")
             self._protector.admit(plan, self.state.samples)
             plan = within(plan, manifest, self.memory)
             needed = plan["assignment"]["trainBlocks"] + plan["assignment"]["holdBlocks"]
@@ -342,7 +352,10 @@ class Client:
             self._prepare(announcement, plan, encoder, trained)
         except SitOut as reason:
             self._sat_out = plan["planId"]
-            self.listener.say(f"round {plan['round']} is sat out: {reason}")
+            self.listener.say(f"round {plan['round']} is skipped: {reason}")
+            self.notices.append(Notice(plan["round"], self.me, "SKIPPED", str(reason)))
+            self.uplink.skip({"clientId": self.me, "session": self.state.session, "planId": plan["planId"],
+                              "reason": str(reason)})
 
     def _head(self, plan: Fields, samples: int, metrics: dict[str, float]) -> Fields:
         return {"clientId": self.me, "session": self.state.session, "planId": plan["planId"],

@@ -6,7 +6,7 @@ import contextlib
 import logging
 import time
 from types import TracebackType
-from typing import Any, Callable, Iterable, Iterator, NamedTuple, TypeVar
+from typing import Any, Callable, Iterable, Iterator, Mapping, NamedTuple, TypeVar
 
 from confluent_kafka import (
     OFFSET_BEGINNING, Consumer, KafkaError, KafkaException, Message, Producer, TopicPartition)
@@ -39,7 +39,7 @@ class Record(NamedTuple):
     key: bytes | None
     value: bytes | None
     timestamp: int = 0
-    headers: tuple[str, ...] = ()  # their names
+    headers: Mapping[str, Any] = {}
 
 
 class Cluster:
@@ -203,7 +203,7 @@ class Reader:
             self._read.discard(partition)
             records.append(Record(self.topic, partition, int(message.offset() or 0),
                                   message.key(), message.value(), message.timestamp()[1],
-                                  tuple(dict(message.headers() or ()))))
+                                  dict(message.headers() or ())))
         elif error.code() == KafkaError._PARTITION_EOF:
             self._read.add(int(partition or 0))
         elif error.code() != KafkaError.GROUP_AUTHORIZATION_FAILED:  # of a group that nobody joins

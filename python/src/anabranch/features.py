@@ -17,3 +17,8 @@ def rollbacks(plan: Fields) -> int:
     """Returns the number of rollbacks and rewinds before this plan."""
     count = plan["training"]["extra"].get(PREFIX + "rollbacks", "")
     return int(count) if count.isdecimal() else 0
+
+
+def users_extras(extra: dict[str, str]) -> dict[str, str]:
+    """Returns training.extra without the keys that are reserved for the protocol."""
+    return {key: value for key, value in extra.items() if not key.startswith(PREFIX)}

@@ -15,6 +15,7 @@ from anabranch.errors import AnabranchError, Away
 from anabranch.inputs import count_rows
 from anabranch.invitation import Invitation, invitation
 from anabranch.model import Array, model_of
+from anabranch.notices import Notice
 from anabranch.privacy.floor import PrivacyFloor
 from anabranch.privacy.model_key import ModelKey
 from anabranch.records import Fields
@@ -40,6 +41,7 @@ class Result:
         had in the beginning; None without test samples or where nothing was trained
     rounds: of each receipt, what became of the round's update and what was measured in it
     finished: whether the federation has ended, and not only this client's part
+    notices: each round that this client skipped, and each of its updates that was rejected, clipped or capped
     """
 
     model: Any
@@ -48,6 +50,7 @@ class Result:
     alone: Score | None
     rounds: list[dict[str, Any]]
     finished: bool
+    notices: list[Notice] = dataclasses.field(default_factory=list)
 
     def __str__(self) -> str:
         if self.together is None:
@@ -140,7 +143,7 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
         baseline = None
         if alone and not limit and finished and together and kept.rounds and training.asked:
             baseline = apart.best()
-        return Result(model, kept.rounds, together, baseline, console.rounds, finished)
+        return Result(model, kept.rounds, together, baseline, console.rounds, finished, client.notices)
     finally:
         console.now("")
         kept.close()

@@ -9,9 +9,7 @@ import pathlib
 import pickle
 import tempfile
 import threading
-from typing import Any, Iterable, Mapping
-
-import numpy as np
+from typing import Any, Collection, Iterable, Mapping
 
 from anabranch.ask import Ask
 from anabranch.cluster import Reader
@@ -22,14 +20,18 @@ from anabranch.invitation import Invitation
 from anabranch.join import Result, join
 from anabranch.jvm import Jvm
 from anabranch.model import model_of
+from anabranch.progress import Watchdog
 from anabranch.publish import publish
 from anabranch.randomness import exclusive, secret, seeded
+from anabranch.records import Fields
 from anabranch.score import Metric, require_metric, verdict
-from anabranch.topics import Topics
+from anabranch.topics import Announcements, Topics
 from anabranch.wrappers import copy_model
 
 NAME = "simulation"
 HELD_OUT = 5  # every so manieth sample, where no test samples are given
+# No site of a simulation needs time to come back.
+QUICK_RETRY = {"round.retry.backoff": "100ms", "round.retry.max-backoff": "500ms"}
 Sites = Mapping[str, Any]
 
 
@@ -74,8 +76,9 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
     models = {name: replica(first, model if makes else None) for name in data}
     console = Console(quiet)
     console.now("starting the broker")
-    config = {"cohort.size": len(data), "round.limit": rounds, "round.deadline": "30d", **(settings or {}),
-              "federation": NAME, "auth": "open"}
+    retry = {} if any(key.startswith("round.retry.") for key in settings or {}) else QUICK_RETRY
+    config = {"cohort.size": len(data), "round.limit": rounds, "round.deadline": "30d", **retry,
+              **(settings or {}), "federation": NAME, "auth": "open"}
     with Jvm(config) as jvm, tempfile.TemporaryDirectory(prefix="anabranch-") as folder:
         publish(first, Invitation(NAME, [jvm.brokers]))
         console.now("starting the job")
@@ -135,8 +138,11 @@ def run(sites: Mapping[str, Site], jvm: Jvm, rounds: int, console: Console) -> d
     """Has all sites take part, and tells of the rounds."""
     topics = Topics(Invitation(NAME, [jvm.brokers]))
     with concurrent.futures.ThreadPoolExecutor(len(sites), "site") as pool, \
-            topics.cluster.reader(topics.name("rounds"), follows=True) as reports:
+            topics.cluster.reader(topics.name("rounds"), follows=True) as reports, \
+            topics.announcements() as plans:
         reports.begin()
+        plans.poll(0)
+        commentary = Commentary(sites, rounds, console)
         under_way = {name: pool.submit(site.take_part) for name, site in sites.items()}
         try:
             while not all(each.done() for each in under_way.values()):
@@ -144,7 +150,7 @@ def run(sites: Mapping[str, Site], jvm: Jvm, rounds: int, console: Console) -> d
                     if each.done():
                         each.result()  # raises what has gone wrong there
                 jvm.require_health()
-                tell(reports, len(sites), rounds, console)
+                commentary.follow(plans, reports, 0.2)
         except BaseException:
             console.now("ending")
             for site in sites.values():
@@ -153,19 +159,47 @@ def run(sites: Mapping[str, Site], jvm: Jvm, rounds: int, console: Console) -> d
     return {name: each.result() for name, each in under_way.items()}
 
 
-def tell(reports: Reader, sites: int, rounds: int, console: Console) -> None:
-    """Says what the newest rounds have come to."""
-    for record in reports.poll(0.2):
-        report = json.loads(record.value or b"{}")
+class Commentary:
+    """Prints what the rounds come to, and raises AnabranchError when none can complete."""
+
+    def __init__(self, sites: Collection[str], rounds: int, console: Console) -> None:
+        self._sites, self._rounds, self._console = sites, rounds, console
+        self._watchdog = Watchdog(len(sites))
+        self._outliers: set[str] = set()
+        self._note = ""
+
+    def follow(self, plans: Announcements, reports: Reader, seconds: float) -> None:
+        """Takes what has arrived since the last call."""
+        records = reports.poll(seconds)
+        for announcement in plans.poll(0):
+            self._watchdog.announcement(announcement)
+        for notice in plans.notices.take():
+            if notice.kind != "OUTLIER" or notice.site not in self._outliers:
+                self._console.say(str(notice))
+            if notice.kind == "OUTLIER":  # a large site is one in every round
+                self._outliers.add(notice.site)
+            self._watchdog.notice(notice)
+        for record in records:
+            report = json.loads(record.value or b"{}")
+            self._tell(report)
+            self._watchdog.report(report)
+
+    def _tell(self, report: Fields) -> None:
         if report["outcome"] in ("COMPLETED", "EVALUATED"):
-            parts = [f"{len(report['contributions'])} of {sites} sites", *measured(report["metrics"])]
+            parts = [f"{len(report['contributions'])} of {len(self._sites)} sites",
+                     *measured(report["metrics"])]
         else:
-            parts = [report["outcome"], report["note"] or ""]
-        console.say(f"round {report['round']}: {', '.join(filter(None, parts))}")
-        if report["modelVersion"] >= rounds:
-            console.now("each site trains alone, to compare")
+            parts = [report["outcome"]]
+        # Notices about single sites start with the site's name, and have been printed.
+        sites = tuple(f"{site}: " for site in self._sites)
+        note = "; ".join(part for part in (report["note"] or "").split("; ") if not part.startswith(sites))
+        parts.append(note if note != self._note else "")
+        self._note = note
+        self._console.say(f"round {report['round']}: {', '.join(filter(None, parts))}")
+        if report["modelVersion"] >= self._rounds:
+            self._console.now("each site trains alone, to compare")
         else:
-            console.progress("rounds", report["modelVersion"], rounds)
+            self._console.progress("rounds", report["modelVersion"], self._rounds)
 
 
 def in_turn(turn: threading.Lock, fit: Any) -> Any:
@@ -173,20 +207,9 @@ def in_turn(turn: threading.Lock, fit: Any) -> Any:
     models would not get faster side by side, since Python runs one thread at a time."""
     def fit_in_turn(model: Any, ask: Ask, *data: Any) -> Any:
         with exclusive, turn, secret() if ask.noise_multiplier else seeded(ask.seed):
-            metrics = fit(model, ask, *data)
-        if ask.round:
-            require_finite(model)
-        return metrics
+            return fit(model, ask, *data)
 
     return fit_in_turn
-
-
-def require_finite(model: Any) -> None:
-    """A client would sit the round out, and the others would wait for it."""
-    for name, array in model_of(model).read().items():
-        if not np.isfinite(array).all():
-            raise AnabranchError(f"fit has left values in '{name}' that are not finite: a lower learning "
-                                 "rate may help")
 
 
 def named(datasets: Mapping[str, Any] | Iterable[Any]) -> Iterable[tuple[str, Any]]:

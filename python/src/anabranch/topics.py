@@ -13,6 +13,7 @@ from anabranch.cluster import Cluster, Reader, Record, partition_of
 from anabranch.codec import changed, place
 from anabranch.errors import Away
 from anabranch.invitation import Invitation
+from anabranch.notices import Inbox
 from anabranch.privacy.model_key import ModelKey
 from anabranch.records import Fields, Records
 from anabranch.runs import RunStart
@@ -166,6 +167,7 @@ class Announcements:
     def __init__(self, topics: Topics, newest: int) -> None:
         self._topics, self._newest = topics, newest
         self._reader: Reader | None = None
+        self.notices = Inbox()
 
     def __enter__(self) -> Announcements:
         return self
@@ -178,21 +180,23 @@ class Announcements:
         """What was announced since the last call, in order; the first time the newest that are there."""
         if self._reader:
             return self._decoded(self._reader.poll(seconds))
-        found: list[Fields] = []
+        found: list[Record] = []
         with self._topics.cluster.reader(self._topics.name("plans")) as tail:
             end, back = tail.end(0), 64  # markers of transactions take offsets too
             while len(found) < self._newest and back < 8 * end + 64:
                 tail.begin_at({0: max(0, end - back)})
-                found = self._decoded(tail.there())
+                found = [record for record in tail.there() if Records.is_marked(record.value)]
                 back *= 8
         if found:
             self._reader = self._topics.cluster.reader(self._topics.name("plans"), follows=True)
             self._reader.begin_at({0: end})
-        return found[-self._newest:]
+        return self._decoded(found[-self._newest:])
 
     def _decoded(self, records: Iterable[Record]) -> list[Fields]:
-        decode = self._topics.records.decode
-        return [decode(record.value or b"") for record in records if Records.is_marked(record.value)]
+        marked = [record for record in records if Records.is_marked(record.value)]
+        for record in marked:
+            self.notices.read(record.headers)
+        return [self._topics.records.decode(record.value or b"") for record in marked]
 
 
 class Receipts:

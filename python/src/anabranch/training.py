@@ -22,6 +22,7 @@ from anabranch.finite import value_problem
 from anabranch.fixed import published_value
 from anabranch.innovation import is_asked
 from anabranch.local import LocalTensors
+from anabranch.features import users_extras
 from anabranch.manifest import Layout, some
 from anabranch.model import Adjust, Array, Arrays, Model
 from anabranch.randomness import global_random, preserved, secret, set_global_random
@@ -233,7 +234,7 @@ class Training:
         self._console.now(what)
         return Ask(round_, math.ceil(steps / of_epoch), asked["batchSize"], asked["learningRate"],
                    asked["momentum"], asked["proximal"], steps, trained, asked["stage"], asked["lambda"],
-                   asked["gamma"], seed % 2**63, asked["extra"], folder, adjust,
+                   asked["gamma"], seed % 2**63, users_extras(asked["extra"]), folder, adjust,
                    lambda done, of: self._console.progress(what, done, of),
                    micro_batch_size=asked.get("microBatchSize") or asked["batchSize"],
                    mask_absent_labels=asked.get("maskAbsentLabels", False),

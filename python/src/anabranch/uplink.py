@@ -55,6 +55,13 @@ class Uplink:
         if error:
             raise self._cluster.problem(error, f"{self._federation}.clients")
 
+    def skip(self, skip: Fields) -> None:
+        """Tells the job that a plan is skipped. On a slow link the producer keeps trying in the background."""
+        try:
+            self._await(self._hand_over("updates", self._records.encode("ClientSkip", skip)), 1)
+        except Away:
+            pass
+
     def leave(self, check_in: Fields) -> None:
         """Says good-bye, if that can be done in a moment."""
         try:

@@ -1,0 +1,52 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The job's reports that an update was skipped, rejected, clipped or capped, or stands out."""
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+from typing import NamedTuple
+
+HEADER = "anabranch-notices"
+REMEMBERED = 800  # twice what one announcement can hold
+
+
+class Notice(NamedTuple):
+    """What happened to one site's update in one round.
+
+    kind: SKIPPED, REJECTED, CLIPPED, CAPPED or OUTLIER
+    message: the cause, with the tensor and the setting involved
+    """
+
+    round: int
+    site: str
+    kind: str
+    message: str
+
+    def __str__(self) -> str:
+        return f"round {self.round}, {self.site}: {self.message}"
+
+
+class Inbox:
+    """Collects the notices in announcement headers. Announcements repeat them, so it filters those."""
+
+    def __init__(self) -> None:
+        self._taken: dict[Notice, bool] = {}
+
+    def read(self, headers: Mapping[str, bytes | None]) -> None:
+        """Reads the headers of one announcement."""
+        try:
+            notices = [Notice(int(each["round"]), str(each["clientId"]), str(each["kind"]),
+                              str(each["message"]))
+                       for each in json.loads(headers.get(HEADER) or b"[]")]
+        except (ValueError, KeyError, TypeError):
+            return  # Not written by the job. The announcement itself is still valid.
+        for notice in notices:
+            self._taken.setdefault(notice, False)
+        for oldest in list(self._taken)[:-REMEMBERED]:
+            del self._taken[oldest]
+
+    def take(self) -> list[Notice]:
+        """Returns the notices that have arrived since the last call."""
+        fresh = [notice for notice, taken in self._taken.items() if not taken]
+        self._taken.update(dict.fromkeys(fresh, True))
+        return fresh
