@@ -26,6 +26,7 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 import java.util.Random;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -49,15 +50,7 @@ class RollbackITCase {
         "scaffold | training.method=scaffold"
       })
   void badUpdateDoesNotComeBack(String name, String setting) throws Exception {
-    TensorShape weights = new TensorShape("weights", List.of(SIZE), Role.PARAMETER);
-    List<BlockShape> blocks = List.of(new BlockShape("all", List.of(weights)));
-    try (LocalFederation federation =
-        LocalFederation.of("federation=undone-" + name, "cohort.size=2", "round.limit=3", setting)
-            .model(
-                ring -> Segmenter.manifest("test", Map.of(), ring, blocks, List.of()),
-                List.of(new float[SIZE]))
-            .shared()
-            .prepare()) {
+    try (LocalFederation federation = prepare("undone-" + name, setting)) {
       federation.submit(JobStart.PLAIN);
       float[] spoiled = trainUntil(federation, 3, 1, 1_000);
 
@@ -73,6 +66,38 @@ class RollbackITCase {
       assertThat(restored).isNotEqualTo(spoiled).isNotEqualTo(new float[SIZE]);
       assertThat(trainUntil(federation, 7, 0, 0)).isEqualTo(restored);
     }
+  }
+
+  @Test
+  void rewindDiscardsTheControlVariatesOfJobAndClientsTogether() throws Exception {
+    try (LocalFederation federation = prepare("rewound", "training.method=scaffold")) {
+      federation.submit(JobStart.PLAIN);
+      float[] saved = trainUntil(federation, 3, 1, 1);
+      JobStart fromSavepoint = JobStart.PLAIN.from(federation.stopWithSavepoint());
+      RemoteControl operator =
+          new RemoteControl(federation.connection(), federation.config().topics());
+      federation.submit(fromSavepoint);
+      operator.send(RunCommand.Action.LIMIT, 5);
+      trainUntil(federation, 5, 1_000, 0);
+      federation.cancel();
+
+      federation.submit(fromSavepoint.rewinding());
+      Await.until("the rewind", PATIENCE, () -> newest(federation).version() == 6);
+      operator.send(RunCommand.Action.STOP_AFTER, 2);
+
+      assertThat(trainUntil(federation, 8, 0, 0)).isEqualTo(saved);
+    }
+  }
+
+  private static LocalFederation prepare(String name, String setting) throws Exception {
+    TensorShape weights = new TensorShape("weights", List.of(SIZE), Role.PARAMETER);
+    List<BlockShape> blocks = List.of(new BlockShape("all", List.of(weights)));
+    return LocalFederation.of("federation=" + name, "cohort.size=2", "round.limit=3", setting)
+        .model(
+            ring -> Segmenter.manifest("test", Map.of(), ring, blocks, List.of()),
+            List.of(new float[SIZE]))
+        .shared()
+        .prepare();
   }
 
   /** Starts both clients from their directories, and stops them at a version. */

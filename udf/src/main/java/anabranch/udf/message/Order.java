@@ -160,4 +160,7 @@ public sealed interface Order {
       this(segment, number, payload, false);
     }
   }
+
+  /** Discards the job's control variates, because all clients discard theirs. */
+  record ResetVariates(int segment, long number) implements Order {}
 }

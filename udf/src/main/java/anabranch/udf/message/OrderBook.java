@@ -163,6 +163,11 @@ public final class OrderBook {
     output.accept(new Order.RollBack(segment.index(), next(segment), payload, clientsForget));
   }
 
+  /** Has the job's control variates of a segment discarded. */
+  public void resetVariates(Segment segment) {
+    output.accept(new Order.ResetVariates(segment.index(), next(segment)));
+  }
+
   private long next(Segment segment) {
     return next[segment.index()]++;
   }

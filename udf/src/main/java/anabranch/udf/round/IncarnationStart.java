@@ -3,6 +3,7 @@ package anabranch.udf.round;
 
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.BlockVersion;
+import anabranch.protocol.message.ClientFeature;
 import anabranch.protocol.message.RoundOutcome;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.udf.round.CoordinatorState.Phase;
@@ -40,6 +41,10 @@ record IncarnationStart(
     closing.expireAllEarlier();
     long completed = state.rollbacks.completedRounds(state.modelVersion);
     state.rewind(heads, manifest.ring());
+    // Control variates are a sum of what clients keep, and clients treat a rewind as a rollback.
+    if (state.registry.allDeclare(ClientFeature.ROLLBACK)) {
+      manifest.segments().forEach(state.orders::resetVariates);
+    }
     takeNewVersionNumber(heads);
     state.rollbacks.continueFrom(completed, state.modelVersion);
     state.blocks =

@@ -185,6 +185,11 @@ final class OpenSegment {
       out.publish(publisher.best(best, model.get()));
     } else if (order instanceof Order.RollBack back) {
       rollBack(gathering.payload, back.clientsForget());
+    } else if (order instanceof Order.ResetVariates) {
+      if (begin.get() != null && terms().optimizer() instanceof ControlVariate) {
+        moments.set(null);
+        steps = 0;
+      }
     } else if (order instanceof Order.Load) {
       load(gathering.payload);
     } else if (order instanceof Order.Apply) {
