@@ -77,6 +77,13 @@ class SiteTest(unittest.TestCase):
         self.assertEqual(rounds(3, "3"), 3)
         self.assertEqual(rounds(1, "anew"), 1)  # the federation was begun anew
 
+    def test_state_of_a_skipped_round_is_reverted(self):
+        site = self.site(counting_app())
+        site(dict(MODEL), self.ask(1, "1"))
+        site(dict(MODEL), self.ask(2, "2"))
+        site.revert()
+        self.assertEqual(self.site(counting_app()).fit(dict(MODEL), self.ask(3, "3"))["rounds"], 2)
+
     def test_trying_the_app_counts_its_samples_and_leaves_its_state(self):
         site = self.site(counting_app())
         self.assertEqual(site.fit(dict(MODEL), self.ask(0, "trial"))["samples"], 7)
@@ -92,7 +99,9 @@ class SiteTest(unittest.TestCase):
 
         model = dict(MODEL)
         app = ClientApp(client_fn=lambda context: Client().to_client())
-        self.assertEqual(self.site(app).fit(model, self.ask(1, "1")), {
+        with self.assertWarnsRegex(UserWarning, "'note' is dropped"):
+            metrics = self.site(app).fit(model, self.ask(1, "1"))
+        self.assertEqual(metrics, {
             "samples": 9, "acc": 1.0,
             "heldOutLoss": 6.0, "heldOutSamples": 4, "heldOutAccuracy": 0.75, "eval_f1": 0.5})
         np.testing.assert_array_equal(model["b"], [2, 2])

@@ -83,6 +83,25 @@ class SecretNoiseTest(unittest.TestCase):
         OfflineSite(self, {"w": np.zeros(1)}, fit).train(1, noise=NOISE)
 
     @needs("torch")
+    def test_constant_seed_inside_the_loop_is_replaced_with_a_warning(self):
+        noise = []
+
+        def fit(model, ask):
+            torch.manual_seed(42)
+            torch.nn.Identity()(None)
+            noise.append(torch.randn(3).tolist())
+
+        site = OfflineSite(self, {"w": np.zeros(1)}, in_turn(threading.Lock(), fit))
+        with warned() as texts:
+            site.train(1, noise=NOISE)
+            site.train(2, noise=NOISE)
+        self.assert_all_differ(*noise)
+        self.assertEqual(["manual_seed" in text for text in texts], [True])
+        site.train(3)
+        site.train(4)
+        self.assertEqual(noise[2], noise[3])
+
+    @needs("torch")
     def test_pytorch_state_does_not_follow_from_a_short_seed(self):
         def fit(model, ask):
             guess = torch.Generator().manual_seed(torch.initial_seed())

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+import warnings
 from types import TracebackType
 
 
@@ -15,6 +16,20 @@ class AnabranchError(ValueError):
 
 class AnabranchWarning(UserWarning):
     """Training continues, but something was dropped, replaced or limited."""
+
+
+class WarnOnce:
+    """Issues each distinct warning of a site once, also if its console is quiet."""
+
+    def __init__(self, site: str = "") -> None:
+        self._prefix = f"{site}: " if site else ""
+        self._issued: set[str] = set()
+
+    def __call__(self, text: str) -> None:
+        if text not in self._issued:
+            self._issued.add(text)
+            # No line of the user's code is on the stack, and one of this package would only distract.
+            warnings.warn_explicit(self._prefix + text, AnabranchWarning, "anabranch", 0)
 
 
 class SitOut(Exception):

@@ -21,7 +21,7 @@ import numpy as np
 
 from anabranch.ask import Ask
 from anabranch.console import Console
-from anabranch.errors import AnabranchError, Away
+from anabranch.errors import AnabranchError, Away, WarnOnce
 from anabranch.invitation import Invitation, invitation
 from anabranch.join import Result
 from anabranch.join import join as take_part
@@ -29,6 +29,7 @@ from anabranch.manifest import some
 from anabranch.model import Array
 from anabranch.privacy.floor import PrivacyFloor
 from anabranch.records import Fields
+from anabranch.reported import sendable
 from anabranch.schedule import Backoff
 from anabranch.score import Metric
 from anabranch.state import default_folder
@@ -96,6 +97,7 @@ class Site:
         self._node_config, self._run_config, self._project = node_config, run_config, project_config()
         self._run, self._node = (zlib.crc32(name.encode()) for name in (invited.federation, invited.client))
         self._apart: Fields = {}  # what the app keeps where it is only tried, or trains alone
+        self._warn = WarnOnce(invited.client)
         self._before: tuple[int, Fields] | None = None  # the last round trained, and the state it began with
         try:
             app.query()  # which Flower refuses beside a client_fn
@@ -145,7 +147,7 @@ class Site:
         if len(found) != 1:
             raise AnabranchError("the app's train function has to return one ArrayRecord, with the model, and "
                                  f"returned {len(found)}")
-        measured = metrics_of(reply)
+        measured = sendable(metrics_of(reply), self._warn)
         if WEIGHT in measured:
             metrics["samples"] = measured[WEIGHT]
         metrics.update({name: value for name, value in measured.items() if name != WEIGHT})
@@ -157,7 +159,8 @@ class Site:
         reply = self._ask("evaluate", received, settings, context)
         if reply is None:
             return {}
-        short = {name.removeprefix("eval_"): value for name, value in metrics_of(reply).items()}
+        measured = sendable(metrics_of(reply), self._warn)
+        short = {name.removeprefix("eval_"): value for name, value in measured.items()}
         return {HELD_OUT.get(name, f"eval_{name}"): value for name, value in short.items()}
 
     def _ask(self, what: str, received: ArrayRecord, settings: Fields, context: Context
@@ -314,14 +317,13 @@ def as_received(returned: ArrayRecord, received: ArrayRecord) -> dict[str, Array
     return {name: found[name].astype(before.dtype) for name, before in received.items()}
 
 
-def metrics_of(content: RecordDict) -> dict[str, float]:
-    """What an app has measured, by name. Values that are not numbers are dropped later, with a warning."""
-    found: dict[str, Any] = {}
+def metrics_of(content: RecordDict) -> dict[str, Any]:
+    """What an app has measured, by name."""
+    found = {}
     for record in [*content.metric_records.values(), *(
             record for name, record in content.config_records.items() if name.endswith("res.metrics"))]:
         for name, value in record.items():
-            found[WEIGHT if name == "num_examples" else name] = (
-                float(value) if isinstance(value, (int, float)) else value)
+            found[WEIGHT if name == "num_examples" else name] = value
     return found
 
 

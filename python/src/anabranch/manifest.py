@@ -111,7 +111,7 @@ class Layout:
         self.block: dict[str, int] = {}  # of each tensor that travels
         self.buffers: set[str] = set()  # among those
         self.fixed: dict[str, tuple[str, tuple[int, ...]]] = {}  # setting and shape, see fixed.py
-        self.unshared: list[str] = []  # complex tensors that an earlier release published as local
+        self.unshared: list[str] = []  # complex tensors that are local only because of their type
         self._complex = {name for name in types if types[name] in COMPLEX}
         self._place: dict[str, slice] = {}
         self._shape: dict[str, tuple[int, ...]] = {}
@@ -125,7 +125,7 @@ class Layout:
                     setting = manifest.get("settings", {}).get(PREFIX + tensor["name"])
                     if here.pop(name, None) is not None and setting:
                         self.fixed[name] = setting, shape
-                    if name in self._complex and not tensor["dtype"]:
+                    if name in self._complex and tensor["dtype"] not in FLOATS.values():
                         self.unshared.append(name)
                     continue
                 found = here.pop(name, None)

@@ -8,7 +8,7 @@ import random
 import secrets
 import sys
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
 import numpy as np
@@ -19,6 +19,8 @@ TWISTER_OFFSET = 24  # bytes before the words in the state of PyTorch's CPU gene
 # Held while a thread depends on the generators, so that simulated sites do not disturb each other.
 exclusive = threading.RLock()
 _secret_users: list[object] = []
+_seeding = threading.Lock()
+_torch_seed: int | None = None  # the last secret one
 
 
 def global_random() -> Any:
@@ -62,7 +64,7 @@ def seeded(seed: int) -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def secret() -> Iterator[None]:
+def secret(warn: Callable[[str], None] = lambda _: None) -> Iterator[None]:
     """Seeds the generators from the operating system, for DP-SGD's noise and batch sampling."""
     user = object()
     with exclusive:
@@ -70,13 +72,33 @@ def secret() -> Iterator[None]:
         random.seed(os.urandom(4 * TWISTER_WORDS))
         np.random.seed(_secret_words())
         if torch := sys.modules.get("torch"):
-            _seed_torch(torch)
+            with _seeding:
+                _seed_torch(torch)
         _secret_users.append(user)
     try:
-        yield
+        with _reseeding(torch, warn) if torch else contextlib.nullcontext():
+            yield
     finally:
         _secret_users.remove(user)
         set_global_random(before)
+
+
+def _reseeding(torch: Any, warn: Callable[[str], None]) -> contextlib.AbstractContextManager[Any]:
+    """Many loops begin with torch.manual_seed(42). A forward pass always comes before the noise."""
+    thread = threading.get_ident()
+
+    def reseed(*_: Any) -> None:
+        if threading.get_ident() == thread and not torch.compiler.is_compiling():
+            with _seeding:
+                if torch.initial_seed() == _torch_seed:
+                    return
+                _seed_torch(torch)
+            warn("fit seeds PyTorch in a round with DP-SGD. The seed is replaced before any noise is drawn, "
+                 "but a batch may already have been sampled from it: remove the call to manual_seed")
+
+    handle: contextlib.AbstractContextManager[Any] = (
+        torch.nn.modules.module.register_module_forward_pre_hook(reseed))
+    return handle
 
 
 def _secret_words() -> np.typing.NDArray[np.uint32]:
@@ -84,7 +106,8 @@ def _secret_words() -> np.typing.NDArray[np.uint32]:
 
 
 def _seed_torch(torch: Any) -> None:
-    seed = secrets.randbits(63)
+    global _torch_seed
+    seed = _torch_seed = secrets.randbits(63)
     torch.manual_seed(seed)
     # The CPU generator uses only 32 bits of a seed, few enough to try them all, so fill its whole state.
     state = torch.get_rng_state()

@@ -8,7 +8,6 @@ import pathlib
 import secrets
 import shutil
 import time
-import warnings
 from typing import Any, Callable, Collection, Protocol, runtime_checkable
 
 import numpy as np
@@ -17,7 +16,7 @@ from anabranch.ask import Ask, read, write
 from anabranch.client import Trained, Vectors
 from anabranch.codec import UpdateEncoder
 from anabranch.console import Console
-from anabranch.errors import AnabranchError, AnabranchWarning, SitOut
+from anabranch.errors import AnabranchError, SitOut, WarnOnce
 from anabranch.finite import value_problem
 from anabranch.fixed import published_value
 from anabranch.innovation import is_asked
@@ -53,22 +52,16 @@ class Training:
                  evaluate: Fit | None = None, metric: Metric = None, site: str = "") -> None:
         self.model, self._fit, self._test = model, fit, test
         self._state, self._federation, self._console = state, federation, console
-        self._evaluate, self._metric, self._site = evaluate, metric, site
+        self._evaluate, self._metric = evaluate, metric
         self.beside: Callable[[], dict[str, float]] = dict
         self._layout: Layout | None = None
         self._local = LocalTensors(state)
-        self._warned: set[str] = set()
+        self.warn = WarnOnce(site)
 
     @property
     def asked(self) -> Fields | None:
         """The settings of the newest round's training."""
         return self._state.asked
-
-    def warn(self, text: str) -> None:
-        """Warns once for each text, also if the console is quiet."""
-        if text not in self._warned:
-            self._warned.add(text)
-            warnings.warn(f"{self._site}: {text}" if self._site else text, AnabranchWarning, stacklevel=2)
 
     def require_fit(self, manifest: Fields) -> None:
         """AnabranchError if the model is not the federation's."""
@@ -87,8 +80,8 @@ class Training:
             self.warn(f"the published values replace this site's own in {some(replaced)}. If each site has "
                       "its own, the operator must publish them with local=")
         if layout.unshared:
-            self.warn(f"the complex tensors {some(layout.unshared)} are not averaged, because an earlier "
-                      "release published them as local. To average them, publish a new federation")
+            self.warn(f"the complex tensors {some(layout.unshared)} are not averaged, because they were "
+                      "published as local. To average them, start a federation with anabranch.publish")
         self.model.write({**local, **replaced})
 
     def settle(self) -> None:
@@ -213,7 +206,7 @@ class Training:
         ask = self._ask(round_, seed, trained, adjust, folder, asked)
         start = time.perf_counter()
         with self.model.training(trained, adjust, local), \
-                secret() if ask.noise_multiplier else contextlib.nullcontext():
+                secret(self.warn) if ask.noise_multiplier else contextlib.nullcontext():
             measured = sendable(self._fit(self.model.module, ask), self.warn)
         metrics = {"seconds": time.perf_counter() - start, **measured}
         if round_:
