@@ -67,7 +67,7 @@ public final class StateDict {
   /**
    * @param begin of its values in the file
    */
-  private record Stored(String dtype, List<Integer> shape, long begin) {}
+  private record Stored(String dtype, List<Integer> shape, long begin, long end) {}
 
   /**
    * @throws IOException if the file cannot be read or is damaged or none of this format
@@ -124,7 +124,7 @@ public final class StateDict {
           "tensor '%s' of type %s and shape %s lies from byte %d to %d of %d"
               .formatted(name, dtype, shape, begin, end, fileEnd));
     }
-    return new Stored(dtype, shape, begin);
+    return new Stored(dtype, shape, begin, end);
   }
 
   private static ByteBuffer read(FileChannel channel, long from, int count) throws IOException {
@@ -150,6 +150,11 @@ public final class StateDict {
    * @throws IllegalArgumentException if one of {@code local} names no tensor, or none is left
    */
   public ModelManifest manifest(String architecture, int ring, List<String> local) {
+    return manifest(architecture, ring, local, Map.of());
+  }
+
+  private ModelManifest manifest(
+      String architecture, int ring, List<String> local, Map<String, String> settings) {
     List<Pattern> patterns = local.stream().map(this::pattern).toList();
     List<TensorShape> shapes = new ArrayList<>();
     tensors.forEach(
@@ -165,7 +170,31 @@ public final class StateDict {
                   name, stored.shape, stays ? Role.LOCAL : trained, stored.dtype, others));
         });
     return Segmenter.manifest(
-        architecture, Map.of(), ring, List.of(new BlockShape("model", shapes)));
+        architecture, settings, ring, List.of(new BlockShape("model", shapes)));
+  }
+
+  /**
+   * As {@link #manifest(String, int, List)}, and records the integer and boolean tensors that are
+   * not in {@code local}, so that all sites start with the same ones.
+   *
+   * @param withValues whether their values are published; if not, sites only compare checksums. The
+   *     manifest is readable without the key of an encrypted model
+   * @throws IOException if the file cannot be read
+   */
+  public ModelManifest manifestWithFixedTensors(
+      String architecture, int ring, List<String> local, boolean withValues) throws IOException {
+    List<Pattern> patterns = local.stream().map(this::pattern).toList();
+    List<FixedTensors.Entry> shared = new ArrayList<>();
+    tensors.forEach(
+        (name, stored) -> {
+          if (patterns.stream().noneMatch(pattern -> pattern.matcher(name).matches())) {
+            shared.add(new FixedTensors.Entry(name, stored.dtype, stored.begin, stored.end));
+          }
+        });
+    try (FileChannel channel = FileChannel.open(file)) {
+      return manifest(
+          architecture, ring, local, FixedTensors.settings(shared, channel, withValues));
+    }
   }
 
   private Pattern pattern(String local) {
