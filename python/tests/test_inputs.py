@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks that ordinary containers of data are counted, split, scored and measured."""
+import collections
 import unittest
 from unittest import mock
 
@@ -99,13 +100,19 @@ class TorchTest(JoinTestCase):
                 (5, {"batch_sampler": [[0, 1, 2], [7, 8]]})):
             self.assertEqual(self.declared(data=data.DataLoader(self.rows, **options)), rows, options)
 
+    @needs("opacus")
+    def test_poisson_loader_counts_all_rows(self):
+        loader = optional("opacus.data_loader").DPDataLoader(self.rows, sample_rate=0.1)
+        self.assertEqual(self.declared(data=loader), 150)
+
     def test_stream_is_counted_by_a_trial(self):
         def fit(model, ask, loader):
             for x, _ in loader:
                 model(x)
 
         loader = data.DataLoader(Stream(self.x, self.y), 32)
-        self.assertEqual(self.declared(self.linear, fit, data=loader), 150)
+        for batches in loader, list(loader):
+            self.assertEqual(self.declared(self.linear, fit, data=(batches,)), 150)
 
     def test_trial_counts_keyword_inputs(self):
         def fit(model, ask):
@@ -120,6 +127,7 @@ class TorchTest(JoinTestCase):
                      (list(x), y), (x.numpy()[::-1], y.numpy()[::-1]), self.rows, Stream(x, y),
                      list(self.rows), {"input": x, "labels": y}, data.DataLoader(Stream(x, y), 7),
                      [{"input": a, "label": b} for a, b in self.rows],
+                     list(data.DataLoader(self.rows, 32)), list(data.DataLoader(self.rows, 75)),
                      data.DataLoader(self.rows, 64, shuffle=True, drop_last=True)):
             self.assertAlmostEqual(score(model_of(self.linear), test).value, self.expected, msg=type(test))
 
@@ -141,6 +149,7 @@ class TorchTest(JoinTestCase):
     def test_simulate_holds_out_the_same_rows_of_every_container(self):
         train, test = held_out({
             "pair": (self.x, self.y), "dataset": (self.rows,), "dict": ({"input": self.x, "y": self.y},),
+            "sequence": (collections.deque(self.rows),),
             "loader": (data.DataLoader(self.rows, 16, shuffle=True, drop_last=True),)})
         self.assertEqual({self.declared(data=each) for each in train.values()}, {120})
         scores = [score(model_of(self.linear), each) for each in test.values()]

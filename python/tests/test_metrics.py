@@ -80,12 +80,14 @@ class ReferenceTest(unittest.TestCase):
 
     def test_masks_of_class_indices(self):
         for classes in 2, 4:
-            y = self.random.integers(classes, size=(9, 8, 7))
+            y = self.random.integers(classes, size=(9, 4, 4))
             hot = np.moveaxis(np.eye(classes)[y], -1, 1)
             logits = self.noisy(hot)
             expected = self.reference.f1_score(y.ravel(), logits.argmax(1).ravel(), average="macro")
             for targets in (y, y[:, None], hot):
                 self.check(scored(logits, targets), "Dice", expected)
+            if classes == 2:
+                self.check(scored(logits, 255 * y), "Dice", expected)
             y[:, 0] = 255
             self.check(scored(logits, y), "Dice", self.reference.f1_score(
                 y[:, 1:].ravel(), logits.argmax(1)[:, 1:].ravel(), average="macro"))

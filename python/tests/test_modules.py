@@ -58,6 +58,10 @@ class WrapperTest(unittest.TestCase):
     @needs("opacus")
     def test_grad_sample_module(self):
         self.check(optional("opacus").GradSampleModule)
+        copied = replica(optional("opacus").GradSampleModule(mlp()), None)
+        with warned():
+            copied(torch.ones(5, 3)).sum().backward()
+        self.assertEqual({len(parameter.grad_sample) for parameter in copied.parameters()}, {5})
 
     def test_child_called_module_is_not_taken_for_a_wrapper(self):
         def make():

@@ -43,11 +43,13 @@ def rows_of(data: Any, targets: int | None = None) -> int | None:
         return _loader_rows(data)
     if isinstance(data, Mapping):
         counts = {rows_of(column, targets) for column in data.values()} - {None}
-        return counts.pop() if len(counts) == 1 else None
+        return targets if targets in counts else counts.pop() if len(counts) == 1 else None
     if hasattr(data, "shape"):
         return int(data.shape[0]) if is_array(data) else None
     if is_input_group(data, targets):
         return rows_of(next(each for each in data if each is not None))
+    if _may_be_batches(data) and len(data) != targets:
+        return None
     return len(data) if isinstance(data, Sized) and not isinstance(data, (str, bytes)) else None
 
 
@@ -64,6 +66,12 @@ def is_input_group(data: Any, targets: int | None = None) -> bool:
     return isinstance(data, tuple) if targets is None else counts == {targets}
 
 
+def _may_be_batches(data: Any) -> bool:
+    """A list of (x, y) batches looks the same as a list of (sequence, tags) rows."""
+    first = data[0] if isinstance(data, list) and data else None
+    return isinstance(first, (tuple, list)) and len(first) > 1 and is_input_group(tuple(first))
+
+
 def _loader_rows(loader: Any) -> int | None:
     """Independent of batch size and drop_last, and a row that is drawn twice counts once."""
     dataset = loader.dataset
@@ -74,12 +82,18 @@ def _loader_rows(loader: Any) -> int | None:
     sampler = loader.sampler if loader.batch_sampler is None else loader.batch_sampler
     if is_torch_data(sampler, "BatchSampler") and hasattr(sampler, "sampler"):
         sampler = sampler.sampler
-        if not isinstance(sampler, Sized):
+        if not hasattr(sampler, "__len__"):
             return None
-        drawn = len(set(map(int, sampler.indices))) if hasattr(sampler, "indices") else len(sampler)
+        is_subset = is_torch_data(sampler, "SubsetRandomSampler")
+        drawn = len(set(map(int, sampler.indices))) if is_subset else len(sampler)
         return drawn if size is None else min(drawn, size)
     if loader.batch_sampler is not None and hasattr(sampler, "__len__"):
-        return len({int(index) for batch in sampler for index in batch})
+        first, second = ([int(index) for batch in sampler for index in batch] for _ in range(2))
+        if set(first) == set(second):
+            return len(set(first))
+        # Other rows in every epoch, as with Opacus's Poisson sampling.
+        drawn = getattr(sampler, "num_samples", len(first))
+        return drawn if size is None else min(drawn, size)
     return None
 
 
@@ -109,6 +123,8 @@ def take_rows(data: Any, rows: Any, total: int) -> Any:
         return data.select(np.arange(total)[rows])
     if isinstance(data, (tuple, list)) and not isinstance(rows, slice):
         return _like(data, [data[row] for row in rows])
+    if not isinstance(rows, slice) and _is_dataset(data) and "torch" in sys.modules:
+        return sys.modules["torch"].utils.data.Subset(data, rows.tolist())
     return data[rows]
 
 
@@ -184,7 +200,8 @@ def labelled_batches(test: Any) -> Iterator[tuple[Any, Any]]:
     """The inputs and targets of a test set, batch by batch."""
     if isinstance(test, Mapping) or isinstance(test, tuple) and len(test) > 2:
         test = split_targets(test)
-    if isinstance(test, (tuple, list)) and len(test) == 2:
+    are_batches = _may_be_batches(test) and _may_be_batches(test[1:])
+    if isinstance(test, (tuple, list)) and len(test) == 2 and not are_batches:
         x, y = test[0], to_numpy(test[1], "the targets of `test`")
         if not y.ndim:
             raise AnabranchError(TEST_FORMS)
@@ -212,6 +229,8 @@ def _test_loader(test: Any) -> Any:
             return test
         # Two models are compared row by row, so every pass needs all rows in the same order.
         return utils.DataLoader(test.dataset, test.batch_size, sampler=indices, **_loader_options(test))
+    if _may_be_batches(test) and isinstance(test[0], list):  # as a DataLoader yields them
+        return test
     if utils and _is_dataset(test):
         return utils.DataLoader(test.with_format("torch") if hasattr(test, "with_format") else test,
                                 SAMPLE_BATCH)

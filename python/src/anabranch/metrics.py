@@ -145,7 +145,7 @@ def _class_indices(answers: Array, truth: Array, metric: str | None) -> Scoring 
     if answers.ndim != truth.ndim + 1:
         return None
     first, last = answers.shape[2:] == truth.shape[1:], answers.shape[:-1] == truth.shape
-    if not first and not last or first and last and answers.ndim > 2 and metric is None:
+    if not first and not last or first and last and answers.ndim == 3 and metric is None:
         return None
     answers = answers if first else np.moveaxis(answers, -1, 1)
     classes, labels = answers.shape[1], truth.astype(np.int64)
@@ -153,7 +153,9 @@ def _class_indices(answers: Array, truth: Array, metric: str | None) -> Scoring 
         return None
     if classes == 2 and truth.ndim == 1 and np.isin(labels, (-1, 1)).all():
         labels = np.maximum(labels, 0)
-    if truth.ndim > 2 and classes <= VOID:
+    if truth.ndim > 2 and classes == 2 and np.isin(labels, (0, VOID)).all():  # a black and white image
+        labels = np.minimum(labels, 1)
+    elif truth.ndim > 2 and classes <= VOID:
         labels[labels == VOID] = IGNORED
     if not ((labels == IGNORED) | (labels >= 0) & (labels < classes)).all() or (labels == IGNORED).all():
         return None

@@ -71,7 +71,13 @@ def copy_model(model: Any) -> Any:
             for value in vars(module).values():
                 if isinstance(value, torch.Tensor) and not value.is_leaf:
                     memo[id(value)] = value.detach().clone()
-    return copy.deepcopy(model, memo)
+    copied = copy.deepcopy(model, memo)
+    if torch and isinstance(model, torch.nn.Module):
+        # A copy of a parameter lacks its attributes, in which Opacus keeps its counters.
+        for original, parameter in zip(model.parameters(), copied.parameters(), strict=True):
+            vars(parameter).update({name: value for name, value in vars(original).items()
+                                    if value is None or isinstance(value, (int, float, str))})
+    return copied
 
 
 class OpacusHooks:
