@@ -117,9 +117,9 @@ public final class Asynchrony extends Experiment<AsynchronySettings> {
   public Asynchrony() {
     super(
         "asynchrony",
-        "Rounds that wait for nobody",
-        "Trains with devices of very different speeds, in simulated time, and tells how soon each way"
-            + " to end rounds reaches 80 %. All runs take about two hours.",
+        "Asynchronous rounds",
+        "Compare how fast each round trigger reaches 80 % accuracy with stragglers, in"
+            + " simulated time. Takes about two hours.",
         AsynchronySettings.class,
         new Scale(150, Scale.SHIPPED_SAMPLES),
         new Scale(15, Scale.SHIPPED_SAMPLES),

@@ -99,8 +99,8 @@ public final class Devices extends Experiment<Devices.DeviceSettings> {
     super(
         "devices",
         "Devices with little memory and slow processors",
-        "Trains with ten processes that have little memory and a share of a core each, through a"
-            + " broker and Flink in real time. A run takes some minutes and 5 GB.",
+        "Train ten processes with limited memory and CPU through Kafka and Flink, in real"
+            + " time. A run takes a few minutes and 5 GB.",
         DeviceSettings.class,
         new Scale(40, Scale.SHIPPED_SAMPLES),
         new Scale(4, Scale.SHIPPED_SAMPLES),

@@ -89,9 +89,9 @@ public final class Memory extends Experiment<MemorySettings> {
   public Memory() {
     super(
         "memory",
-        "Training within little memory",
-        "Trains where few clients have the memory for the whole model: by spans, by stages and by"
-            + " narrower networks. A run takes some minutes, one of full size half an hour.",
+        "Low-memory training",
+        "Compare spans, stages and narrower networks on clients with little memory. A run"
+            + " takes a few minutes, or half an hour at full size.",
         MemorySettings.class,
         new Scale(150, Scale.ALL_SAMPLES),
         new Scale(12, Scale.SHIPPED_SAMPLES),
@@ -307,8 +307,11 @@ public final class Memory extends Experiment<MemorySettings> {
         .claim(
             "the same",
             "up to 50.4 % less memory",
-            "[50.7 %](../benchmarks/memory.md#as-measured) with its cuts, 68.6 % with the planner's")
-        .claim("the same", "up to 1.9 times as fast", "a step is 2.23 times as short");
+            "reproduced; see the [benchmark](../benchmarks/memory.md#as-measured)")
+        .claim(
+            "the same",
+            "up to 1.9 times as fast",
+            "reproduced per step; see the [benchmark](../benchmarks/memory.md#as-measured)");
   }
 
   @Override

@@ -145,8 +145,9 @@ public final class Innovation extends Experiment<ConfiguredSettings> {
   public Innovation() {
     super(
         "innovation",
-        "Methods that remember",
-        "Compares gradient tracking, lazy uploads, a shrinking grid and signs. All runs take half an hour.",
+        "Stateful client algorithms",
+        "Compare gradient tracking, lazy uploads, adaptive quantization and signSGD."
+            + " Takes half an hour.",
         ConfiguredSettings.class,
         new Scale(1000, Scale.SHIPPED_SAMPLES),
         new Scale(400, Scale.SHIPPED_SAMPLES),

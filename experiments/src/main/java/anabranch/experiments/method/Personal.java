@@ -44,8 +44,9 @@ public final class Personal extends Experiment<ConfiguredSettings> {
   public Personal() {
     super(
         "personal",
-        "A model of one's own",
-        "Trains personal and pruned models, on images and at six hospitals. All runs take half an hour.",
+        "Personalization",
+        "Compare personalized and pruned models on images and on the RAND data. Takes"
+            + " half an hour.",
         ConfiguredSettings.class,
         new Scale(30, Scale.SHIPPED_SAMPLES),
         new Scale(10, Scale.SHIPPED_SAMPLES),

@@ -116,8 +116,9 @@ public final class Privacy extends Experiment<ConfiguredSettings> {
   public Privacy() {
     super(
         "privacy",
-        "What privacy costs",
-        "Trains with sealed, masked and encrypted updates, and with noise. All runs take half an hour.",
+        "The cost of privacy",
+        "Measure the accuracy cost of secure aggregation, encryption and differential"
+            + " privacy. Takes half an hour.",
         ConfiguredSettings.class,
         new Scale(40, Scale.SHIPPED_SAMPLES),
         new Scale(10, Scale.SHIPPED_SAMPLES),

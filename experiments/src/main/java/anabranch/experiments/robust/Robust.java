@@ -79,8 +79,8 @@ public final class Robust extends Experiment<RobustSettings> {
     super(
         "robust",
         "Robust aggregation",
-        "Trains with 2 of 10 clients hostile, and with none, under each way to aggregate that is"
-            + " meant to withstand them. All runs take some minutes.",
+        "Compare robust aggregation methods with and without 2 Byzantine clients out of"
+            + " 10. Takes a few minutes.",
         RobustSettings.class,
         new Scale(20, Scale.SHIPPED_SAMPLES),
         new Scale(10, Scale.SHIPPED_SAMPLES),

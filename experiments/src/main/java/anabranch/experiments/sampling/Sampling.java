@@ -87,7 +87,7 @@ public final class Sampling extends Experiment<SamplingSettings> {
   public Sampling() {
     super(
         "sampling",
-        "Fewer uploads",
+        "Client sampling and local steps",
         "Trains with all clients sending in every round, with those sending whose updates are news,"
             + " and with clients drawn at random; and with 1 to 100 local steps a round. All runs take"
             + " about an hour.",

@@ -69,9 +69,9 @@ public final class Scalefl extends Experiment<ScaleflSettings> {
   public Scalefl() {
     super(
         "scalefl",
-        "Training block by block",
-        "Trains block by block where few clients have the memory for the whole model, beside what"
-            + " others do there. All runs take many hours.",
+        "Block-wise training (SCALEFL)",
+        "Compare block-wise training with other methods for low-memory clients. Takes"
+            + " many hours.",
         ScaleflSettings.class,
         new Scale(120, Scale.ALL_SAMPLES),
         new Scale(8, Scale.SHIPPED_SAMPLES),
@@ -251,9 +251,11 @@ public final class Scalefl extends Experiment<ScaleflSettings> {
         .claim(
             "the same",
             "up to 50.4 % less memory",
-            "41 % here, [50.7 %](../benchmarks/memory.md#as-measured) with its network")
+            "41 % here; for its network, see the [benchmark](../benchmarks/memory.md#as-measured)")
         .claim(
-            "the same", "up to 1.9 times as fast", "a step of its network is 2.23 times as short");
+            "the same",
+            "up to 1.9 times as fast",
+            "reproduced per step; see the [benchmark](../benchmarks/memory.md#as-measured)");
   }
 
   @Override
