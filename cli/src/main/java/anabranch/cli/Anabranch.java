@@ -10,7 +10,7 @@ import picocli.CommandLine.ScopeType;
 /** All commands, and what happens when one fails. */
 @Command(
     name = "anabranch",
-    description = "Federated learning as a stream: an Apache Flink job over Kafka.",
+    description = "Federated learning on Apache Flink and Kafka.",
     mixinStandardHelpOptions = true,
     scope = ScopeType.INHERIT,
     versionProvider = ImplementationVersion.class,
@@ -47,7 +47,7 @@ public final class Anabranch {
   @Option(
       names = "--verbose",
       scope = ScopeType.INHERIT,
-      description = "show where a failure comes from, with its stack trace")
+      description = "Print a stack trace on failure.")
   private boolean verbose;
 
   private Anabranch() {}

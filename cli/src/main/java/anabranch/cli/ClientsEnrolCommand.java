@@ -22,22 +22,22 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "enrol",
     description = {
-      "Gives a client's name to a key. A key that had the name before counts no more.",
-      "It holds at once, also for a client that is waiting for it."
+      "Enroll a client's public key, replacing any previous key for that name.",
+      "Takes effect immediately, also for a client that is already waiting."
     })
 final class ClientsEnrolCommand implements Callable<Integer> {
 
   @Spec private CommandSpec spec;
   @Mixin private FederationOptions options;
 
-  @Parameters(paramLabel = "ID", description = "name of the client")
+  @Parameters(paramLabel = "ID", description = "Client name.")
   private String id;
 
   @Option(
       names = "--key",
       paramLabel = "PUBLIC",
       required = true,
-      description = "what './anabranch clients key' printed on the client's machine")
+      description = "Public key printed by './anabranch clients key' on the client's machine.")
   private String key;
 
   @Mixin private SampleBoundOption sampleBound;

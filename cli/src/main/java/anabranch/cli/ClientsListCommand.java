@@ -14,7 +14,7 @@ import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Spec;
 
 /** {@code anabranch clients list}. */
-@Command(name = "list", description = "Lists who is enrolled, with which key, since when.")
+@Command(name = "list", description = "List enrolled clients with their keys and enrollment times.")
 final class ClientsListCommand implements Callable<Integer> {
 
   @Spec private CommandSpec spec;

@@ -38,7 +38,7 @@ abstract class ControlCommand implements Callable<Integer> {
     return rounds;
   }
 
-  @Command(name = "pause", description = "Lets no round begin after the one that is open.")
+  @Command(name = "pause", description = "Pause the run after the open round.")
   static final class Pause extends ControlCommand {
     @Override
     String tell(RemoteControl job) {
@@ -48,7 +48,7 @@ abstract class ControlCommand implements Callable<Integer> {
 
   @Command(
       name = "resume",
-      description = "Goes on after pause, finish, stop.patience, or rounds that have failed.")
+      description = "Resume after pause, finish, stop.patience or failed rounds.")
   static final class Resume extends ControlCommand {
     @Override
     String tell(RemoteControl job) {
@@ -56,9 +56,7 @@ abstract class ControlCommand implements Callable<Integer> {
     }
   }
 
-  @Command(
-      name = "finish",
-      description = "Ends the run after the round that is open; clients end with it.")
+  @Command(name = "finish", description = "End the run after the open round. Clients exit too.")
   static final class Finish extends ControlCommand {
     @Override
     String tell(RemoteControl job) {
@@ -66,9 +64,11 @@ abstract class ControlCommand implements Callable<Integer> {
     }
   }
 
-  @Command(name = "stop-after", description = "Ends the run after so many more completed rounds.")
+  @Command(
+      name = "stop-after",
+      description = "End the run after a number of further completed rounds.")
   static final class StopAfter extends ControlCommand {
-    @Parameters(paramLabel = "ROUNDS", description = "the open one is the first")
+    @Parameters(paramLabel = "ROUNDS", description = "Number of rounds, including the open one.")
     private int rounds;
 
     @Override
@@ -79,9 +79,9 @@ abstract class ControlCommand implements Callable<Integer> {
 
   @Command(
       name = "limit",
-      description = "Sets round.limit of the running job; a run that was at its limit goes on.")
+      description = "Set round.limit of the running job. A run that had reached its limit resumes.")
   static final class Limit extends ControlCommand {
-    @Parameters(paramLabel = "ROUNDS", description = "0 for no limit")
+    @Parameters(paramLabel = "ROUNDS", description = "New limit, or 0 for none.")
     private int rounds;
 
     @Override
@@ -92,9 +92,9 @@ abstract class ControlCommand implements Callable<Integer> {
 
   @Command(
       name = "rollback",
-      description = "Pauses, and publishes the values of an earlier version as the next.")
+      description = "Pause, and republish an earlier version's weights as the next version.")
   static final class Rollback extends ControlCommand {
-    @Parameters(paramLabel = "VERSION", description = "one of the last few, or best")
+    @Parameters(paramLabel = "VERSION", description = "A recent version number, or best.")
     private String version;
 
     @Override

@@ -33,9 +33,9 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "doctor",
     description = {
-      "Looks for what would make a job fail, stand still or lose data, before it is submitted.",
-      "It prints one line a check and ends with 1 if one of them failed. It writes to no topic of"
-          + " the federation; with --flink it runs a short job in all free slots."
+      "Check Kafka and Flink for problems that would fail or stall the job, or lose" + " data.",
+      "Prints one line per check and exits with status 1 if any fails. Writes to none"
+          + " of the federation's topics. With --flink, runs a short job in all free slots."
     })
 final class DoctorCommand implements Callable<Integer> {
 
@@ -48,23 +48,23 @@ final class DoctorCommand implements Callable<Integer> {
       names = "--flink",
       paramLabel = "URL",
       description =
-          "REST address of the Flink cluster, such as http://localhost:8081; without it Flink is not"
-              + " checked")
+          "REST address of the Flink cluster, such as http://localhost:8081. Without it,"
+              + " Flink is not checked.")
   private String flink;
 
   @Option(
       names = {"-p", "--parallelism"},
       paramLabel = "N",
-      description = "what the job is to be submitted with (default: the cluster's own default)")
+      description = "Planned job parallelism (default: the cluster's default).")
   private Integer parallelism;
 
   @Option(
       names = "--job-jar",
       paramLabel = "FILE",
-      description = "the jar that is submitted to Flink (default: job/target/job-*-cluster.jar)")
+      description = "Job jar to submit (default: job/target/job-*-cluster.jar).")
   private Path jobJar;
 
-  @Option(names = "--json", description = "print all findings as one JSON object in the last line")
+  @Option(names = "--json", description = "Print all findings as a JSON object on the last line.")
   private boolean json;
 
   @Override

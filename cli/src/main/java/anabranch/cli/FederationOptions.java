@@ -25,14 +25,14 @@ final class FederationOptions {
       names = {"-c", "--config"},
       paramLabel = "FILE",
       description =
-          "the federation's configuration; by default federation.yaml in the working directory, if"
-              + " there is one")
+          "Configuration file (default: federation.yaml in the working directory, if"
+              + " present).")
   private Path file;
 
   @Option(
       names = "--set",
       paramLabel = "KEY=VALUE",
-      description = "sets a key, over the file's; may be repeated")
+      description = "Override a configuration key. Repeatable.")
   private List<String> settings = List.of();
 
   /** Takes a file that was named without the option; null changes nothing. */

@@ -14,36 +14,42 @@ final class FloorOptions {
   @Option(
       names = "--protection",
       paramLabel = "KIND",
-      description = "sits out plans that ask for less than sealed, masked or encrypted")
+      description =
+          "Minimum protection: sealed, masked or encrypted. Rounds with less are skipped.")
   private Protection.Kind kind;
 
   @Option(
       names = "--job-key",
       paramLabel = "KEY",
-      description = "the only public key that it seals to")
+      description = "Encrypt updates only to this public key of the job.")
   private String jobKey;
 
   @Option(
       names = "--openers",
       paramLabel = "FINGERPRINT",
-      description = "the only openers that it masks for, as they print it")
+      description = "Use only these unmasking servers, as printed by 'keys openers'.")
   private String openers;
 
-  @Option(names = "--model-key", paramLabel = "FILE", description = "of an encrypted federation")
+  @Option(
+      names = "--model-key",
+      paramLabel = "FILE",
+      description = "Model key of an encrypted federation.")
   private Path modelKey;
 
   @Option(
       names = "--noise",
       paramLabel = "BY",
-      description = "sits out plans without noise by job, clients or training")
+      description =
+          "Required differential privacy noise: job, clients or training. Rounds without it"
+              + " are skipped.")
   private Noise.By noise;
 
   @Option(
       names = "--epsilon",
-      description = "that it spends at most, by its own count in its state")
+      description = "This client's privacy budget, tracked in its state directory.")
   private Double epsilon;
 
-  @Option(names = "--delta", description = "of that epsilon (default: noise.delta, or 1e-5)")
+  @Option(names = "--delta", description = "Delta for --epsilon (default: noise.delta, or 1e-5).")
   private Double delta;
 
   /**

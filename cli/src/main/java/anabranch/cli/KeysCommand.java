@@ -21,8 +21,7 @@ import picocli.CommandLine.Spec;
 /** {@code anabranch keys}: none of its commands needs a cluster. */
 @Command(
     name = "keys",
-    description =
-        "Makes the keys of sealed, masked and encrypted federations; see docs/privacy.md.",
+    description = "Generate keys for encryption and secure aggregation. See docs/privacy.md.",
     synopsisSubcommandLabel = "COMMAND")
 final class KeysCommand {
 
@@ -37,7 +36,8 @@ final class KeysCommand {
   @Command(
       name = "new",
       description =
-          "Makes a private key, for the job or for a client that is dealt a key, and prints the public one.")
+          "Generate a private key for the job, or for a client that receives a model key,"
+              + " and print the public key.")
   void fresh(
       @Option(names = "--out", paramLabel = "FILE", required = true, description = NEW_FILE)
           Path out)
@@ -50,26 +50,28 @@ final class KeysCommand {
   @Command(
       name = "openers",
       description = {
-        "Makes a key for each opener, and prints the public ones for federation.yaml.",
-        "Who has as many as the threshold can unmask any update: the job's operator must not run it. Hand them out, and delete them here."
+        "Generate a key for each unmasking server, and print the public keys for"
+            + " federation.yaml.",
+        "Anyone with the threshold number of keys can unmask any update, so the job's"
+            + " operator must not run this. Distribute the keys and delete them here."
       })
   void openers(
       @Option(
               names = "--count",
               paramLabel = "C",
               defaultValue = "3",
-              description = "openers (default: 3)")
+              description = "Number of unmasking servers (default: 3).")
           int count,
       @Option(
               names = "--threshold",
               paramLabel = "T",
-              description = "of them that suffice (default: two thirds)")
+              description = "Servers needed to unmask a sum (default: two thirds).")
           Integer threshold,
       @Option(
               names = "--out",
               paramLabel = "DIR",
               required = true,
-              description = "gets opener-1.key and so on")
+              description = "Directory for opener-1.key and so on.")
           Path out)
       throws IOException {
     List<OpenerKey> keys =
@@ -85,13 +87,14 @@ final class KeysCommand {
   @Command(
       name = "model",
       description =
-          "For the dealer: makes the key of an encrypted federation. The job must never have it.")
+          "As the key dealer, generate the model key of an encrypted federation. Never give"
+              + " it to the job.")
   void model(
       @Option(
               names = "--cipher",
               paramLabel = "NAME",
               defaultValue = "lwe",
-              description = "lwe (default) or paillier")
+              description = "Cipher: lwe (default) or paillier.")
           Ciphers cipher,
       @Option(names = "--out", paramLabel = "FILE", required = true, description = NEW_FILE)
           Path out)
@@ -103,21 +106,27 @@ final class KeysCommand {
 
   @Command(
       name = "deal",
-      description = "For the dealer: seals that key for one client. The file may travel any way.")
+      description =
+          "As the key dealer, encrypt the model key for one client. The output needs no"
+              + " secure channel.")
   void deal(
       @Option(
               names = "--model-key",
               paramLabel = "FILE",
               required = true,
-              description = "of 'keys model'")
+              description = "Key file from 'keys model'.")
           Path model,
       @Option(
               names = "--to",
               paramLabel = "KEY",
               required = true,
-              description = "what 'keys new' printed at the client")
+              description = "Public key that the client got from 'keys new'.")
           String recipient,
-      @Option(names = "--out", paramLabel = "FILE", required = true, description = "a new file")
+      @Option(
+              names = "--out",
+              paramLabel = "FILE",
+              required = true,
+              description = "New output file.")
           Path out)
       throws IOException {
     if (!recipient.matches("\\p{XDigit}{64}")) {
@@ -131,10 +140,14 @@ final class KeysCommand {
   @Command(
       name = "accept",
       description =
-          "For a client: takes the key out of what was dealt. Compare its fingerprint with the dealer's.")
+          "As a client, decrypt the model key. Compare its fingerprint with the dealer's.")
   void accept(
-      @Parameters(paramLabel = "DEALT", description = "of 'keys deal'") Path dealt,
-      @Option(names = "--key", paramLabel = "FILE", required = true, description = "of 'keys new'")
+      @Parameters(paramLabel = "DEALT", description = "File from 'keys deal'.") Path dealt,
+      @Option(
+              names = "--key",
+              paramLabel = "FILE",
+              required = true,
+              description = "Private key from 'keys new'.")
           Path own,
       @Option(names = "--out", paramLabel = "FILE", required = true, description = NEW_FILE)
           Path out)

@@ -29,10 +29,10 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "export",
     description = {
-      "Writes the newest announced model, after it was verified by its digests: as a safetensors file,"
-          + " or for NumPy if the file's name ends with .npz.",
-      "In Python, module.load_state_dict(safetensors.torch.load_file(FILE)) takes it back.",
-      "It ends with 1 when there is none."
+      "Verify the latest model and write it as safetensors, or for NumPy if the file"
+          + " name ends with .npz.",
+      "Load it in Python with" + " module.load_state_dict(safetensors.torch.load_file(FILE)).",
+      "Exits with status 1 if there is no model."
     })
 final class ModelExportCommand implements Callable<Integer> {
 
@@ -44,16 +44,19 @@ final class ModelExportCommand implements Callable<Integer> {
       paramLabel = "FILE",
       required = true,
       description =
-          "where to write, such as model.safetensors or model.npz; a file that is there is replaced")
+          "Output file, such as model.safetensors or model.npz. An existing file is" + " replaced.")
   private Path output;
 
-  @Option(names = "--model-key", paramLabel = "FILE", description = "of an encrypted federation")
+  @Option(
+      names = "--model-key",
+      paramLabel = "FILE",
+      description = "Model key of an encrypted federation.")
   private Path modelKey;
 
   @Option(
       names = "--personal",
       paramLabel = "DIR",
-      description = "writes the personal model in this state of a client that has ended")
+      description = "Export the personal model from the state directory of a stopped client.")
   private Path personal;
 
   /** Which model is written. */
@@ -67,7 +70,7 @@ final class ModelExportCommand implements Callable<Integer> {
       names = "--version",
       paramLabel = "WHICH",
       defaultValue = "newest",
-      description = "newest (default), or average: the running mean of versions, see average.decay")
+      description = "Version to export: newest (default), best, or average (see average.decay).")
   private Version version;
 
   /** The standard options are not inherited beside a --version of its own. */

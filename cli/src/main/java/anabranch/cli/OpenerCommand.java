@@ -33,8 +33,9 @@ import picocli.CommandLine.Spec;
     name = "opener",
     sortOptions = false,
     description = {
-      "Helps to take the masks off the sum of each round, until Ctrl-C. It sees no values, and needs the rights of a client.",
-      "Beside its key it notes what it has answered: keep that file, or make new keys."
+      "Run an unmasking server for secure aggregation until Ctrl-C. It sees no values"
+          + " and needs a client's ACLs.",
+      "It records its answers in a file next to its key. Keep that file, or generate" + " new keys."
     })
 final class OpenerCommand implements Callable<Integer> {
 
@@ -47,29 +48,30 @@ final class OpenerCommand implements Callable<Integer> {
   @Option(
       names = "--invitation",
       paramLabel = "FILE",
-      description = "where the federation lies, in place of --config")
+      description = "Invitation file to use instead of --config.")
   private Path invitation;
 
   @Option(
       names = "--key",
       paramLabel = "FILE",
       required = true,
-      description = "its own of './anabranch keys openers'")
+      description = "This server's key from './anabranch keys openers'.")
   private Path key;
 
   @Option(
       names = "--members",
       paramLabel = "FILE",
       description =
-          "lines of a client's name and public key, as 'clients list' prints them: only sums"
-              + " of these are opened; read anew for each. Without it the job can invent clients")
+          "File with one client name and public key per line, as printed by 'clients list'."
+              + " Only sums of these clients are unmasked; the file is reread for each sum."
+              + " Without it, the job can invent clients.")
   private Path members;
 
   @Option(
       names = "--min-contributors",
       paramLabel = "N",
       defaultValue = "3",
-      description = "of a sum that it opens (default: ${DEFAULT-VALUE})")
+      description = "Minimum number of clients in a sum (default: ${DEFAULT-VALUE}).")
   private int fewest;
 
   @Override

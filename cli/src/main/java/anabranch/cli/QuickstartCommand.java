@@ -32,10 +32,9 @@ import picocli.CommandLine.Spec;
     sortOptions = false,
     showDefaultValues = true,
     description = {
-      "Runs a whole federation here: a Kafka broker, a Flink cluster with its web UI, the job, and"
-          + " simulated clients that train on real data.",
-      "Ctrl-C ends it. It ends with 1 when something is missing or fails, with 2 for wrong"
-          + " arguments, with 130 after Ctrl-C."
+      "Run a complete federation on this machine: Kafka, Flink, the job and simulated"
+          + " clients that train on real data.",
+      "Exit status: 1 on failure, 2 for invalid arguments, 130 after Ctrl-C."
     })
 final class QuickstartCommand implements Callable<Integer> {
 
@@ -49,47 +48,52 @@ final class QuickstartCommand implements Callable<Integer> {
       names = "--dataset",
       paramLabel = "NAME",
       defaultValue = "fashion-mnist",
-      description = "fashion-mnist or hospital; what suits it is the default of what follows")
+      description = "Dataset: fashion-mnist or hospital. It determines the defaults below.")
   private String dataset;
 
   @Option(
       names = "--data",
       paramLabel = "DIR",
-      description = "folder with the data set's files, in place of the shipped ones")
+      description = "Directory with the dataset's files (default: the bundled data).")
   private Path data;
 
-  @Option(names = "--clients", description = "simulated clients (20; hospital: 6)")
+  @Option(
+      names = "--clients",
+      description = "Number of simulated clients (default: 20; hospital: 6).")
   private Integer clients;
 
-  @Option(names = "--cohort", description = "clients a round (10; hospital: 6)")
+  @Option(names = "--cohort", description = "Clients per round (default: 10; hospital: 6).")
   private Integer cohort;
 
-  @Option(names = "--rounds", description = "rounds after which it ends (40; hospital: 12)")
+  @Option(names = "--rounds", description = "Number of rounds (default: 40; hospital: 12).")
   private Integer rounds;
 
   @Option(
       names = "--partition",
       description =
-          "how samples are divided: "
+          "How samples are split among clients: "
               + Partition.NOTATIONS
-              + " (dirichlet(0.5); hospital: natural)")
+              + " (default: dirichlet(0.5); hospital:"
+              + " natural).")
   private String partition;
 
-  @Option(names = "--model", description = "network: as of model init (conv-small; hospital: mlp)")
+  @Option(
+      names = "--model",
+      description = "Network, as for 'model init' (default: conv-small; hospital: mlp).")
   private String model;
 
   @Option(
       names = "--scalefl",
       description =
-          "train a residual network block by block, by clients of which few have the memory for all"
-              + " of it")
+          "Train a residual network block by block, on clients that mostly lack the memory"
+              + " for all of it.")
   private boolean scalefl;
 
   @Option(
       names = "--asynchronous",
       description =
-          "let devices have very different speeds, and make versions of the updates that come first"
-              + " (FedBuff); --cohort is how many train at a time")
+          "Run asynchronous rounds (FedBuff) with clients of very different speeds."
+              + " --cohort sets how many train at once.")
   private boolean asynchronous;
 
   @Option(
@@ -98,8 +102,9 @@ final class QuickstartCommand implements Callable<Integer> {
       split = ",",
       converter = MemoryConverter.class,
       description =
-          "what clients give to training, in turn, such as 40mb,80mb,200mb: each trains all that"
-              + " fits. On images it is mcmahan-cnn for 15 rounds then, unless you say otherwise")
+          "Client memory limits, assigned in turn, such as 40mb,80mb,200mb. Each client"
+              + " trains the blocks that fit. For images, the defaults become mcmahan-cnn and 15"
+              + " rounds.")
   private List<MemorySize> memory;
 
   @Option(
@@ -107,33 +112,37 @@ final class QuickstartCommand implements Callable<Integer> {
       paramLabel = "KIND",
       defaultValue = "plain",
       description =
-          "who may see an update: plain, sealed, masked or encrypted; keys and openers come with it")
+          "Update protection: plain, sealed, masked (secure aggregation) or encrypted"
+              + " (homomorphic). Keys and unmasking servers are set up automatically.")
   private Protection.Kind protection;
 
   @Option(
       names = "--epsilon",
       defaultValue = "0",
       description =
-          "train with so much noise that each record has this differential privacy, at a delta of"
-              + " 1e-5; the network is mlp then, unless you say otherwise")
+          "Record-level differential privacy budget (DP-SGD), at delta 1e-5. The default"
+              + " network becomes mlp.")
   private double epsilon;
 
   @Option(
       names = "--method",
       defaultValue = "fedavg",
-      description = "what clients remember, such as personal-top-k: see docs/methods.md")
+      description = "Client algorithm, such as personal-top-k. See docs/methods.md.")
   private String method;
 
-  @Option(names = "--epochs", description = "local epochs a round (1)")
+  @Option(names = "--epochs", description = "Local epochs per round (default: 1).")
   private Integer epochs;
 
-  @Option(names = "--learning-rate", paramLabel = "RATE", description = "of the clients (0.05)")
+  @Option(
+      names = "--learning-rate",
+      paramLabel = "RATE",
+      description = "Client learning rate (default: 0.05).")
   private Double learningRate;
 
   @Option(
       names = {"--preset", "--encoding"},
       defaultValue = "dense-f32",
-      description = "preset of the updates' encoding, such as dense-f16 or 'stc(1/100)'")
+      description = "Encoding preset for updates, such as dense-f16 or 'stc(1/100)'.")
   private String encoding;
 
   @Option(
@@ -141,54 +150,54 @@ final class QuickstartCommand implements Callable<Integer> {
       paramLabel = "PRESET",
       defaultValue = "none",
       description =
-          "preset by which new versions travel as changes, such as 'stc(1/100)'; none publishes each"
-              + " whole")
+          "Encoding preset for model deltas, such as 'stc(1/100)'. With none, full versions"
+              + " are published.")
   private String downlink;
 
-  @Option(names = "--seed", defaultValue = "1", description = "of all chance")
+  @Option(names = "--seed", defaultValue = "1", description = "Random seed.")
   private long seed;
 
   @Option(
       names = "--web-port",
       paramLabel = "PORT",
       defaultValue = "8081",
-      description = "of Flink's web UI")
+      description = "Port of Flink's web UI.")
   private int webPort;
 
   @Option(
       names = "--broker-port",
       paramLabel = "PORT",
       defaultValue = "0",
-      description = "of Kafka, 0 for a free one")
+      description = "Kafka port, or 0 for a free one.")
   private int brokerPort;
 
-  @Option(names = "--parallelism", defaultValue = "1", description = "of the job")
+  @Option(names = "--parallelism", defaultValue = "1", description = "Job parallelism.")
   private int parallelism;
 
-  @Option(names = "--processes", description = "give each client a JVM of its own")
+  @Option(names = "--processes", description = "Run each client in its own JVM.")
   private boolean processes;
 
   @Option(
       names = "--uplink",
       paramLabel = "RATE",
-      description = "how fast each client sends, such as 1mbit (as fast as it goes)")
+      description = "Upload limit per client, such as 1mbit (default: unlimited).")
   private String uplink;
 
   @Option(
       names = "--output",
       paramLabel = "DIR",
       description =
-          "where model.safetensors and report.html are put (default: runs/quickstart-TIME)")
+          "Directory for model.safetensors and report.html (default: runs/quickstart-TIME).")
   private Path output;
 
   @Option(
       names = "--keep-running",
-      description = "keep everything up when the rounds are done, until Ctrl-C")
+      description = "Keep everything running after the last round, until Ctrl-C.")
   private boolean keepRunning;
 
   @Option(
       names = "--json",
-      description = "print the result as a JSON object, in the last line of standard output")
+      description = "Print the result as a JSON object on the last line of standard output.")
   private boolean json;
 
   @Override

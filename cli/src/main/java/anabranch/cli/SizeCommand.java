@@ -32,9 +32,9 @@ import picocli.CommandLine.Spec;
     name = "size",
     sortOptions = false,
     description = {
-      "Says what a federation takes of Kafka, Flink and its clients, before it is started.",
-      "The codec, partitions, copies and all else come from the configuration, or from --set.",
-      "Without a configuration the defaults count. docs/size.md explains the figures."
+      "Estimate a federation's traffic, disk and memory needs before it starts.",
+      "The encoding, partitions and replication come from the configuration, --set or"
+          + " the defaults. See docs/size.md."
     })
 final class SizeCommand implements Callable<Integer> {
 
@@ -45,29 +45,29 @@ final class SizeCommand implements Callable<Integer> {
   @ArgGroup(multiplicity = "1")
   private Model model;
 
-  @Option(names = "--cohort", paramLabel = "K", description = "cohort.size of the configuration")
+  @Option(names = "--cohort", paramLabel = "K", description = "Override cohort.size.")
   private Integer cohort;
 
   @Option(
       names = "--clients",
       paramLabel = "N",
-      description = "that have checked in (default: cohort.min-available)")
+      description = "Number of checked-in clients (default: cohort.min-available).")
   private Integer clients;
 
-  @Option(names = "--rounds-a-day", paramLabel = "N", description = "how many rounds there are")
+  @Option(names = "--rounds-a-day", paramLabel = "N", description = "Rounds per day.")
   private Double roundsADay;
 
   @Option(
       names = "--round-time",
       paramLabel = "SECONDS",
-      description = "from one plan to the next (default: round.deadline, the longest)")
+      description = "Time per round (default: round.deadline).")
   private Double roundSeconds;
 
   @Option(
       names = "--id-length",
       defaultValue = "12",
       paramLabel = "LETTERS",
-      description = "of a client's id (default: 12)")
+      description = "Length of a client id (default: 12).")
   private int idLength;
 
   @Option(
@@ -76,13 +76,13 @@ final class SizeCommand implements Callable<Integer> {
       paramLabel = "SIZE",
       converter = MemoryConverter.class,
       description =
-          "update bytes that a slot takes in a second: jobBytesPerSecond of './anabranch bench"
-              + " pipeline' on your machines (default: 80mb)")
+          "Update bytes that one slot processes per second; use jobBytesPerSecond from"
+              + " './anabranch bench pipeline' (default: 80mb).")
   private MemorySize slotRate;
 
   @Mixin private FederationOptions options;
 
-  @Option(names = "--json", description = "print the figures as one JSON object in the last line")
+  @Option(names = "--json", description = "Print the results as a JSON object on the last line.")
   private boolean json;
 
   /** Of which model. */
@@ -94,7 +94,7 @@ final class SizeCommand implements Callable<Integer> {
     @ArgGroup(exclusive = false)
     private OfSize size;
 
-    @Option(names = "--published", description = "the model that the federation has by now")
+    @Option(names = "--published", description = "Use the federation's published model.")
     private boolean published;
   }
 
@@ -105,14 +105,14 @@ final class SizeCommand implements Callable<Integer> {
         names = "--parameters",
         required = true,
         paramLabel = "P",
-        description = "a model of so many parameters, such as 21797672")
+        description = "Use a model with this many parameters, such as 21797672.")
     private long parameters;
 
     @Option(
         names = "--blocks",
         defaultValue = "1",
         paramLabel = "B",
-        description = "in so many blocks of equal size (default: 1)")
+        description = "Number of equal-sized blocks (default: 1).")
     private int blocks;
   }
 
