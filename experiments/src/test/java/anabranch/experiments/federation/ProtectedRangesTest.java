@@ -321,6 +321,18 @@ class ProtectedRangesTest {
   }
 
   @Test
+  void reportNamesARangeThatTheEncryptedModelWasNotCreatedWith() throws Exception {
+    singleWordModel = true;
+    constants = new float[] {1};
+
+    Round round =
+        start(Kind.ENCRYPTED, all(3, setting(VARIANCE, 2)), "model.max-exponent.buffers=20").next();
+
+    assertThat(round.report().note())
+        .contains("model.max-exponent.buffers has no effect", "created with 3");
+  }
+
+  @Test
   void singleWordEncryptedModelKeepsTrainingAndNoVarianceTurnsNegative() throws Exception {
     singleWordModel = true;
     constants = new float[] {1};

@@ -5,10 +5,12 @@ import anabranch.protocol.message.ClientFeature;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.Protection;
 import anabranch.protocol.message.TrainingSettings;
+import anabranch.protocol.model.Encryption;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Role;
 import anabranch.protocol.privacy.EncryptedBuffers;
 import anabranch.protocol.privacy.MaskedBuffers;
+import anabranch.udf.aggregation.MagnitudeBounds;
 import java.util.List;
 import java.util.Locale;
 
@@ -18,6 +20,7 @@ final class ProtectedRanges {
   private final boolean sitesSupportWide;
   private final boolean wide;
   private final Integer maxExponent;
+  private final String ignoredSetting;
 
   /**
    * @param trained the blocks that the round trains
@@ -38,6 +41,25 @@ final class ProtectedRanges {
                 .allMatch(ClientFeature.BUFFER_RANGE::isDeclaredBy);
     wide = sitesSupportWide && state.unmaskingSupport.hasWideBuffers();
     maxExponent = policy.privacy().bufferMaxExponent();
+    ignoredSetting = ignoredSetting(manifest, policy);
+  }
+
+  /** Names a configured range that an encrypted model was not created with, if there is one. */
+  private static String ignoredSetting(ModelManifest manifest, FederationPolicy policy) {
+    Encryption encryption = manifest.encryption();
+    if (encryption == null) {
+      return "";
+    }
+    String note = "%s has no effect: the encrypted model was created with %d";
+    if (policy.bounds().parameters() != encryption.maxExponent()) {
+      return note.formatted(MagnitudeBounds.key(Role.PARAMETER), encryption.maxExponent());
+    }
+    Integer configured = policy.privacy().bufferMaxExponent();
+    int created = encryption.bufferMaxExponent().orElse(encryption.maxExponent());
+    boolean hasBuffers = manifest.segments().stream().anyMatch(each -> each.role() == Role.BUFFER);
+    return hasBuffers && configured != null && configured != created
+        ? note.formatted(MagnitudeBounds.key(Role.BUFFER), created)
+        : "";
   }
 
   /** Whether buffers use the wide masked encoding and not their block's grid. */
@@ -55,7 +77,7 @@ final class ProtectedRanges {
     return sitesSupportWide && !wide
         ? "buffers use the single-word encoding until enough unmasking servers have shown that"
             + " they support the wide one"
-        : "";
+        : ignoredSetting;
   }
 
   /** The number of updates that one version of the model can add up. */
