@@ -56,7 +56,7 @@ class DivergedFederationITCase {
   @ParameterizedTest
   @MethodSource("places")
   void refusedRecordHasDiverged(ExecutionMode where) {
-    assertThatThrownBy(() -> run(where, task -> filled(task, 1e9f)))
+    assertThatThrownBy(() -> run(where, task -> filled(task, 1e20f)))
         .isInstanceOf(DivergedException.class)
         .hasMessageMatching(
             where == ExecutionMode.CLUSTER

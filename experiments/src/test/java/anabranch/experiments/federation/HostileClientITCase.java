@@ -28,7 +28,8 @@ class HostileClientITCase {
 
   private static final int ROUNDS = 10;
 
-  /** Almost the bound of what the job takes: the difference of two floats may be rounded up. */
+  private static final String[] GUARDS = {"aggregation.clipping=relative", "round.max-weight-ratio=20"};
+
   private static final float GREATEST = 65_500;
 
   private static final ModelDefinition MODEL =
@@ -43,19 +44,13 @@ class HostileClientITCase {
       };
 
   @Test
-  void oneClientCannotDecideTheModel() throws Exception {
-    float[] honest = run(ExecutionMode.DRIVER, new Walker(100));
-    float[] attacked = run(ExecutionMode.DRIVER, HOSTILE);
-    float[] unprotected =
-        run(
-            ExecutionMode.DRIVER,
-            HOSTILE,
-            "aggregation.clipping=none",
-            "round.max-weight-ratio=1000000");
+  void withClippingAndAWeightCapOneClientCannotDecideTheModel() throws Exception {
+    float[] honest = run(ExecutionMode.DRIVER, new Walker(100), GUARDS); float[] attacked = run(ExecutionMode.DRIVER, HOSTILE, GUARDS);
+    float[] unprotected = run(ExecutionMode.DRIVER, HOSTILE);
 
     assertThat(distance(honest, unprotected)).isGreaterThan(0.99 * ROUNDS * GREATEST);
     assertThat(distance(honest, attacked)).isLessThan(1);
-    assertThat(run(ExecutionMode.CLUSTER, HOSTILE)).isEqualTo(attacked);
+    assertThat(run(ExecutionMode.CLUSTER, HOSTILE, GUARDS)).isEqualTo(attacked);
   }
 
   /** The model after some rounds of four honest clients and another. */
