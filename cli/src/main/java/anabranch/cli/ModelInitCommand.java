@@ -104,7 +104,14 @@ final class ModelInitCommand implements Callable<Integer> {
     try {
       initializer.publish(manifest, model.weights, key);
     } catch (ModelExistsException e) {
-      if (initializer.restoreManifest(manifest) || initializer.restoreManifest(singleWord)) {
+      // Earlier releases recorded no integer tensors.
+      ModelManifest earlier =
+          shipped == null
+              ? StateDict.read(from).manifest(name(from), config.modelRing(), local)
+              : model.manifest;
+      if (initializer.restoreManifest(manifest)
+          || initializer.restoreManifest(singleWord)
+          || initializer.restoreManifest(key.singleWordManifest(earlier, maxExponent))) {
         out.printf(
             "%s has the manifest again that was deleted. Submit the job from its newest savepoint or"
                 + " checkpoint with --rewind: it publishes the model once more%n",
@@ -142,7 +149,8 @@ final class ModelInitCommand implements Callable<Integer> {
     StateDict weights = from == null ? null : StateDict.read(from);
     ModelManifest manifest =
         shipped == null
-            ? weights.manifest(name(from), config.modelRing(), local)
+            ? weights.manifestWithFixedTensors(
+                name(from), config.modelRing(), local, modelKey == null)
             : SpanCosts.manifest(shipped, config.modelRing());
     List<float[]> initial =
         shipped == null
