@@ -193,12 +193,14 @@ final class Admission {
       // The site was restarted with an older release after the plan was made.
       refusals.reject(
           update, Rejection.WRONG_REFERENCE, "this round needs the wide buffer encoding");
-    } else if (exceedsInvitation(update, round)) {
+    } else if (isOverweight(update, client, round)) {
+      UpdateWeight most = capped(update, client, round);
       refusals.reject(
           update,
           Rejection.TOO_MANY_SAMPLES,
-          "the invitation allows %d samples, and a protected update cannot be reweighted: declare no more than that, or raise --max-samples",
-          sampleLimits.applyAsLong(update.clientId()));
+          "%s allows %d samples, and a protected update cannot be reweighted: declare no more, or raise that limit",
+          most.cappedBy(),
+          most.value());
     } else if (update.parts() > manifest.segments().size()) {
       refusals.reject(
           update,
@@ -512,13 +514,7 @@ final class Admission {
           Math.min(update.samples(), sampleLimits.applyAsLong(client.clientId())),
           round.maxWeight());
     }
-    UpdateWeight weight =
-        UpdateWeight.of(
-            policy,
-            update.samples(),
-            client.samples(),
-            sampleLimits.applyAsLong(client.clientId()),
-            round.maxWeight());
+    UpdateWeight weight = capped(update, client, round);
     if (!weight.cappedBy().isEmpty()) {
       state.notices.add(
           new SiteNotice(
@@ -530,12 +526,21 @@ final class Admission {
     return weight.value();
   }
 
-  /** A hidden update carries its own weight, so the job can only accept or reject it. */
-  private boolean exceedsInvitation(RecordHeader.Update update, OpenRound round) {
+  private UpdateWeight capped(RecordHeader.Update update, ClientCheckIn client, OpenRound round) {
+    return UpdateWeight.of(
+        policy,
+        update.samples(),
+        client.samples(),
+        sampleLimits.applyAsLong(client.clientId()),
+        round.maxWeight());
+  }
+
+  /** A hidden update is already multiplied by its weight, so the job cannot lower that. */
+  private boolean isOverweight(RecordHeader.Update update, ClientCheckIn client, OpenRound round) {
     return policy.privacy().kind().hides()
         && !round.plan().evaluates()
-        && Math.min(policy.weight(update.samples()), round.maxWeight())
-            > sampleLimits.applyAsLong(update.clientId());
+        && capped(update, client, round).value()
+            < Math.min(update.samples(), round.plan().maxSamples());
   }
 
   /**

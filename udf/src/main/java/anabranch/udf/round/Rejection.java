@@ -29,7 +29,7 @@ enum Rejection {
   WRONG_TRANSFORM,
   /** A masked update without a ticket that openers would take. */
   WRONG_TICKET,
-  /** A masked or encrypted update that weighs more than its client's invitation allows. */
+  /** A masked or encrypted update that weighs more than its check-in or invitation allows. */
   TOO_MANY_SAMPLES,
   /** More payload bytes than the plan's encoding can take. */
   OVERSIZE,

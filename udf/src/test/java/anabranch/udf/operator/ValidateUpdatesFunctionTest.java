@@ -39,6 +39,7 @@ import anabranch.udf.testkit.ControlPlane;
 import anabranch.udf.testkit.Models;
 import anabranch.udf.testkit.PolicyBuilder;
 import anabranch.udf.testkit.UpdateBuilder;
+import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
@@ -266,6 +267,18 @@ class ValidateUpdatesFunctionTest {
     assertThat(header.clientId()).isEqualTo("a");
     assertThat(header.planId()).isEqualTo(PLAN.planId());
     assertThat(segments()).isEmpty();
+  }
+
+  @Test
+  void updateWithAnInvalidMetricIsAttributedToItsSender() throws Exception {
+    byte[] record = Records.encode(answer("a", PLAN).metrics(Map.of("val_loss", 1.0)).record());
+    record[new String(record, StandardCharsets.ISO_8859_1).indexOf("_loss")] = '\t';
+
+    RecordHeader.Unusable header = (RecordHeader.Unusable) send(record);
+
+    assertThat(header.detail()).contains("control characters");
+    assertThat(header.clientId()).isEqualTo("a");
+    assertThat(header.session()).isEqualTo(UpdateBuilder.session("a"));
   }
 
   @Test

@@ -11,6 +11,8 @@ import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.RoundOutcome;
 import anabranch.protocol.message.RoundReport;
 import anabranch.protocol.message.SiteNotice;
+import anabranch.protocol.message.Ticket;
+import anabranch.udf.message.Order;
 import anabranch.udf.message.RecordHeader;
 import anabranch.udf.message.RecordId;
 import anabranch.udf.round.clipping.ByNorm;
@@ -20,6 +22,7 @@ import anabranch.udf.testkit.PolicyBuilder;
 import anabranch.udf.testkit.UpdateBuilder;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import org.junit.jupiter.api.Test;
 
 class SiteNoticesTest {
@@ -191,6 +194,40 @@ class SiteNoticesTest {
     assertThat(invited.lastReport().contributions())
         .extracting(Contribution::weight)
         .endsWith(150L);
+  }
+
+  @Test
+  void maskedUpdateThatIsHeavierThanItsInvitationIsRejected() {
+    ControlPlane plane = ControlPlane.running(ReleasedCoordinatorStateTest.MASKED, "a", "b", "c");
+    plane.coordinator().limitSamples(client -> 4);
+    RecordHeader.Update sent = UpdateBuilder.answer("a", plane.plan()).header(7);
+    plane.receive(
+        new RecordHeader.Update(
+            sent.id(),
+            sent.size(),
+            "a",
+            sent.session(),
+            sent.planId(),
+            sent.round(),
+            0,
+            1,
+            sent.samples(),
+            Map.of(),
+            sent.segments(),
+            sent.parameters(),
+            sent.transform(),
+            1,
+            1,
+            sent.sketch(),
+            0,
+            0,
+            Bytes.EMPTY,
+            new Ticket("a", Bytes.EMPTY, Bytes.EMPTY)));
+    assertThat(announced(plane))
+        .singleElement()
+        .asString()
+        .contains("TOO_MANY_SAMPLES", "--max-samples of its invitation allows 4");
+    assertThat(plane.output.orders(Order.Fold.class)).isEmpty();
   }
 
   @Test
