@@ -349,7 +349,7 @@ class Client:
                                   "local tensors are kept")
             encoder = UpdateEncoder(self.me, plan, manifest)
             trained = self.trainer.train({**announcement, "plan": plan}, manifest, received, encoder)
-            self._prepare(announcement, plan, encoder, trained)
+            self._prepare(announcement, plan, encoder, trained, received)
         except SitOut as reason:
             self._sat_out = plan["planId"]
             self.listener.say(f"round {plan['round']} is skipped: {reason}")
@@ -369,7 +369,8 @@ class Client:
             self.topics.records.encode("ClientUpdate", {**head, "part": 0, "parts": 1, "segments": []}))
         self.state.prepare(announcement, samples, metrics, [record], {}, evaluates=True)
 
-    def _prepare(self, announcement: Fields, plan: Fields, encoder: UpdateEncoder, trained: Trained) -> None:
+    def _prepare(self, announcement: Fields, plan: Fields, encoder: UpdateEncoder, trained: Trained,
+                 received: Vectors) -> None:
         metrics = self._protector.release(plan, self.state.samples, trained.metrics)
         more: list[int] = []
         if is_asked(plan):
@@ -383,8 +384,9 @@ class Client:
         samples = min(self.state.samples, max(1, int(metrics.pop("samples", self.state.samples))))
         update = self._head(plan, samples, metrics)
         protected = ProtectedUpdate(announcement, update, self.topics, self.uplink.signer)
+        # The job adds masked changes to the published values, not to their copies in the model's dtype.
         records = [protected.sealed(record) for record in split(
-            update, protected.protect(coded, encoder, trained.old),
+            update, protected.protect(coded, encoder, received),
             lambda part: self.topics.records.encode("ClientUpdate", part), MOST_BYTES - protected.overhead)]
         self.state.prepare(announcement, samples, metrics, records,
                            by_block(kept, encoder.segments, trained.new), more)

@@ -235,7 +235,10 @@ public final class LocalFederation implements AutoCloseable {
           .publish(
               how.keys
                   .modelKey()
-                  .manifest(how.manifest.apply(config.modelRing()), config.bounds().parameters()),
+                  .manifest(
+                      how.manifest.apply(config.modelRing()),
+                      config.bounds().parameters(),
+                      config.privacy().bufferMaxExponent()),
               how.weights,
               how.keys.modelKey());
     }
