@@ -18,8 +18,7 @@ import picocli.CommandLine.Spec;
 /** {@code anabranch config check}. */
 @Command(
     name = "check",
-    description =
-        "Says whether a configuration is sound; if it is not, everything that is wrong with it.")
+    description = "Validate a configuration and report its errors and warnings.")
 final class ConfigCheckCommand implements Callable<Integer> {
 
   @Spec private CommandSpec spec;

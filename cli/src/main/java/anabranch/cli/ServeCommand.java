@@ -9,15 +9,11 @@ import anabranch.local.JobStart;
 import anabranch.local.LocalFederation;
 import anabranch.local.LocalFlinkSettings;
 import anabranch.protocol.message.Announcement;
-import anabranch.protocol.message.Plan;
-import anabranch.protocol.message.RoundOutcome;
-import anabranch.protocol.message.RoundReceipts;
 import anabranch.quickstart.page.FederationPage;
 import java.io.PrintWriter;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
-import java.util.Locale;
 import java.util.concurrent.Callable;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -103,12 +99,9 @@ final class ServeCommand implements Callable<Integer> {
       ServeCheckpoints job = new ServeCheckpoints(federation, flink, start, out);
       job.submit();
       out.printf("web UI   %s%nclients  come by './anabranch invite NAME'%n", federation.webUi());
+      ServeTerminal terminal = new ServeTerminal(out);
       while (true) {
-        plans
-            .takeNotices()
-            .forEach(
-                notice -> out.printf("notice   round %d, %s%n", notice.round(), notice.describe()));
-        news.forEach(each -> out.println(line(each)));
+        terminal.show(news, plans.takeNotices());
         job.requireHealth();
         news = next(plans);
       }
@@ -119,28 +112,5 @@ final class ServeCommand implements Callable<Integer> {
   private static List<Announcement> next(AnnouncementReader plans) throws InterruptedException {
     Thread.sleep(POLL.toMillis());
     return plans.poll(Duration.ZERO);
-  }
-
-  private static String line(Announcement news) {
-    Plan plan = news.plan();
-    RoundReceipts closed = news.receipts();
-    boolean failed =
-        closed != null
-            && plan == null
-            && closed.outcome() != RoundOutcome.COMPLETED
-            && closed.outcome() != RoundOutcome.EVALUATED;
-    return (failed ? "failed   round %d, %s%n".formatted(closed.round(), closed.outcome()) : "")
-        + "%-8s version %d, %s"
-            .formatted(
-                news.state().name().toLowerCase(Locale.ROOT),
-                news.modelVersion(),
-                plan == null
-                    ? news.stateReason().isEmpty() ? "waits for clients" : news.stateReason()
-                    : "round %d waits for %s"
-                        .formatted(
-                            plan.round(),
-                            plan.cohort().isEmpty()
-                                ? "its cohort"
-                                : String.join(", ", plan.cohort())));
   }
 }

@@ -200,7 +200,7 @@ class RoundOutcomesITCase {
       drawn.countDown();
       Thread.sleep(millis);
       Map<Integer, float[]> blocks = task.ofBlocks(block -> task.weights().get(block).clone());
-      blocks.values().forEach(values -> Arrays.fill(values, 1e9f));
+      blocks.values().forEach(values -> Arrays.fill(values, 1e20f));
       return new TrainingResult(blocks, 1, Map.of());
     }
   }

@@ -16,6 +16,7 @@ import anabranch.client.topic.RoundReportReader;
 import anabranch.local.JobStart;
 import anabranch.local.LocalFederation;
 import anabranch.local.LocalKeys;
+import anabranch.protocol.avro.Records;
 import anabranch.protocol.codec.SegmentUpdate;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.BlockVersion;
@@ -289,7 +290,11 @@ class MaskedRoundsITCase {
     for (int i = 0; i < CLIENTS; i++) {
       assertThat(refusals.poll(2, TimeUnit.MINUTES)).contains(reason);
     }
-    assertThat(updates()).isEmpty();
+    for (ConsumerRecord<byte[], byte[]> record : updates()) {
+      assertThat(Records.decodeIfClientSkip(record.value()))
+          .as("a skip report, without values")
+          .isPresent();
+    }
   }
 
   private Opener opener(int number) {

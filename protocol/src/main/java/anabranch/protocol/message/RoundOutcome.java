@@ -5,7 +5,7 @@ package anabranch.protocol.message;
 public enum RoundOutcome {
   /** Quorum reached, new versions published. */
   COMPLETED,
-  /** Fewer complete updates than the quorum at the deadline; the model does not change. */
+  /** The quorum was missed at the deadline, or became unreachable; the model does not change. */
   QUORUM_MISSED,
   /** Fewer eligible clients than needed, no plan was opened; the model does not change. */
   NO_ELIGIBLE_CLIENTS,
@@ -26,11 +26,11 @@ public enum RoundOutcome {
     return switch (this) {
       case COMPLETED, EVALUATED -> "";
       case QUORUM_MISSED ->
-          "Too few answered in time. See what the clients say, or raise round.deadline.";
+          "Too few updates arrived. The round's note names sites that skipped or were rejected; if sites are slow, raise round.deadline.";
       case NO_ELIGIBLE_CLIENTS ->
           "Too few clients are here who can train it. It goes on when they check in.";
       case ALL_REJECTED ->
-          "Every update was refused. The topic of rejected records has the reasons.";
+          "Every update was skipped or rejected. The round's note has the reasons.";
       case ABANDONED ->
           "The job has begun anew, or lacks a record or a client. The next round makes up for it.";
       case NOT_OPENED -> "Too few openers answered. See what they say.";
