@@ -23,8 +23,8 @@ DTYPES = torch.float32, torch.float64, torch.bfloat16, torch.float16
 
 
 def weighted_mean(states, rows):
-    return {name: sum(state[name].double() * count / sum(rows) for state, count in zip(states, rows, strict=True))
-            for name in states[0]}
+    shares = list(zip(states, [count / sum(rows) for count in rows], strict=True))
+    return {name: sum(state[name].double() * share for state, share in shares) for name in states[0]}
 
 
 class Scales(torch.nn.Module):
@@ -81,7 +81,8 @@ class FedAvgTest(unittest.TestCase):
         x = torch.tensor(table[COLUMNS].to_numpy(), dtype=torch.float32)
         y = torch.tensor((table["totadm"] > 0).to_numpy(), dtype=torch.float32)
         rows = [200, 200, 200, 10_000]
-        *sites, test = zip(x.split([*rows, len(x) - sum(rows)]), y.split([*rows, len(x) - sum(rows)]), strict=True)
+        sizes = [*rows, len(x) - sum(rows)]
+        *sites, test = zip(x.split(sizes), y.split(sizes), strict=True)
 
         def fit(model, ask, inputs, labels):
             model.train()

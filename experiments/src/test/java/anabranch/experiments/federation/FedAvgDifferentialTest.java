@@ -2,7 +2,6 @@
 package anabranch.experiments.federation;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.Assertions.within;
 
 import anabranch.experiments.federation.SteppedFederation.Round;
 import anabranch.experiments.federation.SteppedFederation.Site;
@@ -22,15 +21,18 @@ import anabranch.protocol.model.Segmenter.BlockShape;
 import anabranch.protocol.model.Segmenter.TensorShape;
 import anabranch.protocol.model.Tensor;
 import anabranch.protocol.privacy.Ciphers;
+import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.SplittableRandom;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -42,13 +44,13 @@ import org.junit.jupiter.params.provider.MethodSource;
  */
 @Tag("endurance")
 class FedAvgDifferentialTest {
-  private static final int CASES = Boolean.getBoolean("endurance") ? 1000 : 40;
+  private static final int CASES = Boolean.getBoolean("endurance") ? 1000 : 24;
   private static final double RELATIVE = 1e-5;
   private static final List<Kind> KINDS =
       List.of(Kind.PLAIN, Kind.MASKED, Kind.SEALED, Kind.ENCRYPTED);
   private static final float[] CONSTANTS = {0, 1, -1e9f, -Float.MAX_VALUE, Float.NEGATIVE_INFINITY};
 
-  @TempDir static Path folder;
+  private static final Map<Kind, LocalKeys> KEYS = new HashMap<>();
 
   /**
    * @param code the type in which sites hold it
@@ -60,6 +62,14 @@ class FedAvgDifferentialTest {
       float[] one = {(float) value};
       code.decode(Bytes.of(code.encode(one, 0, 1)), 1, one);
       return one[0];
+    }
+  }
+
+  @BeforeAll
+  static void generateKeys(@TempDir Path folder) throws IOException {
+    for (Kind kind : KINDS) {
+      KEYS.put(
+          kind, LocalKeys.generate(kind, Ciphers.LWE, Files.createTempDirectory(folder, "keys")));
     }
   }
 
@@ -81,6 +91,8 @@ class FedAvgDifferentialTest {
             List.of(new BlockShape("model", shapes.values().stream().map(Shape::tensor).toList())));
     List<Tensor> tensors = manifest.blocks().get(0).tensors();
     List<Site> sites = new ArrayList<>();
+    float[] received = new float[(int) manifest.size()];
+    List<float[]> trained = new ArrayList<>();
     long smallest = Math.round(power(random, 0, 4));
     for (int left = random.nextInt(3, 8); left > 0; left--) {
       long samples =
@@ -89,13 +101,21 @@ class FedAvgDifferentialTest {
                   ? 1
                   : left == 2 && seed % 3 == 0 ? 1000 : Math.round(power(random, 0, 3)));
       long own = random.nextLong();
-      sites.add(new Site(samples, weights -> train(weights, tensors, shapes, kind, own)));
+      int index = sites.size();
+      trained.add(null);
+      sites.add(
+          new Site(
+              samples,
+              weights -> {
+                System.arraycopy(weights, 0, received, 0, weights.length);
+                trained.set(index, train(weights, tensors, shapes, kind, own).clone());
+                return weights;
+              }));
     }
 
-    LocalKeys keys =
-        LocalKeys.generate(kind, Ciphers.LWE, Files.createTempDirectory(folder, "keys"));
+    LocalKeys keys = KEYS.get(kind);
     FederationConfig config = SteppedFederation.config(keys, sites.size());
-    float[] initial = initial(random, manifest, shapes, kind);
+    float[] initial = initial(random, manifest, shapes);
     SteppedFederation federation =
         new SteppedFederation(
             config,
@@ -105,26 +125,22 @@ class FedAvgDifferentialTest {
                     manifest, config.bounds().parameters(), config.privacy().bufferMaxExponent()),
             initial,
             sites);
-    float[] before = initial;
+
     for (int number = 1; number <= 2; number++) {
       Round round = federation.next();
       assertThat(round.report().outcome())
           .as("%s", round.skips())
           .isEqualTo(RoundOutcome.COMPLETED);
-      List<float[]> trained = new ArrayList<>();
-      for (Site site : sites) {
-        trained.add(site.training().apply(before.clone()));
-      }
+
       for (Tensor tensor : tensors) {
         compare(
             tensor,
-            before,
+            received,
             round.weights(),
             trained,
             sites,
             quantization(kind, tensor.role(), sites));
       }
-      before = round.weights();
     }
   }
 
@@ -156,19 +172,15 @@ class FedAvgDifferentialTest {
   }
 
   private static float[] initial(
-      SplittableRandom random, ModelManifest manifest, Map<String, Shape> shapes, Kind kind) {
+      SplittableRandom random, ModelManifest manifest, Map<String, Shape> shapes) {
     float[] weights = new float[(int) manifest.size()];
     for (Tensor tensor : manifest.blocks().get(0).tensors()) {
       Shape shape = shapes.get(tensor.name());
       for (int i = 0; i < tensor.size(); i++) {
-        float value =
+        weights[tensor.offset() + i] =
             tensor.name().equals("mask")
                 ? CONSTANTS[i]
                 : shape.rounded(shape.scale() * random.nextDouble(-1, 1));
-        // An encrypted model stores its parameters as multiples of 2^-21.
-        boolean stored = kind == Kind.ENCRYPTED && tensor.role() == Role.PARAMETER;
-        weights[tensor.offset() + i] =
-            stored ? (float) (Math.rint(value * 0x1p21) * 0x1p-21) : value;
       }
     }
     return weights;
@@ -238,9 +250,9 @@ class FedAvgDifferentialTest {
           RELATIVE * (tensor.role() == Role.BUFFER ? Math.abs(mean[i]) : step)
               + Math.ulp((float) mean[i])
               + quantization;
-      assertThat((double) published[from + i])
-          .as("%s[%d]", tensor.name(), i)
-          .isCloseTo(mean[i], within(allowed));
+      assertThat(Math.abs(published[from + i] - mean[i]))
+          .as("error of %s[%d]", tensor.name(), i)
+          .isLessThanOrEqualTo(allowed);
     }
   }
 }

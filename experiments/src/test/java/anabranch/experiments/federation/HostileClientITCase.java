@@ -28,7 +28,9 @@ class HostileClientITCase {
 
   private static final int ROUNDS = 10;
 
-  private static final String[] GUARDS = {"aggregation.clipping=relative", "round.max-weight-ratio=20"};
+  private static final String[] GUARDS = {
+    "aggregation.clipping=relative", "round.max-weight-ratio=20"
+  };
 
   private static final float GREATEST = 65_500;
 
@@ -45,7 +47,8 @@ class HostileClientITCase {
 
   @Test
   void withClippingAndAWeightCapOneClientCannotDecideTheModel() throws Exception {
-    float[] honest = run(ExecutionMode.DRIVER, new Walker(100), GUARDS); float[] attacked = run(ExecutionMode.DRIVER, HOSTILE, GUARDS);
+    float[] honest = run(ExecutionMode.DRIVER, new Walker(100), GUARDS);
+    float[] attacked = run(ExecutionMode.DRIVER, HOSTILE, GUARDS);
     float[] unprotected = run(ExecutionMode.DRIVER, HOSTILE);
 
     assertThat(distance(honest, unprotected)).isGreaterThan(0.99 * ROUNDS * GREATEST);
