@@ -33,7 +33,8 @@ final class DocumentedCommands {
     return IntStream.range(0, parts.length)
         .filter(part -> part % 2 == 1)
         .boxed()
-        .flatMap(part -> parts[part].lines())
+        // The rest of the opening fence's line names the language.
+.flatMap(part -> parts[part].lines().skip(1))
         .map(line -> line.replaceFirst("#.*", "").strip())
         .filter(line -> !line.isEmpty())
         .map(line -> List.of(line.split(" +")))
