@@ -34,7 +34,7 @@ final class DocumentedCommands {
         .filter(part -> part % 2 == 1)
         .boxed()
         // The rest of the opening fence's line names the language.
-.flatMap(part -> parts[part].lines().skip(1))
+        .flatMap(part -> parts[part].lines().skip(1))
         .map(line -> line.replaceFirst("#.*", "").strip())
         .filter(line -> !line.isEmpty())
         .map(line -> List.of(line.split(" +")))

@@ -23,7 +23,6 @@ import anabranch.udf.round.clipping.ByNorm;
 import anabranch.udf.round.clipping.Clipping;
 import java.util.BitSet;
 import java.util.List;
-import java.util.function.ToLongFunction;
 
 /**
  * Judges update records: the first rule that applies decides. Payloads that are to count are
@@ -38,9 +37,6 @@ final class Admission {
   private final AgedUpdates aged;
   private final Coordinator.Output output;
   final Refusals refusals;
-
-  /** The most samples that count for a client, by its id. */
-  ToLongFunction<String> sampleLimits = client -> Long.MAX_VALUE;
 
   Admission(
       ModelManifest manifest,
@@ -511,7 +507,7 @@ final class Admission {
   private long weight(RecordHeader.Update update, ClientCheckIn client, OpenRound round) {
     if (round.plan().evaluates()) {
       return Math.min(
-          Math.min(update.samples(), sampleLimits.applyAsLong(client.clientId())),
+          Math.min(update.samples(), state.sampleLimits.applyAsLong(client.clientId())),
           round.maxWeight());
     }
     UpdateWeight weight = capped(update, client, round);
@@ -531,7 +527,7 @@ final class Admission {
         policy,
         update.samples(),
         client.samples(),
-        sampleLimits.applyAsLong(client.clientId()),
+        state.sampleLimits.applyAsLong(client.clientId()),
         round.maxWeight());
   }
 

@@ -108,7 +108,8 @@ public final class Coordinator {
     fullVersions = new FullVersions(policy, state, announcer);
     backoff = new RoundBackoff(policy.round(), state);
     start =
-        new IncarnationStart(manifest, state, closing, announcer, backoff, this::openIfPossible);
+        new IncarnationStart(
+            manifest, policy, state, closing, announcer, backoff, this::openIfPossible);
   }
 
   public CoordinatorState state() {
@@ -126,7 +127,7 @@ public final class Coordinator {
 
   /** Sets the most samples that count for each client, by its id. */
   public void limitSamples(ToLongFunction<String> limits) {
-    admission.sampleLimits = limits;
+    state.sampleLimits = limits;
   }
 
   /** Takes in one header. */
@@ -154,7 +155,8 @@ public final class Coordinator {
         admission.judgeEarly(checkIn.checkIn().clientId(), now);
         if (state.phase == Phase.OPEN) {
           state.open.sessionBegan(checkIn.checkIn().clientId());
-          closeIfDue(now);
+          admission.refusals.sessionBegan(checkIn.checkIn().clientId());
+          heardOf(checkIn.checkIn().clientId(), now);
         }
       }
       if (state.phase == Phase.PAUSED && !state.control.paused && (newSession || returns)) {
@@ -515,7 +517,7 @@ public final class Coordinator {
     boolean back = command.action() == RunCommand.Action.ROLLBACK && !loading;
     String refusal = "";
     if (back) {
-      refusal = Rollback.order(command, manifest, state, now);
+      refusal = Rollback.order(command, manifest, policy, state, now);
     } else if (command.action() == RunCommand.Action.EVALUATE) {
       refusal = evaluations.request();
     }

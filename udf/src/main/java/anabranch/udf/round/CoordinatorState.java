@@ -5,6 +5,7 @@ import anabranch.protocol.Bytes;
 import anabranch.protocol.avro.Records;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.BlockVersion;
+import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.InnovationTerms;
 import anabranch.protocol.message.Ledger;
 import anabranch.protocol.message.Plan;
@@ -31,6 +32,7 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
+import java.util.function.ToLongFunction;
 
 /**
  * All that the coordinator knows. It lives on the heap as plain objects. At each snapshot it is
@@ -67,6 +69,9 @@ public final class CoordinatorState {
 
   /** Whether it was read from a release with other defaults; not stored. */
   boolean upgraded;
+
+  /** The most samples that count for a client, by its id; the roster stores them. */
+  ToLongFunction<String> sampleLimits = client -> Long.MAX_VALUE;
 
   /** Whose state it is; empty until a coordinator has it. */
   String federation = "";
@@ -245,9 +250,16 @@ public final class CoordinatorState {
     return open != null && open.isDue(policy, doublings, earlier.clients());
   }
 
-  /** Whether a round is open that can no longer reach its quorum. */
+  /** The samples that a client has declared, as far as its invitation allows. */
+  long samplesOf(ClientCheckIn client) {
+    return Math.min(client.samples(), sampleLimits.applyAsLong(client.clientId()));
+  }
+
+  /** Whether skips and rejections have put the open round's quorum out of reach. */
   boolean isRoundLost(FederationPolicy policy) {
-    return open != null && open.cannotReachQuorum(policy.round(), earlier.clients());
+    return open != null
+        && notices.hasRefusal()
+        && open.cannotReachQuorum(policy.round(), earlier.clients());
   }
 
   /** Whether this is the state of a model of as many segments. */

@@ -22,6 +22,7 @@ import org.slf4j.LoggerFactory;
  */
 record IncarnationStart(
     ModelManifest manifest,
+    FederationPolicy policy,
     CoordinatorState state,
     RoundClosing closing,
     Announcer announcer,
@@ -45,6 +46,7 @@ record IncarnationStart(
     if (state.registry.allDeclare(ClientFeature.ROLLBACK)) {
       manifest.segments().forEach(state.orders::resetVariates);
     }
+    Rollback.keepVariatesTogether(policy, state);
     takeNewVersionNumber(heads);
     state.rollbacks.continueFrom(completed, state.modelVersion);
     state.blocks =

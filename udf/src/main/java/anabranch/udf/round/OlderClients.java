@@ -15,7 +15,7 @@ record OlderClients(ModelManifest manifest, FederationPolicy policy, Coordinator
   private static final int MAX_NAMED = 5;
 
   /** The text for the round's report; empty if there is nothing to say. */
-  String note(OpenRound round) {
+  String note(OpenRound round, boolean missedDeadline) {
     Plan plan = round.plan();
     boolean keepsState =
         plan.encoding().errorFeedback()
@@ -26,6 +26,12 @@ record OlderClients(ModelManifest manifest, FederationPolicy policy, Coordinator
             && round.segments().stream()
                 .anyMatch(segment -> manifest.segments().get(segment).role() == Role.BUFFER);
     Set<String> everyone = round.cohort();
+    Set<String> uninformed = state.notices.affectedSites();
+    if (missedDeadline) {
+      everyone.stream()
+          .filter(client -> !round.submissions().containsKey(client))
+          .forEach(uninformed::add);
+    }
     return Notes.join(
         lacking(
             ClientFeature.BUFFER_RANGE,
@@ -33,12 +39,12 @@ record OlderClients(ModelManifest manifest, FederationPolicy policy, Coordinator
             "protected buffers use the narrow range, and those sites clamp values beyond it"),
         lacking(
             ClientFeature.ROLLBACK,
-            keepsState && state.rollbacks.get() > 0 ? everyone : Set.of(),
+            keepsState && state.rollbacks.hasHappened() ? everyone : Set.of(),
             "residuals and method state from before the rollback are still in use"),
         lacking(
             ClientFeature.SKIP_REPORTS,
-            round.refused(),
-            "those sites are not told why an update was rejected"));
+            uninformed,
+            "those sites neither report a skipped round nor receive notices"));
   }
 
   private String lacking(ClientFeature feature, Set<String> clients, String consequence) {

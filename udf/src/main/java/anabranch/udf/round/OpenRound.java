@@ -6,6 +6,7 @@ import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.Span;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Segment;
+import anabranch.udf.message.RecordHeader;
 import anabranch.udf.round.trigger.RoundTrigger;
 import java.io.DataInput;
 import java.io.DataOutput;
@@ -36,6 +37,7 @@ final class OpenRound {
   private final TreeMap<String, Submission> submissions = new TreeMap<>();
   private final TreeSet<String> refused = new TreeSet<>();
   private final TreeSet<String> awaited = new TreeSet<>();
+  private final Map<String, RecordHeader.Unusable> lastSkips = new TreeMap<>();
 
   /** Of the refused clients, those that may still send a valid update. */
   private final Set<String> retrying = new TreeSet<>();
@@ -237,6 +239,11 @@ final class OpenRound {
     reckonWith(clientId, registry);
   }
 
+  /** Each cohort member's latest skip, whatever its session; not stored. */
+  Map<String, RecordHeader.Unusable> lastSkips() {
+    return lastSkips;
+  }
+
   /** Refused clients that the round no longer waits for. */
   Set<String> declined() {
     return declined;
@@ -255,15 +262,18 @@ final class OpenRound {
     clients.forEach(client -> reckonWith(client, registry));
   }
 
+  /** The updates that it has, and those that its cohort may still send. */
+  int stillPossible() {
+    return cohort.size() - declined.size() + joined;
+  }
+
   /**
-   * Whether skips and rejections leave too few clients for the quorum.
+   * Whether too few clients are left for the quorum.
    *
    * @param answering clients that still answer earlier plans
    */
   boolean cannotReachQuorum(RoundPolicy policy, int answering) {
-    return !plan.evaluates()
-        && !declined.isEmpty()
-        && cohort.size() - declined.size() + joined + answering < policy.quorum();
+    return !plan.evaluates() && stillPossible() + answering < policy.quorum();
   }
 
   /** Once it is closed: clients whose answers may still count in a later round. */

@@ -25,6 +25,7 @@ record Refusals(
   void refuse(RecordHeader.Unusable header) {
     boolean update = header.id().topic() == Topic.UPDATES;
     if (update) {
+      holdIfEarly(header);
       state.traffic.recordBytes += header.size();
       state.ledger.end(Outcome.REJECTED);
       noteRefusal(
@@ -40,6 +41,25 @@ record Refusals(
             header.clientId(),
             header.planId() == 0 ? null : header.planId(),
             header.prefix()));
+  }
+
+  /** A skip can overtake the check-in of its session, which travels on another topic. */
+  private void holdIfEarly(RecordHeader.Unusable header) {
+    OpenRound round = state.open;
+    if (header.reason().equals(RecordHeader.Unusable.SKIPPED)
+        && round != null
+        && round.plan().planId() == header.planId()
+        && round.inCohort(header.clientId())) {
+      round.lastSkips().put(header.clientId(), header);
+    }
+  }
+
+  /** Applies the skip that a client sent before the check-in of its new session arrived. */
+  void sessionBegan(String clientId) {
+    RecordHeader.Unusable skip = state.open.lastSkips().remove(clientId);
+    if (skip != null) {
+      noteRefusal(clientId, skip.session(), skip.planId(), skip.reason(), skip.detail());
+    }
   }
 
   /** Tells of an admitted record that could not be folded everywhere. */
@@ -90,9 +110,8 @@ record Refusals(
       if (round == null) {
         return;
       }
-      if (skipped) {
-        giveUp.accept(clientId);
-      }
+      // The open round has a retry window for its own cohort only.
+      giveUp.accept(clientId);
     }
     long number = round.plan().round();
     state.notices.add(

@@ -6,6 +6,7 @@ import anabranch.protocol.message.ClientFeature;
 import anabranch.protocol.message.RunCommand;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Segment;
+import anabranch.udf.aggregation.optimizer.ControlVariate;
 import anabranch.udf.message.RecordId;
 import anabranch.udf.version.Versions;
 
@@ -14,16 +15,30 @@ final class Rollback {
 
   private Rollback() {}
 
+  /**
+   * The job's control variates are the sum of those that clients keep. While a client cannot
+   * discard its own, nobody may, so the rollback that was just counted is hidden from all of them.
+   */
+  static void keepVariatesTogether(FederationPolicy policy, CoordinatorState state) {
+    if (policy.aggregation().optimizer() instanceof ControlVariate
+        && !state.registry.allDeclare(ClientFeature.ROLLBACK)) {
+      state.rollbacks.hideLast();
+    }
+  }
+
   /** Orders it; returns why not, or nothing. The blocks are still to be published. */
   static String order(
-      RunCommand command, ModelManifest manifest, CoordinatorState state, long now) {
+      RunCommand command,
+      ModelManifest manifest,
+      FederationPolicy policy,
+      CoordinatorState state,
+      long now) {
     // Else a round may have taken the ring's slot since the operator has looked.
     if (state.open != null
         || command.sequence() != state.sequence
         || command.segments().size() != manifest.segments().size()) {
       return "the federation has moved on: try again";
     }
-    // Control variates are a sum of what clients keep, so both sides must discard them together.
     boolean clientsForget = state.registry.allDeclare(ClientFeature.ROLLBACK);
     for (Segment segment : manifest.segments()) {
       RunCommand.Place place = command.segments().get(segment.index());
@@ -42,6 +57,7 @@ final class Rollback {
             .toList();
     state.modelVersion++;
     state.rollbacks.increment();
+    keepVariatesTogether(policy, state);
     state.innovation = null;
     state.pulls = new RecentPulls();
     state.stages.expectNoDecision(state.modelVersion);

@@ -29,6 +29,20 @@ final class RollbackCount implements StateSection {
     count++;
   }
 
+  /**
+   * Takes back the last {@link #increment} as far as clients see it, so that they keep their state.
+   * The version still does not count as a round.
+   */
+  void hideLast() {
+    count--;
+    rewound++;
+  }
+
+  /** Whether any version was published by a rollback or a rewind. */
+  boolean hasHappened() {
+    return count > 0 || rewound > 0;
+  }
+
   /** The rounds behind a model version that count against the round limit. */
   long completedRounds(long modelVersion) {
     return modelVersion - count - rewound;

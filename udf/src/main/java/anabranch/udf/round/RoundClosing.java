@@ -151,6 +151,7 @@ final class RoundClosing {
     Plan plan = round.plan();
     int completed = round.completed();
     boolean byQuota = state.isRoundDue(policy);
+    boolean lost = state.isRoundLost(policy);
     state.unmaskingSupport.learnFrom(state.unmasking);
     String unopened = endUnmasking();
     RoundOutcome outcome = unopened.isEmpty() ? outcome(round, completed) : RoundOutcome.NOT_OPENED;
@@ -247,7 +248,8 @@ final class RoundClosing {
             Notes.join(
                 clipped,
                 state.notices.close(folded.keySet()),
-                new OlderClients(manifest, policy, state).note(round),
+                new OlderClients(manifest, policy, state)
+                    .note(round, outcome == RoundOutcome.QUORUM_MISSED && !lost),
                 unopened,
                 gap,
                 shortStep,
@@ -392,15 +394,17 @@ final class RoundClosing {
    */
   private int more(OpenRound round) {
     int cohort = round.cohort().size();
+    // A round that closes early has not heard from those who would have answered.
+    int answers = state.isRoundLost(policy) ? round.stillPossible() : round.completed();
     // Where nobody answers, clients may be cut off. When they are back, not all need to train.
-    boolean cutOff = round.completed() == 0 && cohort >= CohortLimits.MOST_NAMED;
+    boolean cutOff = answers == 0 && cohort >= CohortLimits.MOST_NAMED;
     if (cohort >= round.eligible()
-        || round.completed() >= policy.round().quorum()
+        || answers >= policy.round().quorum()
         || cutOff
         || state.doublings >= MOST_DOUBLINGS) {
       return 0;
     }
-    return 2 * round.completed() < policy.round().quorum() ? 2 : 1;
+    return 2 * answers < policy.round().quorum() ? 2 : 1;
   }
 
   /** Notes who has not answered, unless nobody has: the plan may have reached no one. */

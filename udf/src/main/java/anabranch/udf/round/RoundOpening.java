@@ -51,7 +51,8 @@ final class RoundOpening {
     List<ClientCheckIn> eligible = fit.eligible();
     Stage stage = state.stages.stage(fit.stage());
     List<Integer> trained = stage.trainBlocks();
-    Curriculum.Weights weights = state.stages.weights(fit.stage(), state.modelVersion);
+    Curriculum.Weights weights =
+        state.stages.weights(fit.stage(), state.rollbacks.completedRounds(state.modelVersion));
     long round = state.round + 1;
     long seed = roundSeed(round);
     int wanted = wanted(eligible, now);
@@ -262,7 +263,7 @@ final class RoundOpening {
     return Stream.concat(cohort.stream(), awaited)
         .map(state.registry::get)
         .filter(Objects::nonNull)
-        .map(client -> Math.min(maxWeight, client.samples()))
+        .map(client -> Math.min(maxWeight, state.samplesOf(client)))
         .sorted(Comparator.reverseOrder())
         .limit(doubled)
         .reduce(0L, (sum, weight) -> sum + Math.min(weight, Long.MAX_VALUE - sum));
@@ -273,7 +274,8 @@ final class RoundOpening {
     double[] weights =
         cohort.stream()
             .mapToLong(
-                id -> Math.min(state.registry.get(id).samples(), policy.round().maxSamples()))
+                id ->
+                    Math.min(state.samplesOf(state.registry.get(id)), policy.round().maxSamples()))
             .map(policy::weight)
             .asDoubleStream()
             .sorted()

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.round;
 
+import anabranch.protocol.json.JsonRecords;
 import anabranch.protocol.message.SiteNotice;
 import anabranch.udf.message.Layout;
 import java.io.DataInput;
@@ -14,7 +15,6 @@ import java.util.List;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.stream.Collectors;
-import java.util.stream.Stream;
 
 /** Collects the notices of the open round, and keeps those of the round that closed last. */
 final class SiteNotices implements StateSection {
@@ -23,6 +23,9 @@ final class SiteNotices implements StateSection {
 
   /** Each one takes a place in the ring of announcements, where sites look for their receipts. */
   private static final int MAX_EXTRA_ANNOUNCEMENTS = 3;
+
+  /** Those of two rounds fit beside the largest announcement in a Kafka record of 1 MiB. */
+  private static final int MAX_BYTES = 48_000;
 
   private static final int MAX_IN_NOTE = 10;
   private static final Comparator<SiteNotice> ORDER =
@@ -49,6 +52,11 @@ final class SiteNotices implements StateSection {
     return notice.kind() == SiteNotice.Kind.SKIPPED || notice.kind() == SiteNotice.Kind.REJECTED;
   }
 
+  /** Whether a site has skipped, or was rejected, since the last round closed. */
+  boolean hasRefusal() {
+    return !open.isEmpty() && isRefusal(open.first());
+  }
+
   /** Whether to announce now, so that a skip or a rejection is known before the round ends. */
   boolean takeUrgent() {
     if (!unannounced || extraAnnouncements == MAX_EXTRA_ANNOUNCEMENTS) {
@@ -61,10 +69,30 @@ final class SiteNotices implements StateSection {
   /** The notices for an announcement; those of the closed round go with its receipts. */
   List<SiteNotice> announce(boolean withReceipts) {
     unannounced = false;
-    return Stream.concat(
-            withReceipts ? closed.stream() : Stream.empty(),
-            open.stream().filter(SiteNotices::isRefusal))
-        .toList();
+    List<SiteNotice> notices = fitting(withReceipts ? closed : List.of());
+    notices.addAll(fitting(open.stream().filter(SiteNotices::isRefusal).toList()));
+    return notices;
+  }
+
+  private static List<SiteNotice> fitting(List<SiteNotice> notices) {
+    List<SiteNotice> fitting = new ArrayList<>();
+    long bytes = 0;
+    for (SiteNotice notice : notices) {
+      bytes += JsonRecords.size(notice);
+      if (bytes > MAX_BYTES) {
+        break;
+      }
+      fitting.add(notice);
+    }
+    return fitting;
+  }
+
+  /** The sites that have a notice in the round that closed last, other than being an outlier. */
+  Set<String> affectedSites() {
+    return closed.stream()
+        .filter(notice -> notice.kind() != SiteNotice.Kind.OUTLIER)
+        .map(SiteNotice::clientId)
+        .collect(Collectors.toCollection(TreeSet::new));
   }
 
   /**

@@ -8,12 +8,14 @@ import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.PlanExtras;
 import anabranch.protocol.message.RunCommand;
+import anabranch.udf.aggregation.optimizer.ControlVariate;
 import anabranch.udf.message.Order;
 import anabranch.udf.message.RecordHeader;
 import anabranch.udf.message.RecordId;
 import anabranch.udf.testkit.ControlPlane;
 import anabranch.udf.testkit.Models;
 import anabranch.udf.testkit.PolicyBuilder;
+import anabranch.udf.testkit.UpdateBuilder;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
@@ -22,7 +24,7 @@ import org.junit.jupiter.api.Test;
 class RollbackTest {
   private static final FederationPolicy POLICY = PolicyBuilder.policy().limit(4).build();
 
-  private final ControlPlane plane = ControlPlane.running(POLICY, "a", "b");
+  private ControlPlane plane = ControlPlane.running(POLICY, "a", "b");
 
   private void command(RunCommand.Action action, long number) {
     List<RunCommand.Place> places =
@@ -81,6 +83,28 @@ class RollbackTest {
     command(RunCommand.Action.RESUME, 0);
     assertThat(plane.plan().evaluates()).isFalse();
     assertThat(PlanExtras.rollbacks(plane.plan())).isEqualTo(1);
+  }
+
+  @Test
+  void withAnOlderClientNobodyDiscardsControlVariates() {
+    plane =
+        ControlPlane.running(
+            PolicyBuilder.policy().limit(2).optimizer(new ControlVariate(1, 0.99)).build(),
+            "a",
+            "b");
+    plane.receive(
+        new RecordHeader.CheckIn(
+            new RecordId(Topic.CLIENTS, 0, 99, 0),
+            new ClientCheckIn(
+                "b", UpdateBuilder.session("b"), ClientCheckIn.Status.READY, 10, 0, "anabranch")));
+    rollBackAfterOneRound();
+    command(RunCommand.Action.RESUME, 0);
+
+    assertThat(plane.output.orders(Order.RollBack.class))
+        .isNotEmpty()
+        .noneMatch(Order.RollBack::clientsForget);
+    assertThat(PlanExtras.rollbacks(plane.plan())).isZero();
+    assertThat(completeRemainingRounds()).isEqualTo(1);
   }
 
   @Test

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import anabranch.protocol.Bytes;
 import anabranch.protocol.Topic;
+import anabranch.protocol.json.JsonRecords;
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.Contribution;
 import anabranch.protocol.message.Plan;
@@ -17,12 +18,14 @@ import anabranch.udf.message.RecordHeader;
 import anabranch.udf.message.RecordId;
 import anabranch.udf.round.clipping.ByNorm;
 import anabranch.udf.round.clipping.Relative;
+import anabranch.udf.round.trigger.FedBuff;
 import anabranch.udf.testkit.ControlPlane;
 import anabranch.udf.testkit.PolicyBuilder;
 import anabranch.udf.testkit.UpdateBuilder;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
 class SiteNoticesTest {
@@ -228,6 +231,75 @@ class SiteNoticesTest {
         .asString()
         .contains("TOO_MANY_SAMPLES", "--max-samples of its invitation allows 4");
     assertThat(plane.output.orders(Order.Fold.class)).isEmpty();
+  }
+
+  @Test
+  void boundedSiteCannotCoarsenTheGridByWhatItDeclares() {
+    ControlPlane plane = ControlPlane.loaded(ReleasedCoordinatorStateTest.MASKED);
+    plane.coordinator().limitSamples(client -> client.equals("c") ? 15 : Long.MAX_VALUE);
+    plane.checkIn("a", 10);
+    plane.checkIn("b", 20);
+    plane.checkIn("c", 1_000_000_000_000L);
+    assertThat(plane.plan().maxSamples()).isEqualTo(20);
+  }
+
+  @Test
+  void rejectedAnswerToAnEarlierPlanIsNoLongerAwaited() {
+    ControlPlane plane =
+        running(PolicyBuilder.policy().cohort(3).quorum(2).trigger(new FedBuff(2, 64)));
+    Plan first = plane.plan();
+    plane.answer("a");
+    plane.answer("b");
+    plane.visible();
+    skip(plane, "a");
+    assertThat(plane.reports()).hasSize(1);
+
+    plane.send(UpdateBuilder.answer("c", first).weights(true));
+    assertThat(plane.lastReport().outcome()).isEqualTo(RoundOutcome.QUORUM_MISSED);
+    assertThat(plane.lastReport().note())
+        .contains("a: skipped", "c: update rejected (WRONG_REFERENCE)");
+  }
+
+  @Test
+  void skipThatOvertakesItsCheckInCounts() {
+    ControlPlane plane = running(PolicyBuilder.policy().cohort(3));
+    refuse(
+        plane,
+        "b",
+        UpdateBuilder.session("b") + 1,
+        RecordHeader.Unusable.SKIPPED,
+        "too little memory");
+    assertThat(plane.reports()).isEmpty();
+    plane.beginSession("b");
+    assertThat(plane.lastReport().note()).isEqualTo("b: skipped the round: too little memory");
+  }
+
+  @Test
+  void oneSkipDoublesTheNextCohortOnlyOnce() {
+    ControlPlane plane =
+        ControlPlane.loaded(PolicyBuilder.policy().cohort(4).minAvailable(40).build());
+    IntStream.range(0, 40).forEach(number -> plane.checkIn("site-" + number));
+    skip(plane, plane.plan().cohort().get(0));
+    plane.pass(Duration.ofSeconds(1));
+    assertThat(plane.plan().cohort()).hasSize(8);
+  }
+
+  @Test
+  void longestReasonsOfALargeCohortFitTheHeader() {
+    ControlPlane plane =
+        ControlPlane.loaded(PolicyBuilder.policy().cohort(250).quorum(1).minAvailable(250).build());
+    IntStream.range(0, 250).forEach(number -> plane.checkIn("site-" + number));
+    for (String client : plane.plan().cohort()) {
+      refuse(
+          plane,
+          client,
+          UpdateBuilder.session(client),
+          RecordHeader.Unusable.SKIPPED,
+          Character.toString(0x1F600).repeat(400));
+    }
+    assertThat(plane.lastReport().note()).contains("240 more notices");
+    assertThat(plane.output.drafts)
+        .allMatch(draft -> JsonRecords.encodeNotices(draft.notices()).length < 100_000);
   }
 
   @Test
