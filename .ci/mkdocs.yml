@@ -1,0 +1,99 @@
+# SPDX-License-Identifier: Apache-2.0
+#
+# The manual as a site; build it with .ci/docs. Paths in `nav` start at the repository's root.
+site_name: Anabranch
+docs_dir: ../docs
+site_dir: ../target/site
+use_directory_urls: false
+hooks: [docs_site.py]
+watch: [../README.md, ../CONTRIBUTING.md, ../CHANGELOG.md, ../deploy/README.md, ../python/README.md]
+
+theme:
+  name: material
+  font: false # web fonts would be loaded from another host
+  features: [content.code.copy, navigation.footer, search.highlight]
+
+markdown_extensions:
+  - pymdownx.highlight
+  - pymdownx.superfences
+  - toc:
+      permalink: true
+
+validation:
+  omitted_files: warn
+  not_found: warn
+  absolute_links: warn
+  unrecognized_links: warn
+  anchors: warn
+
+nav:
+  - Overview: README.md
+  - Tutorials:
+      - Quickstart: docs/quickstart.md
+      - Your own model: docs/your-own-model.md
+      - Notebook for sites: notebooks/join.ipynb
+      - Notebook for operators: notebooks/follow.ipynb
+  - Concepts:
+      - Architecture: docs/architecture.md
+      - Fault tolerance: docs/fault-tolerance.md
+      - Design decisions: docs/decisions.md
+      - Glossary: docs/glossary.md
+  - Algorithms:
+      - Aggregation: docs/aggregation.md
+      - Round triggers and sampling: docs/triggers.md
+      - Compression: docs/presets.md
+      - Client algorithms: docs/methods.md
+      - Low-memory clients: docs/memory.md
+      - SCALEFL: docs/scalefl.md
+      - Stages: docs/stages.md
+      - Privacy: docs/privacy.md
+      - Secure aggregation: docs/secure-aggregation.md
+  - Guides:
+      - Deployment: docs/deployment.md
+      - Flink and containers: deploy/README.md
+      - Clients: docs/clients.md
+      - Invitations: docs/invitation.md
+      - Operations: docs/operations.md
+      - Upgrading: docs/upgrading.md
+      - Security: docs/security.md
+      - Sizing: docs/size.md
+      - Diagnostics: docs/doctor.md
+      - Outages: docs/outages.md
+  - Reference:
+      - Configuration: docs/configuration.md
+      - Python API: python/README.md
+      - Datasets and models: docs/data.md
+      - Protocol: docs/protocol.md
+      - Topics: docs/topics.md
+      - Round reports: docs/rounds.md
+      - Metrics: docs/metrics.md
+  - Experiments:
+      - Methodology: docs/results/README.md
+      - docs/results/compression.md
+      - docs/results/bytes.md
+      - docs/results/memory.md
+      - docs/results/devices.md
+      - docs/results/scalefl.md
+      - docs/results/scalefl-setup.md
+      - docs/results/innovation.md
+      - docs/results/personal.md
+      - docs/results/asynchrony.md
+      - docs/results/sampling.md
+      - docs/results/robust.md
+      - docs/results/privacy.md
+      - docs/results/outage.md
+  - Benchmarks:
+      - Methodology: docs/benchmarks/README.md
+      - docs/benchmarks/round.md
+      - docs/benchmarks/pipeline.md
+      - docs/benchmarks/fleet.md
+      - docs/benchmarks/peers.md
+      - docs/benchmarks/memory.md
+      - docs/benchmarks/protections.md
+      - docs/benchmarks/encoders.md
+      - docs/benchmarks/kernels.md
+  - Development:
+      - Contributing: CONTRIBUTING.md
+      - Adding an algorithm: docs/extending.md
+      - Tests: docs/tests.md
+      - Changelog: CHANGELOG.md
