@@ -49,6 +49,7 @@ nav:
       - Privacy: docs/privacy.md
       - Secure aggregation: docs/secure-aggregation.md
   - Guides:
+      - Choosing settings: docs/choosing-settings.md
       - Deployment: docs/deployment.md
       - Flink and containers: deploy/README.md
       - Clients: docs/clients.md
