@@ -69,6 +69,15 @@ class ReleasedRecordsTest(unittest.TestCase):
                 self.assertEqual(records.encode(name, decoded), released)
 
 
+class ReleasedRunFileTest(unittest.TestCase):
+    def test_run_file_names_its_run_and_rollbacks(self) -> None:
+        with tempfile.TemporaryDirectory() as folder:
+            shutil.copy(SITE.with_name("e8369d43") / "run.json", folder)
+            state = State(pathlib.Path(folder), "demo", "ann")
+            state.close()
+        self.assertEqual(state.run, (1_700_000_000_000, "ab" * 32, 41, 2))
+
+
 class ReleasedSiteFilesTest(unittest.TestCase):
     def setUp(self) -> None:
         temporary = tempfile.TemporaryDirectory()

@@ -92,6 +92,16 @@ class ReleasedClientFilesTest {
   }
 
   @Test
+  void runFileNamesItsRunAndRollbacks() throws IOException {
+    Files.copy(
+        FIXTURES.resolveSibling("e8369d43").resolve("run.json"), directory.resolve("run.json"));
+    try (StateDirectory files = StateDirectory.open(directory)) {
+      assertThat(files.readRun())
+          .isEqualTo(new StoredRun(1_700_000_000_000L, "ab".repeat(32), 41, 2));
+    }
+  }
+
+  @Test
   void spentPrivacyBudgetStaysSpent() {
     Protector protector =
         new Protector(PrivacyFloor.of(Protection.PLAIN, NOISE, null), null, directory);

@@ -9,6 +9,7 @@ import static org.assertj.core.api.Assertions.tuple;
 import anabranch.protocol.Bytes;
 import anabranch.protocol.Topic;
 import anabranch.protocol.message.Announcement;
+import anabranch.protocol.message.ClientFeature;
 import anabranch.protocol.message.Contribution;
 import anabranch.protocol.message.GramMatrix;
 import anabranch.protocol.message.Noise;
@@ -165,6 +166,27 @@ class ReleasedCoordinatorStateTest {
     assertThat(plane.announcement().state()).isEqualTo(Announcement.State.FINISHED);
   }
 
+  @Test
+  void formatFiveKeepsItsSectionsAndTheClientsFeatures() throws IOException {
+    FederationPolicy policy =
+        released(policy().cohort(4).quorum(2).minAvailable(4).limit(2), PrivacyPolicy.NONE, null);
+    plane = open(FIXTURES.resolveSibling("e8369d43").resolve("open"), policy);
+    plane.coordinator().resumeAfterRestore(plane.now());
+    assertThat(state().registry.allDeclare(ClientFeature.BUFFER_RANGE)).isTrue();
+    assertThat(state().grids.keepsEarlierGrid(policy)).isFalse();
+
+    plane.receive(answer("b", state().open.plan()).header(offset++));
+    assertThat(plane.reports()).as("d may still send again").isEmpty();
+    plane.pass(Duration.ofSeconds(2));
+
+    assertThat(plane.lastReport().contributions())
+        .extracting(Contribution::clientId)
+        .containsExactly("a", "b");
+    assertThat(plane.lastReport().note()).contains("c: skipped the round", "d: update rejected");
+    assertThat(plane.announcement().modelVersion()).isEqualTo(3);
+    assertThat(plane.announcement().stateReason()).startsWith("rollbacks so far: 1");
+  }
+
   private void restore(String name, Phase phase, FederationPolicy policy) throws IOException {
     plane = open(name, policy);
     assertThat(state().phase).isEqualTo(phase);
@@ -173,7 +195,10 @@ class ReleasedCoordinatorStateTest {
 
   /** Reads a state and its registry pages; the coordinator has not resumed yet. */
   static ControlPlane open(String name, FederationPolicy policy) throws IOException {
-    Path folder = FIXTURES.resolve(name);
+    return open(FIXTURES.resolve(name), policy);
+  }
+
+  private static ControlPlane open(Path folder, FederationPolicy policy) throws IOException {
     SortedMap<Integer, Bytes> pages = new TreeMap<>();
     try (Stream<Path> files = Files.list(folder)) {
       for (Path file : files.toList()) {
