@@ -13,13 +13,16 @@ from typing import Any
 
 import numpy as np
 
+from anabranch import seeding
+from anabranch.errors import SitOut
+
 TWISTER_WORDS = 624
 TWISTER_OFFSET = 24  # bytes before the words in the state of PyTorch's CPU generator
 
 # Held while a thread depends on the generators, so that simulated sites do not disturb each other.
 exclusive = threading.RLock()
 _secret_users: list[object] = []
-_seeding = threading.Lock()
+_innermost = threading.local()
 _torch_seed: int | None = None  # the last secret one
 
 
@@ -55,7 +58,7 @@ def preserved() -> Iterator[None]:
 @contextlib.contextmanager
 def seeded(seed: int) -> Iterator[None]:
     """Seeds the generators reproducibly, and restores them afterwards."""
-    with preserved():
+    with preserved(), seeding.allowed():
         random.seed(seed)
         np.random.seed(seed % 2**32)
         if torch := sys.modules.get("torch"):
@@ -65,40 +68,29 @@ def seeded(seed: int) -> Iterator[None]:
 
 @contextlib.contextmanager
 def secret(warn: Callable[[str], None] = lambda _: None) -> Iterator[None]:
-    """Seeds the generators from the operating system, for DP-SGD's noise and batch sampling."""
-    user = object()
-    with exclusive:
+    """Seeds the generators from the operating system, for DP-SGD's noise and batch sampling.
+
+    Seeding them again has no effect. Raises SitOut if PyTorch's generator was reset by other means.
+    """
+    user = _innermost.user = object()
+    with exclusive, seeding.allowed():
         before = global_random()
         random.seed(os.urandom(4 * TWISTER_WORDS))
         np.random.seed(_secret_words())
         if torch := sys.modules.get("torch"):
-            with _seeding:
-                _seed_torch(torch)
+            _seed_torch(torch)
         _secret_users.append(user)
     try:
-        with _reseeding(torch, warn) if torch else contextlib.nullcontext():
+        with seeding.ignored(warn):
             yield
+        with exclusive:
+            # Outside the innermost block, other simulated sites may have had their turn.
+            if torch and _innermost.user is user and torch.initial_seed() != _torch_seed:
+                raise SitOut("fit has reset PyTorch's global generator in a round with DP-SGD, so its noise "
+                             "may be predictable: do not seed it or load a saved state into it")
     finally:
         _secret_users.remove(user)
         set_global_random(before)
-
-
-def _reseeding(torch: Any, warn: Callable[[str], None]) -> contextlib.AbstractContextManager[Any]:
-    """Many loops begin with torch.manual_seed(42). A forward pass always comes before the noise."""
-    thread = threading.get_ident()
-
-    def reseed(*_: Any) -> None:
-        if threading.get_ident() == thread and not torch.compiler.is_compiling():
-            with _seeding:
-                if torch.initial_seed() == _torch_seed:
-                    return
-                _seed_torch(torch)
-            warn("fit seeds PyTorch in a round with DP-SGD. The seed is replaced before any noise is drawn, "
-                 "but a batch may already have been sampled from it: remove the call to manual_seed")
-
-    handle: contextlib.AbstractContextManager[Any] = (
-        torch.nn.modules.module.register_module_forward_pre_hook(reseed))
-    return handle
 
 
 def _secret_words() -> np.typing.NDArray[np.uint32]:
