@@ -21,7 +21,9 @@ def hold_untrained_norms(module: Any, trained: Collection[str], local: Collectio
     for path, layer in module.named_modules():
         prefix = f"{path}." if path else ""
         parameters = [prefix + name for name, _ in layer.named_parameters(recurse=False)]
+        # Non-persistent statistics are never replaced by published ones, so they must be trained here.
         if ("running_mean" in dict(layer.named_buffers(recurse=False))
+                and "running_mean" not in getattr(layer, "_non_persistent_buffers_set", ())
                 and f"{prefix}running_mean" not in trained
                 and not any(name in trained and name not in local for name in parameters)):
             held.append(layer)
