@@ -6,6 +6,7 @@ import math
 
 from anabranch.ask import read, write
 from anabranch.console import Console
+from anabranch.local import renamed
 from anabranch.model import Array
 from anabranch.randomness import global_random, set_global_random
 from anabranch.score import Score
@@ -30,6 +31,7 @@ class Alone:
         # Scores by another metric cannot be compared, so the baseline is then trained again.
         if found and found[0] <= self._kept.rounds and found[2].name == self._training.score().name:
             self._rounds, self._weights, self._newest, self._best = found
+            self._weights = renamed(self._weights, self._training.model)
 
     def metrics(self) -> dict[str, float]:
         """Its score now, as `aloneAuc` or the like. A restart goes on from here."""

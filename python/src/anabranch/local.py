@@ -3,11 +3,24 @@
 from __future__ import annotations
 
 import pathlib
+import shutil
+import zlib
 from collections.abc import Callable, Mapping
 
+import numpy as np
+
 from anabranch.ask import read, write
-from anabranch.model import Array
+from anabranch.manifest import some
+from anabranch.model import Array, Model
 from anabranch.state import State
+from anabranch.wrappers import match_names
+
+
+def renamed(stored: Mapping[str, Array], model: Model) -> dict[str, Array]:
+    """Stored tensors under the model's names, which change when a wrapper is added or removed."""
+    names, aliases = match_names(stored, model.unwrapped_names()), model.aliases()
+    return {aliases.get(names.get(name, name), names.get(name, name)): array
+            for name, array in stored.items()}
 
 
 class LocalTensors:
@@ -20,6 +33,36 @@ class LocalTensors:
     def __init__(self, state: State) -> None:
         self._state = state
         self._undo: Callable[[], None] | None = None
+        self._unused: dict[str, Array] = {}
+
+    def load(self, model: Model, warn: Callable[[str], None]) -> dict[str, Array]:
+        """The stored tensors that fit the model. The others are kept, with a warning."""
+        here, stored = model.read(), renamed(self._state.local(), model)
+        self._unused = {name: array for name, array in stored.items() if name not in here}
+        if self._unused:
+            warn(f"the stored local tensors {some(self._unused)} are not in this model. They are not used, "
+                 "and stay stored")
+        usable = {}
+        for name, array in stored.items():
+            if name not in here:
+                continue
+            if array.shape != here[name].shape:
+                problem = f"have shape {array.shape} instead of {here[name].shape}"
+            elif array.dtype.kind in "fc" and np.isnan(array).any():
+                problem = "contain NaN"
+            else:
+                usable[name] = array
+                continue
+            warn(f"the stored values of the local tensor '{name}' {problem} and are not used. They are kept "
+                 f"in {self._back_up()}")
+        return usable
+
+    def _back_up(self) -> pathlib.Path:
+        """The next round overwrites a tensor of the same name."""
+        file = self._state.folder / "local.npz"
+        copy = file.with_name(f"local-unused-{zlib.crc32(file.read_bytes()):08x}.npz")
+        shutil.copyfile(file, copy)
+        return copy
 
     @property
     def _file(self) -> pathlib.Path:
@@ -28,7 +71,7 @@ class LocalTensors:
     def stage(self, plan_id: int, trained: Mapping[str, Array], undo: Callable[[], None]) -> None:
         """undo: restores the model if the plan turns out not to be answered."""
         self._undo = undo
-        write(self._file, (plan_id, dict(trained)))
+        write(self._file, (plan_id, {**self._unused, **trained}))
 
     def settle(self) -> None:
         """Stores or discards what is staged. Call it before the model is used again."""

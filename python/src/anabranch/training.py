@@ -8,7 +8,7 @@ import pathlib
 import secrets
 import shutil
 import time
-from typing import Any, Callable, Collection, Protocol, runtime_checkable
+from typing import Any, Callable, Collection, Mapping, Protocol, runtime_checkable
 
 import numpy as np
 
@@ -20,18 +20,19 @@ from anabranch.errors import AnabranchError, SitOut, WarnOnce
 from anabranch.finite import value_problem
 from anabranch.fixed import published_value
 from anabranch.innovation import is_asked
-from anabranch.local import LocalTensors
+from anabranch.local import LocalTensors, renamed
 from anabranch.features import users_extras
 from anabranch.manifest import Layout, some
 from anabranch.model import Adjust, Array, Arrays, Model
 from anabranch.randomness import global_random, preserved, secret, set_global_random
 from anabranch.records import Fields
-from anabranch.reported import limited, sendable
+from anabranch.reported import as_number, limited, sendable
 from anabranch.score import Metric, Score, score
 from anabranch.state import State
 
 Fit = Callable[..., Any]  # (model, ask), and what a user gives beside these
 INNOVATION_METRICS = 3  # that the client adds where a plan asks for innovations
+MOST_METRICS, LONGEST_NAME = 60, 64  # deprecated: the limits of numbers_of
 
 
 @runtime_checkable
@@ -63,17 +64,16 @@ class Training:
         """The settings of the newest round's training."""
         return self._state.asked
 
+    @asked.setter
+    def asked(self, settings: Fields | None) -> None:
+        self._state.asked = settings
+
     def require_fit(self, manifest: Fields) -> None:
         """AnabranchError if the model is not the federation's."""
         self._layout = layout = Layout(manifest, self.model, self._federation)
         self.settle()
         here = self.model.read()
-        local = {name: array for name, array in self._state.local().items()
-                 if name in here and here[name].shape == array.shape}
-        for name, array in list(local.items()):
-            if array.dtype.kind in "fc" and np.isnan(array).any():
-                self.warn(f"the stored values of the local tensor '{name}' contain NaN and are not used")
-                del local[name]
+        local = self._local.load(self.model, self.warn)
         replaced = {name: value for name, (setting, shape) in layout.fixed.items() if name not in local
                     and (value := published_value(name, setting, shape, here[name])) is not None}
         if replaced:
@@ -190,20 +190,20 @@ class Training:
         return found
 
     def fit(self, round_: int, seed: int, trained: frozenset[str], adjust: Adjust | None,
-            folder: pathlib.Path, settings: Fields | None = None, local: Collection[str] = ()
-            ) -> dict[str, float]:
+            folder: pathlib.Path, settings: Fields | None = None, local: Collection[str] = (),
+            amend: Callable[[Ask], Ask] = lambda ask: ask) -> dict[str, float]:
         """Calls the user's loop once; returns what it measured.
 
         If it has returned already in this round, before the process was killed, it is not called again.
         """
         end = folder / "returned"
         if round_ and (returned := read(end)):
-            self.model.write(returned["model"])
+            self.model.write(renamed(returned["model"], self.model))
             set_global_random(returned["random"])
             return sendable(returned["metrics"], self.warn)
         asked = settings or self.asked
         assert asked
-        ask = self._ask(round_, seed, trained, adjust, folder, asked)
+        ask = amend(self._ask(round_, seed, trained, adjust, folder, asked))
         start = time.perf_counter()
         with self.model.training(trained, adjust, local), \
                 secret(self.warn) if ask.noise_multiplier else contextlib.nullcontext():
@@ -237,6 +237,27 @@ class Training:
 def asked_by(plan: Fields) -> Fields:
     """How a plan asks to train."""
     return {**plan["training"], **{name: plan["assignment"][name] for name in ("lambda", "gamma", "stage")}}
+
+
+def numbers_of(returned: Any) -> dict[str, float]:
+    """The finite metrics that a loop has returned; AnabranchError if any is invalid.
+
+    Deprecated: training uses `reported.sendable`, which drops invalid metrics with a warning.
+    """
+    if returned is None:
+        return {}
+    if not isinstance(returned, Mapping):
+        raise AnabranchError(f"fit has to return nothing or a dict of metrics, not {type(returned).__name__}")
+    finite = {}
+    for name, value in returned.items():
+        if (number := as_number(value)) is None:
+            raise AnabranchError(f"the metric '{name}' that fit returned is not a number: {value!r}")
+        if math.isfinite(number):
+            finite[str(name)] = number
+    if len(finite) > MOST_METRICS or any(len(name) > LONGEST_NAME for name in finite):
+        raise AnabranchError(f"fit may return up to {MOST_METRICS} metrics, with names of up to "
+                             f"{LONGEST_NAME} characters")
+    return finite
 
 
 def require_shapes(received: Arrays, now: Arrays) -> None:
