@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from anabranch.errors import AnabranchError
-from anabranch.inputs import is_array, to_numpy
+from anabranch.inputs import is_array, like, to_numpy
 
 # Tried in this order, because only the module knows whether it wants float64 or integers as they are.
 CASTS = "none", "floats", "all"
@@ -32,7 +32,9 @@ class Forward:
         for cast in CASTS:
             try:
                 output = self._call(batch, cast)
-            except (RuntimeError, TypeError) as error:
+            except AnabranchError:
+                raise
+            except (RuntimeError, TypeError, ValueError) as error:
                 errors.append(error)
             else:
                 self._cast = cast
@@ -45,6 +47,8 @@ class Forward:
         if isinstance(inputs, Mapping) and self._accepts(**inputs):
             return self._module(**inputs)
         if type(inputs) is tuple and (self._accepts(*inputs) or not self._accepts(inputs)):
+            return self._module(*inputs)
+        if hasattr(inputs, "_fields") and not hasattr(inputs, "to") and self._accepts(*inputs):
             return self._module(*inputs)
         return self._module(inputs)
 
@@ -64,7 +68,7 @@ class Forward:
         if not isinstance(value, torch.Tensor) and hasattr(value, "to"):  # PackedSequence, graph batches
             return value.to(self._device)
         if isinstance(value, tuple):
-            return tuple(self._convert(each, cast) for each in value)
+            return like(value, [self._convert(each, cast) for each in value])
         if isinstance(value, list) and value and isinstance(value[0], str):
             return value
         if isinstance(value, list) or is_array(value) and not isinstance(value, torch.Tensor):

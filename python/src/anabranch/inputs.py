@@ -2,14 +2,16 @@
 """Counts, selects and batches the rows of user data: arrays, DataFrames, dicts, Datasets and DataLoaders."""
 from __future__ import annotations
 
+import itertools
 import sys
-from collections.abc import Iterator, Mapping, Sequence, Sized
-from typing import Any
+from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence, Set, Sized
+from typing import Any, TypeGuard
 
 import numpy as np
 import numpy.typing as npt
 
 from anabranch.errors import AnabranchError
+from anabranch.readings import MAX_INPUTS, Readings, batch_sizes, leaves, readings_of
 
 TARGET_KEYS = "labels", "label", "targets", "target", "y"
 ARRAY_BATCH = 1024
@@ -32,22 +34,57 @@ def is_array(value: Any) -> bool:
 
 def count_rows(parts: Sequence[Any]) -> int | None:
     """The rows in the data arguments of `fit`, or None if only running `fit` can tell."""
-    if not parts:
-        return None
-    return rows_of(parts[0], rows_of(parts[1]) if len(parts) > 1 else None)
+    readings = possible_rows(parts)
+    if readings:
+        return readings.as_rows if readings.entry is not None and len(readings.candidates) == 1 else None
+    return _entries(parts) if parts else None
+
+
+def possible_rows(parts: Sequence[Any]) -> Readings | None:
+    """The possible row counts if the entries of the data may be something other than rows."""
+    first = parts[0] if parts else None
+    if isinstance(first, Mapping) and first and all(isinstance(each, list) for each in first.values()):
+        return readings_of([*first.values()], rows_of)
+    if isinstance(first, (tuple, list)):
+        return readings_of(parts, rows_of)
+    if _is_opaque(first) and rows_of(first) is None and len(first):
+        return Readings(len(first), None, None, len(first))
+    return None
+
+
+def _entries(parts: Sequence[Any]) -> int | None:
+    """The length of the data along the axis on which it can be split."""
+    first, second = parts[0], parts[1] if len(parts) > 1 else None
+    if isinstance(first, (tuple, list)):
+        if isinstance(second, (tuple, list)) and len(second) == len(first) > MAX_INPUTS:
+            return len(first)
+        if second is None and isinstance(first, tuple) and len(first) > MAX_INPUTS:
+            return len(first)
+    return rows_of(first, rows_of(second))
+
+
+def _is_opaque(data: Any) -> TypeGuard[Sized]:
+    """Whether it has a length but can only be iterated, as is typical of a wrapper around a DataLoader."""
+    return (isinstance(data, Sized) and isinstance(data, Iterable) and not hasattr(data, "__getitem__")
+            and not isinstance(data, Set) and not is_torch_data(data, "DataLoader")
+            and not is_torch_data(data, "Dataset"))
 
 
 def rows_of(data: Any, targets: int | None = None) -> int | None:
     """The rows in one object, or None if unknown. targets: the number of targets that go with it."""
     if is_torch_data(data, "DataLoader"):
         return _loader_rows(data)
+    if _is_opaque(data):
+        loaders = [each for each in getattr(data, "__dict__", {}).values()
+                   if is_torch_data(each, "DataLoader") and _length(each) == len(data)]
+        return _loader_rows(loaders[0]) if len(loaders) == 1 else None if len(data) else 0
     if isinstance(data, Mapping):
         counts = {rows_of(column, targets) for column in data.values()} - {None}
         return targets if targets in counts else counts.pop() if len(counts) == 1 else None
     if hasattr(data, "shape"):
         return int(data.shape[0]) if is_array(data) else None
     if is_input_group(data, targets):
-        return rows_of(next(each for each in data if each is not None))
+        return targets or rows_of(next(each for each in data if each is not None))
     if _may_be_batches(data) and len(data) != targets:
         return None
     return len(data) if isinstance(data, Sized) and not isinstance(data, (str, bytes)) else None
@@ -57,10 +94,13 @@ def is_input_group(data: Any, targets: int | None = None) -> bool:
     """Whether a tuple or list holds several model inputs, such as (ids, mask), rather than rows."""
     if not isinstance(data, (tuple, list)):
         return False
-    parts = [each for each in data if each is not None]
-    if not all(is_array(each) or isinstance(each, Mapping) for each in parts):
+    if len(data) == targets and targets > MAX_INPUTS:
         return False
-    counts = {rows_of(each) for each in parts}
+    parts = [each for each in data if each is not None]
+    lists = (list, tuple, range) if targets is not None and len(data) != targets else ()
+    if not all(is_array(each) or isinstance(each, (Mapping, *lists)) for each in parts):
+        return False
+    counts = {len(each) if isinstance(each, lists) else rows_of(each) for each in parts}
     if len(counts) != 1:
         return False
     return isinstance(data, tuple) if targets is None else counts == {targets}
@@ -72,25 +112,42 @@ def _may_be_batches(data: Any) -> bool:
     return isinstance(first, (tuple, list)) and len(first) > 1 and is_input_group(tuple(first))
 
 
+def _length(value: Any) -> int | None:
+    try:
+        return len(value)
+    except (TypeError, NotImplementedError):
+        return None
+
+
+def _key(index: Any) -> Hashable:
+    """A sampler may yield any key that its dataset understands."""
+    index = index.tolist() if hasattr(index, "tolist") else index
+    if isinstance(index, (tuple, list)):
+        return tuple(map(_key, index))
+    return index if isinstance(index, Hashable) else repr(index)
+
+
 def _loader_rows(loader: Any) -> int | None:
     """Independent of batch size and drop_last, and a row that is drawn twice counts once."""
     dataset = loader.dataset
-    size = len(dataset) if isinstance(dataset, Sized) else None
+    size = _length(dataset)
     if is_torch_data(dataset, "IterableDataset"):
         # Without automatic batching, an item may be a row or a whole batch.
         return None if loader.batch_sampler is None else size
     sampler = loader.sampler if loader.batch_sampler is None else loader.batch_sampler
     if is_torch_data(sampler, "BatchSampler") and hasattr(sampler, "sampler"):
         sampler = sampler.sampler
-        if not hasattr(sampler, "__len__"):
+        if _length(sampler) is None:
             return None
         is_subset = is_torch_data(sampler, "SubsetRandomSampler")
-        drawn = len(set(map(int, sampler.indices))) if is_subset else len(sampler)
+        drawn = len(set(map(_key, sampler.indices))) if is_subset else len(sampler)
         return drawn if size is None else min(drawn, size)
-    if loader.batch_sampler is not None and hasattr(sampler, "__len__"):
-        first, second = ([int(index) for batch in sampler for index in batch] for _ in range(2))
+    if loader.batch_sampler is not None and (batches := _length(sampler)) is not None:
+        # An endless sampler states the length of one epoch.
+        first, second = ([_key(index) for batch in itertools.islice(sampler, batches) for index in batch]
+                         for _ in range(2))
         if set(first) == set(second):
-            return len(set(first))
+            return min(len(set(first)), size or len(first))
         # Other rows in every epoch, as with Opacus's Poisson sampling.
         drawn = getattr(sampler, "num_samples", len(first))
         return drawn if size is None else min(drawn, size)
@@ -109,7 +166,7 @@ def take_rows(data: Any, rows: Any, total: int) -> Any:
         # A BatchEncoding must stay one: training loops call its .to(device).
         return type(data)(columns) if hasattr(data, "to") else columns  # type: ignore[call-arg]
     if is_input_group(data, total):
-        return _like(data, [take_rows(each, rows, total) for each in data])
+        return like(data, [take_rows(each, rows, total) for each in data])
     if is_torch_data(data, "DataLoader"):
         return _loader_subset(data, rows)
     if is_torch_data(data, "IterableDataset"):
@@ -122,25 +179,31 @@ def take_rows(data: Any, rows: Any, total: int) -> Any:
     if hasattr(data, "column_names") and hasattr(data, "select"):  # Hugging Face Datasets
         return data.select(np.arange(total)[rows])
     if isinstance(data, (tuple, list)) and not isinstance(rows, slice):
-        return _like(data, [data[row] for row in rows])
+        return like(data, [data[row] for row in rows])
     if not isinstance(rows, slice) and _is_dataset(data) and "torch" in sys.modules:
         return sys.modules["torch"].utils.data.Subset(data, rows.tolist())
     return data[rows]
 
 
-def _like(sequence: Sequence[Any], items: list[Any]) -> Sequence[Any]:
+def like(sequence: Sequence[Any], items: list[Any]) -> Any:
+    """The items as a list, tuple or named tuple, whichever `sequence` is."""
+    if hasattr(sequence, "_make"):
+        return sequence._make(items)
     return tuple(items) if isinstance(sequence, tuple) else items
 
 
-def _loader_indices(loader: Any) -> list[int] | None:
+def _as_arguments(inputs: Sequence[Any]) -> Any:
+    return inputs if isinstance(inputs, tuple) else tuple(inputs)
+
+
+def _loader_indices(loader: Any) -> list[Any] | None:
     """The rows of an ordinary DataLoader in a fixed order; None if its sampling cannot be reproduced."""
     utils, sampler = sys.modules["torch.utils.data"], loader.sampler
     if type(loader) is not utils.DataLoader or loader.batch_size is None:
         return None
-    if type(sampler) is utils.SubsetRandomSampler:
-        return sorted({int(index) for index in sampler.indices})
-    if isinstance(sampler, (list, range)):
-        return sorted(set(sampler))
+    if type(sampler) is utils.SubsetRandomSampler or isinstance(sampler, (list, range)):
+        keys: list[Any] = list(dict.fromkeys(map(_key, getattr(sampler, "indices", sampler))))
+        return sorted(keys) if all(isinstance(key, int) for key in keys) else keys
     if type(sampler) in (utils.SequentialSampler, utils.RandomSampler):
         return list(range(len(sampler))) if len(sampler) == len(loader.dataset) else None
     return None
@@ -150,8 +213,12 @@ def _loader_subset(loader: Any, rows: Any) -> Any:
     utils, indices = sys.modules["torch.utils.data"], _loader_indices(loader)
     if indices is None:
         raise TypeError(f"a DataLoader with a {type(loader.sampler).__name__} cannot be split")
+    if all(isinstance(index, int) for index in indices):
+        subset = take_rows(loader.dataset, np.array(indices)[rows], len(loader.dataset))
+    else:
+        subset = utils.Subset(loader.dataset, [indices[row] for row in np.arange(len(indices))[rows]])
     return utils.DataLoader(
-        take_rows(loader.dataset, np.array(indices)[rows], len(loader.dataset)), loader.batch_size,
+        subset, loader.batch_size,
         shuffle=isinstance(loader.sampler, (utils.RandomSampler, utils.SubsetRandomSampler)),
         drop_last=loader.drop_last, generator=loader.generator, **_loader_options(loader))
 
@@ -166,7 +233,7 @@ def hold_out(parts: Sequence[Any], every: int) -> tuple[tuple[Any, ...], Any]:
 
     Raises TypeError if they cannot be split.
     """
-    total = count_rows(parts)
+    total = _entries(parts) if parts else None
     if len(parts) == 1 and (is_array(parts[0]) and not hasattr(parts[0], "column_names")):
         raise TypeError("it has no targets")
     if total is None:
@@ -180,32 +247,81 @@ def hold_out(parts: Sequence[Any], every: int) -> tuple[tuple[Any, ...], Any]:
     return train, test if len(test) > 1 else test[0]
 
 
+def _has_shared_inputs(x: Any, targets: int | None) -> bool:
+    """Whether some inputs have no entry per row, as the edges of a graph. Such inputs cannot be cut."""
+    if not isinstance(x, (tuple, list)) or len(x) == targets or not all(map(is_array, x)):
+        return False
+    counts = {rows_of(each) for each in x}
+    return len(counts) > 1 and (targets is None or targets in counts)
+
+
 def input_batches(x: Any, targets: int | None = None) -> Iterator[Any]:
     """Cuts model inputs into batches."""
     if isinstance(x, list) and targets is None and x and all(map(is_array, x)):
         x = tuple(x)
+    if isinstance(x, (tuple, list)) and targets is None and x and (
+            is_array(x[0]) or isinstance(x, tuple) and isinstance(x[0], list)):
+        targets = len(x[0]) if is_input_group(x, len(x[0])) else None
+    if _has_shared_inputs(x, targets):
+        yield _as_arguments(x)
+        return
     total = rows_of(x, targets)
     if total is None or is_torch_data(x, "DataLoader") or is_torch_data(x, "Dataset"):
         raise AnabranchError(f"the rows of the inputs ({type(x).__name__}) cannot be counted: {TEST_FORMS}")
     if targets is not None and total != targets:
         raise AnabranchError(f"`test` has {total} rows of inputs and {targets} targets")
     grouped, size = is_input_group(x, total), SAMPLE_BATCH if isinstance(x, Mapping) else ARRAY_BATCH
+    if grouped:
+        x = like(x, [list(each) if isinstance(each, (tuple, range)) and len(each) == total else each
+                     for each in x])
     for begin in range(0, total, size):
         batch = take_rows(x, slice(begin, begin + size), total)
         # From here on, a tuple means positional arguments and a list means rows.
-        yield tuple(batch) if grouped else list(batch) if isinstance(batch, tuple) else batch
+        yield _as_arguments(batch) if grouped else list(batch) if isinstance(batch, tuple) else batch
+
+
+class Batches(list[Any]):
+    """A list whose entries are batches, not rows."""
+
+
+def reusable(test: Any) -> Any:
+    """Unpacks any iterable of x and y, such as `map(torch.tensor, (x, y))`, so that it can be read again."""
+    if (not isinstance(test, Iterable) or callable(test) or isinstance(test, (tuple, list, str, Mapping))
+            or _is_dataset(test) or is_torch_data(test, "DataLoader")):
+        return test
+    head = list(itertools.islice(test, 3))
+    return head if len(head) == 2 else test
+
+
+def interpretations(test: Any) -> list[Any]:
+    """The ways to read a test set, the most likely first. The entries of a list may be rows or batches."""
+    test = reusable(test)
+    if not isinstance(test, list) or not all(isinstance(each, (tuple, Mapping)) for each in test):
+        return [test]
+    sizes = batch_sizes(test, rows_of)
+    if not sizes or len(test) == 2 and not (isinstance(test[1], Mapping) or _may_be_batches(test[1:])):
+        return [test]
+    x, y = (np.shape(leaves(each)[0]) for each in split_targets(test[0]))
+    if len(set(sizes)) > 1 or sizes[0] > 1 and len(x) > 1 and len(y) <= 2 and x != y:
+        return [Batches(test), test]
+    return [test, Batches(test)]
 
 
 def labelled_batches(test: Any) -> Iterator[tuple[Any, Any]]:
     """The inputs and targets of a test set, batch by batch."""
+    if isinstance(test, Batches):
+        yield from map(split_targets, test)
+        return
     if isinstance(test, Mapping) or isinstance(test, tuple) and len(test) > 2:
         test = split_targets(test)
-    are_batches = _may_be_batches(test) and _may_be_batches(test[1:])
+    are_batches = _may_be_batches(test) and _may_be_batches(test[1:]) or (
+        isinstance(test, list) and all(isinstance(each, Mapping) for each in test))
     if isinstance(test, (tuple, list)) and len(test) == 2 and not are_batches:
         x, y = test[0], to_numpy(test[1], "the targets of `test`")
         if not y.ndim:
             raise AnabranchError(TEST_FORMS)
         size = SAMPLE_BATCH if isinstance(x, Mapping) else ARRAY_BATCH
+        size = len(y) if _has_shared_inputs(x, len(y)) else size
         for number, batch in enumerate(input_batches(x, len(y))):
             yield batch, y[number * size:(number + 1) * size]
     else:
@@ -221,6 +337,14 @@ def _is_dataset(data: Any) -> bool:
             and not isinstance(data, (tuple, str, bytes, Mapping)))
 
 
+def _collate(rows: list[Any]) -> Any:
+    try:
+        return sys.modules["torch.utils.data"].default_collate(rows)
+    except (RuntimeError, TypeError) as error:
+        raise AnabranchError(f"the rows of `test` cannot be stacked ({error}): pass a DataLoader with a "
+                             "collate_fn") from error
+
+
 def _test_loader(test: Any) -> Any:
     utils = sys.modules.get("torch.utils.data")
     if utils and isinstance(test, utils.DataLoader):
@@ -233,7 +357,9 @@ def _test_loader(test: Any) -> Any:
         return test
     if utils and _is_dataset(test):
         return utils.DataLoader(test.with_format("torch") if hasattr(test, "with_format") else test,
-                                SAMPLE_BATCH)
+                                SAMPLE_BATCH, collate_fn=_collate)
+    if _is_opaque(test):
+        return test
     raise AnabranchError(f"{TEST_FORMS}, not {type(test).__name__}")
 
 
@@ -248,7 +374,9 @@ def split_targets(batch: Any) -> tuple[Any, Any]:
     if not isinstance(batch, (tuple, list)) or len(batch) < 2:
         raise AnabranchError(f"a batch of `test` has no targets: {TEST_FORMS}")
     x = batch[0] if len(batch) == 2 else tuple(batch[:-1])
-    return tuple(x) if is_input_group(x, rows_of(batch[-1])) else x, batch[-1]
+    grouped = is_input_group(x, rows_of(batch[-1])) and all(
+        not isinstance(each, (tuple, list)) for each in x)
+    return _as_arguments(x) if grouped else x, batch[-1]
 
 
 def example_batch(example: Any) -> Any:

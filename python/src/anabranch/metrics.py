@@ -21,6 +21,9 @@ CHOICES = "auc", "accuracy", "dice", "r2"
 IGNORED = -100  # the default ignore_index of PyTorch's losses
 VOID = 255  # unlabelled pixels in segmentation masks
 ENOUGH_VALUES = 10  # fewer regression targets can have just two values by chance
+MAYBE_UNLABELLED = ("the task is ambiguous: besides 0 and 1, the test targets contain only -1 or 255. If "
+                    "that marks missing labels, pass metric='auc', 'accuracy' or 'dice'; for a regression, "
+                    "pass metric='r2'")
 
 
 class Scoring(NamedTuple):
@@ -45,7 +48,8 @@ def auc(answers: Array, truth: Array) -> float:
 
 def macro_auc(answers: Array, truth: Array) -> float:
     """Mean AUC of the labels that have both classes."""
-    values = [auc(*column) for column in zip(answers.T, truth.T, strict=True)]
+    values = [auc(scores[labels != IGNORED], labels[labels != IGNORED])
+              for scores, labels in zip(answers.T, truth.T, strict=True)]
     defined = [value for value in values if not math.isnan(value)]
     return sum(defined) / len(defined) if defined else math.nan
 
@@ -113,13 +117,17 @@ def _choose(answers: Array, truth: Array, metric: str | None) -> Scoring | None:
         return _classes(np.moveaxis(answers, axis, 1), truth.argmax(axis=axis), metric)
     if answers.dtype.kind in "iu" and metric in (None, "accuracy"):  # the model outputs class indices
         return _elements(answers == truth, truth != IGNORED)
+    markers = set(values[:4].tolist()) - {0, 1}
+    if len(markers) == 1 and markers <= {-1, IGNORED, VOID} and (len(values) == 3 or IGNORED in markers):
+        if metric or IGNORED in markers or VOID in markers and truth.ndim > 2:
+            return _partly_labelled(answers, truth, metric)
+        return Scoring("R²", answers, truth, MAYBE_UNLABELLED)
     axis = _distribution_axis(truth)
     two_valued = len(values) == 2
     if metric is None:
         # Soft labels could be proportions to regress on, and two values could be class labels.
         ambiguous = axis is not None or two_valued and truth.size >= ENOUGH_VALUES
-        padded = values[0] == IGNORED and set(values[1:4].tolist()) <= {0, 1}
-        return None if ambiguous or padded else _regression(answers, truth)
+        return None if ambiguous else _regression(answers, truth)
     if axis is not None:
         return _classes(np.moveaxis(answers, axis, 1), truth.argmax(axis=axis), metric)
     if two_valued and values[0] != IGNORED:
@@ -196,6 +204,24 @@ def _binary(answers: Array, positive: Array, metric: str | None) -> Scoring | No
         return _overlap([(predicted[:, each], positive[:, each]) for each in range(positive.shape[1])])
     note = "" if positive.any() else "Dice is not informative: the test set has no positive class (label 1)"
     return _overlap([(predicted, positive)])._replace(note=note)
+
+
+def _partly_labelled(answers: Array, truth: Array, metric: str | None) -> Scoring | None:
+    """Binary targets in which any value other than 0 and 1 marks a missing label."""
+    positive, labelled = truth == 1, (truth == 0) | (truth == 1)
+    if not labelled.any():
+        return None
+    if truth.ndim == 1:
+        return _binary(answers[labelled], positive[labelled], metric)
+    if truth.ndim == 2 and metric in (None, "auc"):
+        lacking = np.flatnonzero(~positive.any(axis=0) | ~(truth == 0).any(axis=0))
+        note = "macro AUC leaves out labels with only one class in the test set: "
+        return Scoring("macro AUC", answers, np.where(labelled, positive.astype(np.int8), IGNORED),
+                       note + ", ".join(map(str, lacking)) if len(lacking) else "")
+    predicted = answers > (0.5 if answers.min() >= 0 and answers.max() <= 1 else 0)
+    if metric == "accuracy":
+        return _elements(predicted == positive, labelled)
+    return _binary(predicted & labelled, positive, metric)  # Dice ignores true negatives
 
 
 def _missing(positive: Array) -> str:

@@ -170,7 +170,8 @@ class TorchModel:
                 tensor = tensor.float()
             elif tensor.dtype == self._torch.complex32:
                 tensor = tensor.cfloat()
-            copied: Array = tensor.numpy().copy()
+            # numpy() forbids resizing the storage, which quantization observers do with their buffers.
+            copied: Array = tensor.clone(memory_format=self._torch.contiguous_format).numpy()
             return copied
 
         return {name: array(tensor) for name, tensor in self._tensors().items()

@@ -2,6 +2,7 @@
 """How good a model is on samples that nobody trained on, and whether one is better than another."""
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import math
 from typing import Any, Callable
@@ -9,8 +10,8 @@ from typing import Any, Callable
 import numpy as np
 
 from anabranch.errors import AnabranchError
-from anabranch.inputs import labelled_batches, to_numpy
-from anabranch.metrics import CHOICES, IGNORED, MEASURES, Measure, choose
+from anabranch.inputs import interpretations, labelled_batches, to_numpy
+from anabranch.metrics import CHOICES, IGNORED, MAYBE_UNLABELLED, MEASURES, Measure, choose
 from anabranch.metrics import accuracy as accuracy
 from anabranch.metrics import auc as auc
 from anabranch.metrics import explained as explained
@@ -88,7 +89,10 @@ def score(model: Model, test: Any, metric: Metric = None) -> Score:
     name, rows, targets, note = choose(answers, truth, metric)
     if np.isnan(answers).any():
         return Score(name, math.nan, note="the model's output on the test set contains NaN")
-    return Score(name, MEASURES[name](rows, targets), rows, targets, note)
+    value = MEASURES[name](rows, targets)
+    if note == MAYBE_UNLABELLED and value < 0:  # the outputs do not fit a regression, so R² would mislead
+        value = math.nan
+    return Score(name, value, rows, targets, note)
 
 
 def number_from(value: Any, function: str) -> float:
@@ -100,6 +104,17 @@ def number_from(value: Any, function: str) -> float:
 
 def predictions(model: Model, test: Any) -> tuple[Array, Array]:
     """The model's outputs for all test rows, and their targets."""
+    likely, *others = interpretations(test)
+    try:
+        return _predictions(model, likely)
+    except (AnabranchError, IndexError):
+        for other in others:
+            with contextlib.suppress(AnabranchError, IndexError):
+                return _predictions(model, other)
+        raise
+
+
+def _predictions(model: Model, test: Any) -> tuple[Array, Array]:
     answers, truth = [], []
     with model.predicting() as predict:
         for x, y in labelled_batches(test):
