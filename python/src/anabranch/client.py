@@ -77,6 +77,7 @@ class Client:
         self.uplink = Uplink(invitation, topics.cluster, topics.records)
         self.check_ins = CheckIns()
         self.notices: list[Notice] = []  # about this client
+        self.on_notice: Callable[[Notice], None] | None = None
         self.newest: Fields | None = None  # announcement
         self.receipts_left: int | None = None  # to take, None: until the federation is finished
         self._open: Fields | None = None  # the announcement whose plan is to be answered
@@ -147,8 +148,13 @@ class Client:
         # The site knows of its own skip, and an outlier is for the operator to judge.
         for notice in notices:
             if notice.site == self.me and notice.kind not in ("SKIPPED", "OUTLIER"):
-                self.notices.append(notice)
+                self._note(notice)
                 self.listener.say(f"round {notice.round}: {notice.message}")
+
+    def _note(self, notice: Notice) -> None:
+        self.notices.append(notice)
+        if self.on_notice:
+            self.on_notice(notice)
 
     def _is_over(self) -> bool:
         assert self.newest
@@ -353,7 +359,7 @@ class Client:
         except SitOut as reason:
             self._sat_out = plan["planId"]
             self.listener.say(f"round {plan['round']} is skipped: {reason}")
-            self.notices.append(Notice(plan["round"], self.me, "SKIPPED", str(reason)))
+            self._note(Notice(plan["round"], self.me, "SKIPPED", str(reason)))
             self.uplink.skip({"clientId": self.me, "session": self.state.session, "planId": plan["planId"],
                               "reason": str(reason)})
 
@@ -390,6 +396,9 @@ class Client:
             lambda part: self.topics.records.encode("ClientUpdate", part), MOST_BYTES - protected.overhead)]
         self.state.prepare(announcement, samples, metrics, records,
                            by_block(kept, encoder.segments, trained.new), more)
+        if protected.clipped:  # the job cannot see this in a masked or encrypted update
+            self.listener.say(f"round {plan['round']}: {protected.clipped}")
+            self._note(Notice(plan["round"], self.me, "CLIPPED", protected.clipped))
 
     def close(self) -> None:
         """Ends what goes on in the background."""

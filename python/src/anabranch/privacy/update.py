@@ -26,6 +26,8 @@ from anabranch.signature import Signer
 from anabranch.topics import Topics
 
 LOG = logging.getLogger("anabranch.privacy")
+FINE = single_words.FINE  # deprecated alias
+CLIPPED_AT_SITE = "update clipped at the site"
 NOISE_BITS = 16  # noise is drawn in units: the low bits of a float would tell where it came from
 Doubles = npt.NDArray[np.float64]
 
@@ -40,6 +42,7 @@ class ProtectedUpdate:
         self._noise = self._plan["training"]["noise"] or {"by": None}
         self._weight = min(head["samples"], self._plan["maxSamples"])
         self._ticket = {"maskKey": b"", "signature": b""}
+        self.clipped: str | None = None  # set by protect if aggregation.clipping scaled the update down
         self.overhead = OVERHEAD_BYTES if self._kind in ("sealed", "masked") else 0  # of a record
         if self._kind == "masked":
             own, context = ExchangeKey(), masks.context(announcement, topics.records)
@@ -67,8 +70,8 @@ class ProtectedUpdate:
         for x in clipped if norm > clip else []:
             x[:] = (clip / norm * x).astype(np.float32)
         if norm > clip and not self._noise["by"]:
-            LOG.warning("round %d: aggregation.clipping scaled the update down to the norm %g",
-                        self._plan["round"], clip)
+            self.clipped = (f"{CLIPPED_AT_SITE}: aggregation.clipping scaled its norm from {norm:g} "
+                            f"to {clip:g}")
         try:
             return [{**part, **self._fields(self._noised(x) if noised else x, segment, encoder, old)}
                     for part, x, segment in zip(coded, values, encoder.segments)]
