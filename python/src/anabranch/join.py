@@ -5,19 +5,19 @@ from __future__ import annotations
 import dataclasses
 import os
 import pathlib
-import tempfile
-from typing import Any, Literal, Sequence
+from typing import Any, Callable, Literal, Sequence
 
 from anabranch.alone import Alone
 from anabranch.client import Client
 from anabranch.console import Console
 from anabranch.errors import AnabranchError, Away
-from anabranch.inputs import count_rows
+from anabranch.inputs import count_rows, possible_rows, reusable
 from anabranch.invitation import Invitation, invitation
 from anabranch.model import Array, model_of
 from anabranch.notices import Notice
 from anabranch.privacy.floor import PrivacyFloor
 from anabranch.privacy.model_key import ModelKey
+from anabranch.readings import Readings
 from anabranch.records import Fields
 from anabranch.schedule import Backoff
 from anabranch.score import Metric, Score, require_metric, verdict
@@ -25,6 +25,7 @@ from anabranch.spans import bytes_of
 from anabranch.state import State, default_folder
 from anabranch.topics import Topics
 from anabranch.training import Fit, Training
+from anabranch.trial import Trial, count_by_trial, resolve
 
 TRIAL = {"epochs": 1, "batchSize": 32, "learningRate": 0.01, "momentum": 0.0, "proximal": 0.0, "extra": {},
          "lambda": 0.0, "gamma": 0.0, "stage": 1}
@@ -67,8 +68,8 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
          test: Any = None, samples: int | None = None, alone: bool | Literal["live"] = True,
          evaluate: Fit | None = None, rounds: int | None = None,
          state: str | os.PathLike[str] | None = None, quiet: bool = False,
-         memory: int | str | None = None, floor: PrivacyFloor = PrivacyFloor(), metric: Metric = None
-         ) -> Result:
+         memory: int | str | None = None, floor: PrivacyFloor = PrivacyFloor(), metric: Metric = None,
+         on_notice: Callable[[Notice], None] | None = None) -> Result:
     """Takes part in a federation until it is finished.
 
         result = anabranch.join("hospital-1.invite", Readmission(), fit, test=(x_test, y_test))
@@ -84,7 +85,7 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
     metric: for test data: "auc", "accuracy", "dice", "r2", or a function of (y_true, y_pred) for which higher
         is better. By default it is inferred from the model's output and the targets
     samples: that fit trains on: how much this client counts. Without it, the rows of `data`; if these are
-        unknown, fit is called once beforehand, for one epoch, and what it feeds to the model is counted
+        unclear, fit is called beforehand, for one epoch, and what it feeds to the model is counted
     alone: whether to train alone in the end, as often as together, to compare. With "live" that is done
         round by round, which takes twice as long, and the federation is told the score: its page shows both
     evaluate: evaluate(model, ask) returns further metrics for evaluation rounds, beside those of `test`;
@@ -97,6 +98,7 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
         "200mb": only the blocks that fit get gradients, see `example` of publish. Nothing is trained alone
         then, since that would be the whole model
     floor: the least protection that this client accepts; without one it does what the federation asks
+    on_notice: called with each entry of `Result.notices` when it arises
 
     Ctrl-C leaves the federation in order, and returns. AnabranchError says what somebody has to mend.
     """
@@ -109,13 +111,15 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
         raise AnabranchError(f"samples is {samples}: nobody can take part without any")
     require_metric(metric, test)
     console, ours, limit = Console(quiet), model_of(model), bytes_of(memory)
+    test, readings = reusable(test), None
     if data is not None:
         given = data if isinstance(data, (tuple, list)) else (data,)
         samples = samples or count_rows(given)
         if samples == 0:
             raise AnabranchError("`data` has no rows: a site needs at least one to take part")
+        readings = None if samples else possible_rows(given)
         fit = behind_ask(fit, given)
-    if limit and not samples:
+    if limit and not samples and not readings:
         raise AnabranchError("with `memory`, give `data` or `samples`: counting would train the whole model")
     if alone == "live" and (limit or test is None):
         raise AnabranchError('alone="live" needs `test`, and the memory for the whole model')
@@ -130,10 +134,13 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
             training.beside = apart.metrics
         if test is not None:
             training.score()  # what does not work is to be seen now, and not by others who wait
-        kept.samples = samples or count_samples(training, initial, kept)
+        if limit and readings:
+            samples = resolve(readings, Trial(), training.warn)
+        kept.samples = samples or count_samples(training, initial, kept, readings)
         kept.save()
         client = Client(invited, Topics(invited, ModelKey(floor.model_key)), kept, training, console, limit,
                         floor)
+        client.on_notice = on_notice
         try:
             finished = take_part(client, training, console, rounds)
         finally:
@@ -190,17 +197,8 @@ def bring_home(client: Client, training: Training, newest: Fields) -> None:
     training.receive(client.bring_up_to_date(newest, blocks))
 
 
-def count_samples(training: Training, initial: dict[str, Array], kept: State) -> int:
+def count_samples(training: Training, initial: dict[str, Array], kept: State,
+                  readings: Readings | None = None) -> int:
     """Tries the user's loop for an epoch and counts what it trains on."""
-    kept.samples = 0  # the trial's ask must not depend on earlier data
-    # Not in the state's training folder, which may hold the checkpoint of an interrupted round.
-    with tempfile.TemporaryDirectory(prefix="anabranch-") as folder, training.model.counting() as counted:
-        try:
-            metrics = training.fit(0, 0, frozenset(initial), None, pathlib.Path(folder), TRIAL)
-        finally:
-            training.model.write(initial)
-    found = int(metrics.get("samples", counted[0]))
-    if found < 1:
-        raise AnabranchError("fit trained on no rows that could be counted. If the site has data, pass the "
-                             "number of rows with join(..., samples=)")
-    return found
+    earlier, kept.samples = kept.samples, 0  # the trial's ask must not depend on earlier data
+    return count_by_trial(training, initial, TRIAL, readings, earlier)

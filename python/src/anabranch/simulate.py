@@ -5,21 +5,25 @@ from __future__ import annotations
 import concurrent.futures
 import ctypes
 import json
+import numbers
 import pathlib
 import pickle
 import tempfile
 import threading
-from typing import Any, Collection, Iterable, Mapping
+from typing import Any, Callable, Collection, Iterable, Mapping, Sequence
 
 from anabranch.ask import Ask
 from anabranch.cluster import Reader
 from anabranch.console import Console, measured
 from anabranch.errors import AnabranchError
-from anabranch.inputs import count_rows, hold_out
+from anabranch.finite import value_problem
+from anabranch.inputs import count_rows, hold_out, reusable
 from anabranch.invitation import Invitation
 from anabranch.join import Result, join
 from anabranch.jvm import Jvm
 from anabranch.model import model_of
+from anabranch.notices import Notice
+from anabranch.privacy.update import CLIPPED_AT_SITE
 from anabranch.progress import Watchdog
 from anabranch.publish import publish
 from anabranch.randomness import exclusive, secret, seeded
@@ -37,7 +41,8 @@ Sites = Mapping[str, Any]
 
 def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], *, test: Any = None,
              rounds: int = 20, settings: Mapping[str, object] | None = None, quiet: bool = False,
-             metric: Metric = None) -> dict[str, Result]:
+             metric: Metric = None, samples: Mapping[str, int] | Sequence[int] | None = None
+             ) -> dict[str, Result]:
     """Runs a federation on this computer: the broker, the Flink job and a client for each data set.
 
         results = anabranch.simulate(Readmission, fit, [load(f"hospital{n}.csv") for n in range(1, 7)])
@@ -50,6 +55,8 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
     test: data on which every site measures, or a function that takes the model and returns its score, as in
         `join`. Without it, a fifth of each site's samples is kept from fit, and the site measures on these
     metric: for the test data, as in `join`
+    samples: the rows that each site trains on, by name or in the order of `datasets`; sites that are not
+        named are counted as in `join`
     rounds: completed ones, after which the federation ends
     settings: keys of federation.yaml, such as {"training.epochs": 2, "encoding.preset": "top-k(0.1, f16)"}
     quiet: prints nothing
@@ -67,7 +74,8 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
     for name, own in data.items():
         if count_rows(own) == 0:
             raise AnabranchError(f"{name} has no rows: remove it from the data sets")
-    tests: Sites = dict.fromkeys(data, test)
+    counts = site_samples(samples, data)
+    tests: Sites = dict.fromkeys(data, reusable(test))
     if test is None:
         data, tests = held_out(data)
     require_metric(metric, next(iter(tests.values())))
@@ -85,12 +93,34 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
         console.say(f"{len(data)} sites, {rounds} rounds; Flink's web UI: {jvm.submit()}")
         turn = threading.Lock()
         sites = {name: Site(Invitation(NAME, [jvm.brokers], name), models[name], in_turn(turn, fit),
-                            own, tests[name], pathlib.Path(folder, name), metric)
+                            own, tests[name], pathlib.Path(folder, name), metric, counts.get(name),
+                            lambda notice: say_if_local(notice, console))
                  for name, own in data.items()}
         results = run(sites, jvm, rounds, console)
     if not quiet:
-        print(table(results, data))
+        print(table(results, data, counts))
     return results
+
+
+def site_samples(samples: Mapping[str, int] | Sequence[int] | None, sites: Collection[str]) -> dict[str, int]:
+    """The given sample counts by site."""
+    if samples is None:
+        return {}
+    if not isinstance(samples, Collection) or not isinstance(samples, Mapping) and len(samples) != len(sites):
+        raise AnabranchError(f"`samples` must be a dict by site name or a list of {len(sites)} counts")
+    counts = dict(samples if isinstance(samples, Mapping) else zip(sites, samples))
+    for name, count in counts.items():
+        if name not in sites:
+            raise AnabranchError(f"`samples` names '{name}', but the sites are {', '.join(sites)}")
+        if not isinstance(count, numbers.Integral) or count < 1:
+            raise AnabranchError(f"`samples` of {name} is {count!r}: it must be a positive integer")
+    return {name: int(count) for name, count in counts.items()}
+
+
+def say_if_local(notice: Notice, console: Console) -> None:
+    """Prints a notice that the job does not know of. Commentary prints the others."""
+    if notice.message.startswith(CLIPPED_AT_SITE):
+        console.say(str(notice))
 
 
 def replica(first: Any, factory: Any) -> Any:
@@ -110,10 +140,11 @@ class Site:
     """One client, in a thread of its own."""
 
     def __init__(self, invitation: Invitation, model: Any, fit: Any, data: Any, test: Any,
-                 state: pathlib.Path, metric: Metric = None) -> None:
+                 state: pathlib.Path, metric: Metric = None, samples: int | None = None,
+                 on_notice: Callable[[Notice], None] | None = None) -> None:
         self._invitation, self._model, self._fit = invitation, model, fit
         self._data, self._test, self._state = data, test, state
-        self._metric = metric
+        self._metric, self._samples, self._on_notice = metric, samples, on_notice
         self._thread: int | None = None
 
     def take_part(self) -> Result:
@@ -121,7 +152,8 @@ class Site:
         self._thread = threading.get_ident()
         try:
             return join(self._invitation, self._model, self._fit, data=self._data, test=self._test,
-                        state=self._state, quiet=True, metric=self._metric)
+                        state=self._state, quiet=True, metric=self._metric, samples=self._samples,
+                        on_notice=self._on_notice)
         except AnabranchError as problem:
             raise AnabranchError(f"{self._invitation.client}: {problem}") from None
         finally:
@@ -181,17 +213,18 @@ class Commentary:
             self._watchdog.notice(notice)
         for record in records:
             report = json.loads(record.value or b"{}")
-            self._tell(report)
+            self.tell(report)
             self._watchdog.report(report)
 
-    def _tell(self, report: Fields) -> None:
+    def tell(self, report: Fields, with_notices: bool = False) -> None:
+        """Prints a round report."""
         if report["outcome"] in ("COMPLETED", "EVALUATED"):
             parts = [f"{len(report['contributions'])} of {len(self._sites)} sites",
                      *measured(report["metrics"])]
         else:
             parts = [report["outcome"]]
         # Notices about single sites start with the site's name, and have been printed.
-        sites = tuple(f"{site}: " for site in self._sites)
+        sites = tuple(f"{site}: " for site in self._sites if not with_notices)
         note = "; ".join(part for part in (report["note"] or "").split("; ") if not part.startswith(sites))
         parts.append(note if note != self._note else "")
         self._note = note
@@ -200,6 +233,20 @@ class Commentary:
             self._console.now("each site trains alone, to compare")
         else:
             self._console.progress("rounds", report["modelVersion"], self._rounds)
+
+
+def tell(reports: Reader, sites: int, rounds: int, console: Console) -> None:
+    """Prints the newest round reports. Deprecated: use Commentary."""
+    commentary = Commentary([f"site-{number + 1}" for number in range(sites)], rounds, console)
+    for record in reports.poll(0.2):
+        commentary.tell(json.loads(record.value or b"{}"), with_notices=True)
+
+
+def require_finite(model: Any) -> None:
+    """AnabranchError if a tensor is not finite. Deprecated: a site now skips such a round."""
+    for name, array in model_of(model).read().items():
+        if problem := value_problem(name, array, None, sent=False):
+            raise AnabranchError(f"fit has left {problem}: a lower learning rate may help")
 
 
 def in_turn(turn: threading.Lock, fit: Any) -> Any:
@@ -232,14 +279,14 @@ def held_out(data: Sites) -> tuple[Sites, Sites]:
     return train, tests
 
 
-def table(results: Mapping[str, Result], data: Sites) -> str:
+def table(results: Mapping[str, Result], data: Sites, counts: Mapping[str, int] | None = None) -> str:
     """For each site whether it was worth it."""
     width = max(map(len, results))
     rows: list[str] = []
     measure = ""
     for name, result in results.items():
         if result.together and result.alone:
-            samples = count_rows(data[name]) or ""
+            samples = (counts or {}).get(name) or count_rows(data[name]) or ""
             if measure != result.together.name:
                 measure = result.together.name
                 rows.append(f"{'':{width}}  samples  {measure} together  alone")
