@@ -183,6 +183,8 @@ def run(sites: Mapping[str, Site], jvm: Jvm, rounds: int, console: Console) -> d
                         each.result()  # raises what has gone wrong there
                 jvm.require_health()
                 commentary.follow(plans, reports, 0.2)
+            # Sites can end before the last round's report and notices have been read here.
+            commentary.follow(plans, reports, 0.2)
         except BaseException:
             console.now("ending")
             for site in sites.values():
