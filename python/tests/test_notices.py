@@ -95,3 +95,8 @@ class SimulateTest(unittest.TestCase):
         with contextlib.redirect_stdout(self.printed), self.assertRaisesRegex(
                 anabranch.AnabranchError, "large: .*tensor 'weight'.*model.max-exponent.parameters"):
             simulate(fit, **{"model.max-exponent.parameters": 8})
+
+    def test_a_cohort_larger_than_the_federation_raises(self):
+        with contextlib.redirect_stdout(self.printed), self.assertRaisesRegex(
+                anabranch.AnabranchError, "a round needs 5 sites and there are 3"):
+            simulate(lambda model, ask, rows: None, **{"cohort.size": 5})

@@ -163,9 +163,7 @@ public final class Coordinator {
         backoff.resume(now);
       }
       openIfPossible(now);
-      if (state.phase == Phase.WAITING && state.round == 0) {
-        firstClients.counted(state.registry.size(), now);
-      }
+
       reckonWithDeparture(checkIn.checkIn().clientId(), now);
     } else if (header instanceof RecordHeader.Gone gone) {
       state.registry.remove(gone.clientId());
@@ -358,8 +356,11 @@ public final class Coordinator {
     if (state.phase == Phase.OPEN) {
       state.open.delay(outage);
     } else if (state.phase == Phase.FINISHED) {
-      // The limit may have been raised since.
+      // The limit may have been raised since. Sites leave as long as FINISHED is announced.
       backoff.begin(now);
+      if (open(now) || state.phase != Phase.FINISHED) {
+        announcer.announce(null);
+      }
     }
     visible(now);
   }
@@ -457,6 +458,9 @@ public final class Coordinator {
   private void openIfPossible(long now) {
     if (open(now)) {
       announcer.announce(null);
+    } else if (state.phase == Phase.WAITING && state.round == 0) {
+      // Here, and not at a check-in: all of them may arrive while the model is still loading.
+      firstClients.counted(state.registry.size(), now);
     }
   }
 

@@ -33,7 +33,7 @@ record NormNotices(FederationPolicy policy, CoordinatorState state) {
                   update.complete()
                       ? Math.min(limits.scale(update), limits.bufferScale(update))
                       : 1;
-              if (scale < 1) {
+              if (scale < 1 && !state.notices.has(client, SiteNotice.Kind.CAPPED)) {
                 add(
                     round,
                     client,

@@ -52,6 +52,10 @@ final class SiteNotices implements StateSection {
     return notice.kind() == SiteNotice.Kind.SKIPPED || notice.kind() == SiteNotice.Kind.REJECTED;
   }
 
+  boolean has(String clientId, SiteNotice.Kind kind) {
+    return open.contains(new SiteNotice(0, clientId, kind, ""));
+  }
+
   /** Whether a site has skipped, or was rejected, since the last round closed. */
   boolean hasRefusal() {
     return !open.isEmpty() && isRefusal(open.first());

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import anabranch.protocol.Bytes;
 import anabranch.protocol.Topic;
 import anabranch.protocol.json.JsonRecords;
+import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.Contribution;
 import anabranch.protocol.message.Plan;
@@ -20,6 +21,7 @@ import anabranch.udf.round.clipping.ByNorm;
 import anabranch.udf.round.clipping.Relative;
 import anabranch.udf.round.trigger.FedBuff;
 import anabranch.udf.testkit.ControlPlane;
+import anabranch.udf.testkit.Models;
 import anabranch.udf.testkit.PolicyBuilder;
 import anabranch.udf.testkit.UpdateBuilder;
 import java.time.Duration;
@@ -300,6 +302,26 @@ class SiteNoticesTest {
     assertThat(plane.lastReport().note()).contains("240 more notices");
     assertThat(plane.output.drafts)
         .allMatch(draft -> JsonRecords.encodeNotices(draft.notices()).length < 100_000);
+  }
+
+  @Test
+  void clientsThatCheckInWhileTheModelLoadsAreCounted() {
+    ControlPlane plane =
+        ControlPlane.fresh(PolicyBuilder.policy().cohort(5).build(), List.of(Models.initial()));
+    List.of("a", "b", "c").forEach(plane::checkIn);
+    plane.load(0);
+    plane.pass(Duration.ofSeconds(3));
+    assertThat(plane.announcement().stateReason()).startsWith("3 of 5 clients are here");
+  }
+
+  @Test
+  void raisedLimitIsAnnouncedAlthoughAllSitesHaveLeft() {
+    ControlPlane finished = running(PolicyBuilder.policy().cohort(3).limit(1));
+    List.of("a", "b", "c").forEach(finished::answer);
+    List.of("a", "b", "c").forEach(finished::leave);
+    ControlPlane raised = finished.twin(PolicyBuilder.policy().cohort(3).limit(2).build());
+    raised.coordinator().resumeAfterRestore(raised.now());
+    assertThat(raised.announcement().state()).isEqualTo(Announcement.State.RUNNING);
   }
 
   @Test
