@@ -119,6 +119,8 @@ class Client:
                         self.manifest(self.newest)  # whose model does not fit is not to be waited for
                         self.check_in()
                     self.advance()
+                    if self.newest:
+                        self.topics.cluster.confirm_topics()
                     if backoff.succeeded():
                         self.listener.say("the cluster answers again")
                         self.check_ins.missed_by_many()

@@ -28,6 +28,7 @@ REFUSED = {KafkaError._AUTHENTICATION, KafkaError.SASL_AUTHENTICATION_FAILED,
            KafkaError.TOPIC_AUTHORIZATION_FAILED, KafkaError.CLUSTER_AUTHORIZATION_FAILED,
            KafkaError.TRANSACTIONAL_ID_AUTHORIZATION_FAILED}
 UNKNOWN = {KafkaError.UNKNOWN_TOPIC_OR_PART, KafkaError._UNKNOWN_TOPIC, KafkaError._UNKNOWN_PARTITION}
+BROKER_START = 60  # seconds for which a restarted broker may not know its topics yet
 
 
 class Record(NamedTuple):
@@ -55,6 +56,16 @@ class Cluster:
             "error_cb": self._heard}
         self._trouble = ""
         self._refusal: KafkaError | None = None
+        self._has_topics = False
+        self._unknown_since: float | None = None
+
+    def confirm_topics(self) -> None:
+        """The federation's topics were just read, so a broker that lacks them is probably still starting."""
+        self._has_topics, self._unknown_since = True, None
+
+    def _may_be_starting(self) -> bool:
+        self._unknown_since = self._unknown_since or time.monotonic()
+        return self._has_topics and time.monotonic() - self._unknown_since < BROKER_START
 
     def _heard(self, error: KafkaError) -> None:
         if error.code() in REFUSED or "certificate verify failed" in error.str():
@@ -88,7 +99,7 @@ class Cluster:
         if error.code() in REFUSED:
             self._refusal = error
             self.require_access()
-        if error.code() in UNKNOWN:
+        if error.code() in UNKNOWN and not self._may_be_starting():
             return AnabranchError(
                 f"the cluster at {self.brokers} has no topic {topic or error.str()}: the federation is "
                 "not set up there yet (./anabranch topics create), or has another name")
