@@ -42,6 +42,7 @@ class Scales(torch.nn.Module):
                     self.register_parameter(name, torch.nn.Parameter(values.to(dtype)))
                     self.steps[name] = 10.0**exponent / 10
         self.register_buffer("running_var", torch.ones(5))
+        self.register_buffer("offset", torch.tensor([1_700_000_000.5, torch.pi], dtype=torch.float64))
         self.register_buffer("mask", torch.tensor([0, 1, -1e9, -torch.inf, torch.finfo().min]))
 
 
@@ -67,6 +68,7 @@ class FedAvgTest(unittest.TestCase):
         published = results["site-1"].model.state_dict()
         expected = weighted_mean([trained[count] for count in rows], rows)
         self.assertTrue(torch.equal(published.pop("mask"), first.mask))
+        self.assertTrue(torch.equal(published.pop("offset"), first.offset))
         for name, values in published.items():
             step = (expected[name] - first.state_dict()[name].double()).abs().max()
             size = expected[name].abs()

@@ -93,8 +93,17 @@ class Training:
         assert self._layout
         self.settle()
         arrays = self._layout.arrays(vectors)
-        self.model.write(arrays)
+        self.model.write({**arrays, **self._with_own_digits(arrays)})
         return arrays
+
+    def _with_own_digits(self, arrays: Mapping[str, Array]) -> dict[str, Array]:
+        """float64 buffers travel as float32. Elements that agree to that precision stay as they are."""
+        types = self.model.types()
+        doubles = [name for name in self.model.buffers() if name in arrays and types[name] == "float64"]
+        with np.errstate(over="ignore"):
+            return {name: np.where(own.astype(np.float32) == arrays[name], own, arrays[name])
+                    for name, own in (self.model.read(doubles) if doubles else {}).items()
+                    if own.shape == arrays[name].shape}
 
     def train(self, announcement: Fields, manifest: Fields, received: Vectors, encoder: UpdateEncoder
               ) -> Trained:
