@@ -13,7 +13,8 @@ OUTCOMES = {
     "FOLDED": "part of the model", "SURPLUS": "not needed: enough others were faster",
     "LATE": "too late", "EXPIRED": "the round failed, or not all of it had come",
     "REJECTED": "refused by the job", "DUPLICATE": "sent twice", "EVALUATED": "measured",
-    "NOT LISTED": "too late", "LOST": "nobody knows whether it counted"}
+    "NOT LISTED": "not counted: the round had already closed",
+    "LOST": "nobody knows whether it counted"}
 BAR = 20
 
 

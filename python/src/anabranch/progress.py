@@ -59,4 +59,4 @@ class Watchdog:
         if stuck and self._failed_rounds >= MAX_REFUSALS and self._sites - len(stuck) < self._quorum:
             reasons = "; ".join(f"{notice.site}: {notice.message}" for notice in stuck[:MAX_NAMED])
             raise AnabranchError(f"no round can complete, because round.quorum is {self._quorum} and "
-                                 f"{len(stuck)} of {self._sites} sites keep failing. {reasons}")
+                                 f"at least {len(stuck)} of {self._sites} sites keep failing. {reasons}")

@@ -51,7 +51,7 @@ public final class EncodingPresets {
               "dense-f16",
               "every element as float16: 11 significant bits",
               "16",
-              "half the traffic without a thought",
+              "half the traffic; steps below about 1e-5 lose precision",
               "IEEE 754",
               given -> dense(given).with(Quantization.F16)),
           new EncodingPreset(
