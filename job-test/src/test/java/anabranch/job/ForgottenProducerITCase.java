@@ -126,6 +126,12 @@ class ForgottenProducerITCase {
     Plan plan = participants.watch("the first plan", PATIENCE, a -> a.plan() != null).plan();
     // A source that is just finishing declines checkpoints.
     Await.until("the model is read", PATIENCE, () -> boundedSourcesHaveFinished(federation));
+    // The barrier of a declined checkpoint would wait at the gate and use up the next permit.
+    String before = newestCheckpoint(federation);
+    Await.until(
+        "a later checkpoint completes",
+        PATIENCE,
+        () -> !newestCheckpoint(federation).equals(before));
     CheckpointGate.close();
     CheckpointGate.awaitPrepared(federation);
     return plan;
