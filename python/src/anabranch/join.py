@@ -8,10 +8,11 @@ import pathlib
 from typing import Any, Callable, Literal, Sequence
 
 from anabranch.alone import Alone
+from anabranch.batches import reusable
 from anabranch.client import Client
 from anabranch.console import Console
 from anabranch.errors import AnabranchError, Away
-from anabranch.inputs import count_rows, possible_rows, reusable
+from anabranch.inputs import count_rows, possible_rows
 from anabranch.invitation import Invitation, invitation
 from anabranch.model import Array, model_of
 from anabranch.notices import Notice

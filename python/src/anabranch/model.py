@@ -10,10 +10,11 @@ from typing import Any, Callable, Collection, ContextManager, Iterator, Mapping,
 import numpy as np
 import numpy.typing as npt
 
+from anabranch.batches import input_batches
 from anabranch.batchnorm import hold_untrained_norms
 from anabranch.errors import AnabranchError
 from anabranch.forward import Forward, predictions_of
-from anabranch.inputs import input_batches, is_array, to_numpy
+from anabranch.inputs import is_array, to_numpy
 from anabranch.wrappers import OpacusHooks, unwrap, unwrapped_name
 
 Array = npt.NDArray[Any]

@@ -9,8 +9,9 @@ from typing import Any, Callable
 
 import numpy as np
 
+from anabranch.batches import interpretations, labelled_batches
 from anabranch.errors import AnabranchError
-from anabranch.inputs import interpretations, labelled_batches, to_numpy
+from anabranch.inputs import to_numpy
 from anabranch.metrics import CHOICES, IGNORED, MAYBE_UNLABELLED, MEASURES, Measure, choose
 from anabranch.metrics import accuracy as accuracy
 from anabranch.metrics import auc as auc

@@ -13,11 +13,12 @@ import threading
 from typing import Any, Callable, Collection, Iterable, Mapping, Sequence
 
 from anabranch.ask import Ask
+from anabranch.batches import reusable
 from anabranch.cluster import Reader
 from anabranch.console import Console, measured
 from anabranch.errors import AnabranchError
 from anabranch.finite import value_problem
-from anabranch.inputs import count_rows, hold_out, reusable
+from anabranch.inputs import count_rows, hold_out
 from anabranch.invitation import Invitation
 from anabranch.join import Result, join
 from anabranch.jvm import Jvm

@@ -6,9 +6,10 @@ import re
 import sys
 from typing import Any, Collection
 
+from anabranch.batches import example_batch
 from anabranch.errors import AnabranchError, SitOut
 from anabranch.forward import Forward
-from anabranch.inputs import example_batch, rows_of
+from anabranch.inputs import rows_of
 from anabranch.model import Model, TorchModel
 from anabranch.records import Fields
 from anabranch.wrappers import copy_model, unwrap
