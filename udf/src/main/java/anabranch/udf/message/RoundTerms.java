@@ -49,30 +49,6 @@ public record RoundTerms(
         rule, optimizer, reference, transform, unitExponent, downlink, probe, maskBits, null, null);
   }
 
-  /** Terms without the wide buffer encoding. */
-  public RoundTerms(
-      AggregationRule rule,
-      ServerOptimizer optimizer,
-      Reference reference,
-      TransformCode transform,
-      int unitExponent,
-      EncodingSettings downlink,
-      Probe probe,
-      int maskBits,
-      Bands bands) {
-    this(
-        rule,
-        optimizer,
-        reference,
-        transform,
-        unitExponent,
-        downlink,
-        probe,
-        maskBits,
-        bands,
-        null);
-  }
-
   /**
    * That the movement of a segment is measured.
    *

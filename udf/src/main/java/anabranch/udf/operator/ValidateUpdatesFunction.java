@@ -145,7 +145,6 @@ public final class ValidateUpdatesFunction extends ProcessFunction<ConsumedRecor
 
   private RecordHeader.Update check(ConsumedRecord record, ClientUpdate update, Ticket ticket)
       throws MalformedUpdateException {
-
     BitSet seen = new BitSet();
     long payloadBytes = 0;
     long denseBytes = 0;

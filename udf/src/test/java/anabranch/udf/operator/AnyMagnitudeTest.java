@@ -101,7 +101,8 @@ class AnyMagnitudeTest {
                   null,
                   null,
                   0,
-                  new Bands(FixedPointGrid.productBits(8), true))));
+                  new Bands(FixedPointGrid.productBits(8), true),
+                  null)));
     }
 
     private Reference reference() {
