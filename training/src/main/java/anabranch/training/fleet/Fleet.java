@@ -85,6 +85,11 @@ public final class Fleet implements AutoCloseable {
     return members.size();
   }
 
+  /** The members' processes in client order; only for a fleet from {@link #startProcesses}. */
+  List<ProcessHandle> processes() {
+    return members.stream().map(member -> ((ProcessMember) member).handle()).toList();
+  }
+
   /** What has gone over the lines of all members so far. */
   public Traffic traffic() {
     return members.stream().map(FleetMember::traffic).reduce(Traffic.NONE, Traffic::plus);

@@ -42,6 +42,10 @@ final class ProcessMember implements FleetMember {
     ear.setDaemon(true);
   }
 
+  ProcessHandle handle() {
+    return process.toHandle();
+  }
+
   static ProcessMember start(
       MemberCommands orders, int heapMegabytes, ParticipantListener listener) {
     List<String> command = new ArrayList<>();

@@ -18,7 +18,6 @@ import anabranch.training.model.ModelDefinition;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
@@ -76,11 +75,7 @@ class MemoryLimitITCase {
                 Listener::new)) {
       assertThat(fleet.size()).isEqualTo(CLIENTS);
       await(checkedIn);
-      List<ProcessHandle> processes =
-          ProcessHandle.current()
-              .children()
-              .sorted(Comparator.comparing(ProcessHandle::pid))
-              .toList();
+      List<ProcessHandle> processes = fleet.processes();
       // The engine is idle once it has trained something tiny.
       play(federation, 1, MODEL.stages().size(), TINY_BATCH);
       long[] idle = processes.stream().mapToLong(process -> bytes(process, "VmRSS:")).toArray();
