@@ -17,17 +17,17 @@
     <module>udf</module>
     <module>job</module>
     <module>client</module>
-    <module>local</module>
-    <module>training</module>
-    <module>quickstart</module>
-    <module>experiments</module>
-    <module>bench</module>
-    <module>cli</module>
+    <module>tools/local</module>
+    <module>tools/training</module>
+    <module>tools/quickstart</module>
+    <module>dev/experiments</module>
+    <module>dev/bench</module>
+    <module>tools/cli</module>
     <!-- Behind what others wait for. -->
-    <module>job-test</module>
-    <module>fuzz</module>
+    <module>dev/job-test</module>
+    <module>dev/fuzz</module>
     <module>deploy</module>
-    <module>cluster-test</module>
+    <module>dev/cluster-test</module>
   </modules>
 
   <!-- Every version of every dependency and plugin stands here and nowhere else. -->

@@ -7,9 +7,9 @@ WORKDIR /anabranch
 COPY . .
 RUN --mount=type=cache,target=/root/.m2 \
     mvn -q -B -ntp -Dmaven.test.skip=true -Dspotless.check.skip=true -Dcheckstyle.skip=true \
-        -pl cli,deploy -am package \
+        -pl tools/cli,deploy -am package \
     && mkdir lib \
-    && cp $(tr ':' ' ' <cli/target/launcher/classpath) cli/target/cli-*.jar cli/target/launcher/jvm.options lib/
+    && cp $(tr ':' ' ' <tools/cli/target/launcher/classpath) tools/cli/target/cli-*.jar tools/cli/target/launcher/jvm.options lib/
 
 FROM flink:2.2.1-java17 AS flink
 # ND4J for report.similarity: in Flink's lib/, where its native code is loaded once.

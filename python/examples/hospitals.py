@@ -20,7 +20,7 @@ import anabranch
 from anabranch.score import auc
 
 ROOT = pathlib.Path(__file__).parents[2]
-TABLE = ROOT / "training/src/main/resources/anabranch/training/data/hospital/hospital.csv.gz"
+TABLE = ROOT / "tools/training/src/main/resources/anabranch/training/data/hospital/hospital.csv.gz"
 # Each column with the value that becomes 0, and the difference that becomes 1.
 COLUMNS = {
     "coins": (26, 36), "logc": (2.4, 2.0), "idp": (0.26, 0.44), "lpi": (4.7, 2.7), "fmde": (4.0, 3.5),

@@ -14,7 +14,7 @@ import numpy as np
 import anabranch
 
 ROOT = pathlib.Path(__file__).parents[2]
-IMAGES = ROOT / "training/src/main/resources/anabranch/training/data/fashion-mnist"
+IMAGES = ROOT / "tools/training/src/main/resources/anabranch/training/data/fashion-mnist"
 
 
 def idx(name):

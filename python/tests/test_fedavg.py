@@ -16,7 +16,7 @@ except ImportError as missing:
     raise unittest.SkipTest(str(missing)) from None
 
 RAND = (pathlib.Path(__file__).resolve().parents[2]
-        / "training/src/main/resources/anabranch/training/data/hospital/hospital.csv.gz")
+        / "tools/training/src/main/resources/anabranch/training/data/hospital/hospital.csv.gz")
 COLUMNS = ["income", "xage", "female", "educdec", "mdeoff", "pioff", "mhi", "disea", "physlm", "coins",
            "outpdol", "drugdol", "mdvis"]
 DTYPES = torch.float32, torch.float64, torch.bfloat16, torch.float16

@@ -131,10 +131,10 @@ def find_build() -> Build:
 
 def clones(path: pathlib.Path) -> Iterator[pathlib.Path]:
     """Folders around a path that are clones in which Maven has built."""
-    return (each for each in path.parents if (each / "local/target/launcher/classpath").is_file())
+    return (each for each in path.parents if (each / "tools/local/target/launcher/classpath").is_file())
 
 
 def of_clone(folder: pathlib.Path) -> Build:
-    target = folder / "local/target"
+    target = folder / "tools/local/target"
     jars = [*map(str, target.glob("local-*.jar")), (target / "launcher/classpath").read_text().strip()]
     return Build(os.pathsep.join(jars), target / "launcher/jvm.options")
