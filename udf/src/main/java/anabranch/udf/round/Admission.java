@@ -310,7 +310,10 @@ final class Admission {
         round.maxWeight());
     submission.discount(aged.discount(submission.staleness()));
     round.updateCompleted(answered == round);
-    boolean waits = policy.aggregation().selection().isOn() || aged.waitForTheLast();
+    boolean waits =
+        policy.aggregation().selection().isOn()
+            || policy.aggregation().weighting().isOn()
+            || aged.waitForTheLast();
     if (!submission.foldedByPart() && !waits) {
       scale(submission, NormLimits.early(clipping()));
       fold(submission);
@@ -323,6 +326,7 @@ final class Admission {
    */
   private boolean foldsByPart() {
     return !policy.aggregation().selection().isOn()
+        && !policy.aggregation().weighting().isOn()
         && !policy.aggregation().clipping().isFixed()
         && policy.round().trigger().mostStaleness() == 0;
   }

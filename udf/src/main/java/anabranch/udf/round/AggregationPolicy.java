@@ -8,6 +8,7 @@ import anabranch.udf.aggregation.rule.AggregationRule;
 import anabranch.udf.aggregation.rule.Median;
 import anabranch.udf.round.clipping.Clipping;
 import anabranch.udf.round.selection.Selection;
+import anabranch.udf.round.weighting.WeightingPolicy;
 import java.io.Serializable;
 
 /**
@@ -19,6 +20,7 @@ import java.io.Serializable;
  * @param selection which updates count
  * @param damping whether a block moves less where only some have trained it
  * @param grid how finely updates are rounded before they are summed
+ * @param weighting which factor each update gets
  */
 public record AggregationPolicy(
     AggregationRule rule,
@@ -26,8 +28,19 @@ public record AggregationPolicy(
     Clipping clipping,
     Selection selection,
     boolean damping,
-    GridMode grid)
+    GridMode grid,
+    WeightingPolicy weighting)
     implements Serializable {
+
+  public AggregationPolicy(
+      AggregationRule rule,
+      ServerOptimizer optimizer,
+      Clipping clipping,
+      Selection selection,
+      boolean damping,
+      GridMode grid) {
+    this(rule, optimizer, clipping, selection, damping, grid, WeightingPolicy.DEFAULT);
+  }
 
   public AggregationPolicy(
       AggregationRule rule,

@@ -133,6 +133,7 @@ public record FederationPolicy(
             Map.entry(MethodTerms.KEY, !MethodTerms.nameIn(training).isEmpty()),
             Map.entry("aggregation.rule", !(aggregation.rule() instanceof SummingRule)),
             Map.entry("aggregation.selection", aggregation.selection().isOn()),
+            Map.entry("aggregation.weighting", aggregation.weighting().isOn()),
             Map.entry("cohort.sampling", cohort.sampling().firstInnovation() != null),
             Map.entry("round.trigger", round.trigger().mixing() > 0),
             Map.entry("round.staleness.normalized", round.staleness().normalized()),

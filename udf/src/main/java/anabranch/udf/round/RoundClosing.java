@@ -155,10 +155,15 @@ final class RoundClosing {
     state.unmaskingSupport.learnFrom(state.unmasking);
     String unopened = endUnmasking();
     RoundOutcome outcome = unopened.isEmpty() ? outcome(round, completed) : RoundOutcome.NOT_OPENED;
-    String gap = outcome == RoundOutcome.COMPLETED ? state.epoch.close(round) : "";
+    Weighting weighting = new Weighting(policy.aggregation().weighting(), state.notices);
+    String gap = outcome == RoundOutcome.COMPLETED ? weighting.compute(round) : "";
+    gap = outcome == RoundOutcome.COMPLETED && gap.isEmpty() ? state.epoch.close(round) : gap;
     outcome = gap.isEmpty() ? outcome : RoundOutcome.ABANDONED;
     boolean success = outcome == RoundOutcome.COMPLETED;
-    Mixing mixing = success ? mix(round).withDamping(policy.aggregation().damping()) : null;
+    Mixing mixing =
+        success
+            ? weighting.apply(round, mix(round)).withDamping(policy.aggregation().damping())
+            : null;
     String shortStep = success ? ProtectedRanges.shortStep(plan, round.complete()) : "";
     int tooLarge = success ? settle(round) : 0;
     state.admitted = new TreeMap<>();

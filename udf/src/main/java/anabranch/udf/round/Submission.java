@@ -172,6 +172,11 @@ final class Submission {
     return Math.sqrt(squares);
   }
 
+  /** The sample count that the update claims. */
+  long samples() {
+    return samples;
+  }
+
   int records() {
     return received.size();
   }

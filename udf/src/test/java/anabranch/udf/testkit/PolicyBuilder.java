@@ -3,6 +3,7 @@ package anabranch.udf.testkit;
 
 import anabranch.protocol.codec.EncodingSettings;
 import anabranch.protocol.message.TrainingSettings;
+import anabranch.udf.aggregation.GridMode;
 import anabranch.udf.aggregation.MagnitudeBounds;
 import anabranch.udf.aggregation.optimizer.ServerOptimizer;
 import anabranch.udf.aggregation.optimizer.Sgd;
@@ -28,6 +29,8 @@ import anabranch.udf.round.staleness.Polynomial;
 import anabranch.udf.round.staleness.StalenessDiscount;
 import anabranch.udf.round.trigger.RoundTrigger;
 import anabranch.udf.round.trigger.Synchronous;
+import anabranch.udf.round.weighting.UpdateWeighting;
+import anabranch.udf.round.weighting.WeightingPolicy;
 import anabranch.udf.round.work.Fixed;
 import anabranch.udf.round.work.LocalWork;
 import anabranch.udf.stage.MemoryUse;
@@ -53,6 +56,7 @@ public final class PolicyBuilder {
   private StopPolicy stop = StopPolicy.NONE;
   private EvaluationPolicy evaluation = new EvaluationPolicy(0, 100, DEADLINE);
   private boolean damping;
+  private WeightingPolicy weighting = WeightingPolicy.DEFAULT;
   private long seed = 1;
   private RoundTrigger trigger = new Synchronous();
   private ClientSampling sampling = new Uniform();
@@ -261,6 +265,11 @@ public final class PolicyBuilder {
   }
 
   /** Clients have to sign. */
+  public PolicyBuilder weighting(UpdateWeighting method, long maxSteps) {
+    weighting = new WeightingPolicy(method, maxSteps);
+    return this;
+  }
+
   public PolicyBuilder damping() {
     damping = true;
     return this;
@@ -316,7 +325,8 @@ public final class PolicyBuilder {
             evaluation),
         schedule,
         curriculum,
-        new AggregationPolicy(rule, optimizer, clipping, selection, damping),
+        new AggregationPolicy(
+            rule, optimizer, clipping, selection, damping, GridMode.AUTO, weighting),
         new TrainingSettings(epochs, 8, 0.1, 0, 0, extra),
         encoding,
         new MagnitudeBounds(16, 16),

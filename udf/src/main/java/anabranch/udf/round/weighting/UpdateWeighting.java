@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.udf.round.weighting;
+
+import java.io.Serializable;
+import java.util.List;
+import java.util.Map;
+
+/**
+ * Gives each update of a round a factor, once all of them have arrived. With the default rule the
+ * model then moves by Σ wᵢ·fᵢ·Δᵢ / Σ wᵢ, where w is the weight, f the factor and Δ the delta.
+ *
+ * <p>Clipping and the staleness discount apply as well. Buffers, such as batch normalization
+ * statistics, are averaged without the factors. An implementation must be deterministic.
+ */
+public interface UpdateWeighting extends Serializable {
+
+  /** The metric in which clients report their optimizer steps. */
+  String STEPS = "steps";
+
+  /** What the job knows about one update. */
+  interface Update {
+    /** The weight in the mean, at least 1: normally the client's sample count. */
+    long weight();
+
+    /** The age of the model that the client started from; 0 in synchronous rounds. */
+    long staleness();
+
+    /**
+     * The client's optimizer steps, from 1 to {@code aggregation.max-steps}. If the client reported
+     * none, this is the number that the plan asked for, and the round report says so.
+     */
+    double steps();
+
+    /**
+     * The metrics as the client sent them. They are not verified, and any of them may be absent.
+     */
+    Map<String, Double> metrics();
+  }
+
+  /** Whether {@link #factors} is called. If so, aggregation starts only when the round closes. */
+  default boolean isOn() {
+    return true;
+  }
+
+  /**
+   * Computes the factors of a round.
+   *
+   * @param updates at least one, in the order of client ids
+   * @return one finite, non-negative factor for each update, not all of them 0. Any other result
+   *     abandons the round and leaves the model unchanged
+   */
+  double[] factors(List<Update> updates);
+}
