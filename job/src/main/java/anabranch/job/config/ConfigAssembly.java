@@ -12,6 +12,7 @@ import anabranch.udf.round.RoundPolicy;
 import anabranch.udf.round.StalenessPolicy;
 import anabranch.udf.round.StopPolicy;
 import anabranch.udf.round.method.TrainingMethods;
+import anabranch.udf.round.weighting.WeightingPolicy;
 import anabranch.udf.stage.StageSchedule;
 import anabranch.udf.stage.curriculum.AdaptiveCurriculum;
 import anabranch.udf.stage.curriculum.Curriculum;
@@ -61,7 +62,10 @@ final class ConfigAssembly {
             values.get(RoundKeys.AGGREGATION_CLIPPING),
             values.get(RoundKeys.AGGREGATION_SELECTION),
             values.get(RoundKeys.AGGREGATION_DAMPING),
-            values.get(RoundKeys.AGGREGATION_GRID)),
+            values.get(RoundKeys.AGGREGATION_GRID),
+            new WeightingPolicy(
+                values.get(RoundKeys.AGGREGATION_WEIGHTING),
+                values.get(RoundKeys.AGGREGATION_MAX_STEPS))),
         training(),
         EncodingChoice.of(values),
         new DownlinkConfig(

@@ -27,6 +27,9 @@ import anabranch.udf.round.staleness.StalenessDiscount;
 import anabranch.udf.round.staleness.StalenessDiscounts;
 import anabranch.udf.round.trigger.RoundTrigger;
 import anabranch.udf.round.trigger.RoundTriggers;
+import anabranch.udf.round.weighting.UpdateWeighting;
+import anabranch.udf.round.weighting.UpdateWeightings;
+import anabranch.udf.round.weighting.WeightingPolicy;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -261,6 +264,21 @@ final class RoundKeys {
           "all",
           "Which updates of a round count; see [aggregation.md](aggregation.md). Any but `all` needs"
               + " ND4J in the cluster's `lib/`.");
+
+  static final ConfigKey<UpdateWeighting> AGGREGATION_WEIGHTING =
+      TABLE.key(
+          "aggregation.weighting",
+          new Method<>(UpdateWeightings.ALL),
+          "samples",
+          "Multiplies each update by a factor that a [plug-in](extending.md) computes, as in FedNova.");
+
+  static final ConfigKey<Long> AGGREGATION_MAX_STEPS =
+      TABLE.key(
+          "aggregation.max-steps",
+          new WholeNumber(1, BILLION),
+          Long.toString(WeightingPolicy.DEFAULT.maxSteps()),
+          "steps",
+          "Caps the optimizer steps that a client can report to `aggregation.weighting`. Lower it if clients are not trusted.");
 
   static final ConfigKey<Boolean> AGGREGATION_DAMPING =
       TABLE.key(
