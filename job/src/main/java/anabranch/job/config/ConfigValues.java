@@ -115,12 +115,14 @@ final class ConfigValues {
   }
 
   private Object parse(ConfigKey<?> key, ConfigEntry entry, boolean report) {
+    Optional<String> reason = Optional.empty();
     try {
       if (entry.text() != null) {
         return key.type().parse(entry.text());
       }
     } catch (IllegalArgumentException e) {
       // Every value that is not allowed is reported below in the same words.
+      reason = key.type().explain(entry.text(), e);
     }
     if (report) {
       String found = entry.text() == null ? "nothing" : "'%s'".formatted(entry.text());
@@ -128,7 +130,7 @@ final class ConfigValues {
           Optional.ofNullable(entry.text())
               .flatMap(key.type()::nearest)
               .map("; the nearest is %s"::formatted)
-              .orElse("");
+              .orElse(reason.map("; %s"::formatted).orElse(""));
       errors.add(entry, "found %s, allowed is %s%s".formatted(found, key.type().allowed(), hint));
     }
     return null;

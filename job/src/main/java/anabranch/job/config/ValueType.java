@@ -5,6 +5,7 @@ import anabranch.job.encoding.EncodingPreset;
 import anabranch.job.encoding.EncodingPresets;
 import anabranch.protocol.codec.EncodingSettings;
 import anabranch.udf.choice.Choices;
+import anabranch.udf.choice.UnknownChoiceException;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.Comparator;
@@ -27,7 +28,8 @@ sealed interface ValueType<T> {
 
   /**
    * @param text a scalar as written, never null
-   * @throws IllegalArgumentException if it is not allowed; its message is not shown to anybody
+   * @throws IllegalArgumentException if it is not allowed; its message is shown only by {@link
+   *     #explain}
    */
   T parse(String text);
 
@@ -36,6 +38,11 @@ sealed interface ValueType<T> {
 
   /** What a text that is not allowed may have meant, where names are many. */
   default Optional<String> nearest(String text) {
+    return Optional.empty();
+  }
+
+  /** What to add to the report of a rejected text, if {@link #allowed} does not explain it. */
+  default Optional<String> explain(String text, IllegalArgumentException rejection) {
     return Optional.empty();
   }
 
@@ -245,6 +252,19 @@ sealed interface ValueType<T> {
     @Override
     public String allowed() {
       return choices.signatures();
+    }
+
+    @Override
+    public Optional<String> explain(String text, IllegalArgumentException rejection) {
+      if (rejection instanceof UnknownChoiceException) {
+        return Optional.of("for a method of a plug-in, pass its jar with --plugin");
+      }
+      String name = text.replaceFirst("\\(.*", "").strip();
+      boolean listed = choices.all().stream().anyMatch(method -> method.name().equals(name));
+      // A cause is an objection of the record's own constructor.
+      return listed && rejection.getCause() == null
+          ? Optional.empty()
+          : Optional.of(rejection.getMessage());
     }
   }
 

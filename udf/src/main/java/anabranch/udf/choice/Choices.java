@@ -19,34 +19,65 @@ import java.util.stream.Stream;
  * not the defaults: {@code adam}, {@code adam(0.01)} or {@code adam(learning-rate=0.01, tau=1e-3)}.
  * That text is also how it travels between operators and lies in state.
  *
+ * <p>A {@linkplain #registered registry} also accepts the class name of a {@link Choice} record,
+ * and the name of an unregistered record whose class is named after it.
+ *
  * @param <T> the kind
  */
 public final class Choices<T> {
 
-  private final Map<String, Class<? extends Record>> types = new LinkedHashMap<>();
+  /** Null for a registry, whose content depends on the context class loader. */
+  private final Map<String, Class<? extends Record>> fixed;
+
   private final Class<T> kind;
 
   /**
+   * A fixed list that plug-ins do not extend.
+   *
    * @param kind interface that all of them have
    * @param methods records with {@link Choice} on them
    */
   @SafeVarargs
   public Choices(Class<T> kind, Class<? extends Record>... methods) {
     this.kind = kind;
+    this.fixed = new LinkedHashMap<>();
     for (Class<? extends Record> method : methods) {
-      types.put(method.getAnnotation(Choice.class).name(), method);
+      fixed.put(method.getAnnotation(Choice.class).name(), method);
     }
+  }
+
+  private Choices(Class<T> kind, Map<String, Class<? extends Record>> fixed) {
+    this.kind = kind;
+    this.fixed = fixed;
+  }
+
+  /**
+   * The methods of a kind that the {@link ChoiceProvider}s of the calling thread's context class
+   * loader register. Its methods throw {@link PluginException} if one of those is invalid.
+   */
+  public static <T> Choices<T> registered(Class<T> kind) {
+    return new Choices<>(kind, (Map<String, Class<? extends Record>>) null);
+  }
+
+  private Map<String, Class<? extends Record>> types() {
+    return fixed == null ? Catalog.of(Catalog.contextLoader()).registered(kind) : fixed;
   }
 
   /** What each is called and does, in the order of registration. */
   public List<Choice> all() {
-    return types.values().stream().map(type -> type.getAnnotation(Choice.class)).toList();
+    return types().values().stream().map(type -> type.getAnnotation(Choice.class)).toList();
   }
 
   /** How a method is written: {@code trimmed-mean(share from 0 to below 0.5)}. */
   public String signature(Choice method) {
+    return signature(types().get(method.name()));
+  }
+
+  private static String signature(Class<?> type) {
     return written(
-        method.name(), components(method).map(each -> name(each) + " " + allowed(parameter(each))));
+        ChoiceRecords.name(type),
+        Stream.of(type.getRecordComponents())
+            .map(each -> name(each) + " " + allowed(parameter(each))));
   }
 
   /** The method with its parameters' defaults: {@code trimmed-mean(share=0.2)}. */
@@ -57,7 +88,7 @@ public final class Choices<T> {
   }
 
   private Stream<RecordComponent> components(Choice method) {
-    return Arrays.stream(types.get(method.name()).getRecordComponents());
+    return Arrays.stream(types().get(method.name()).getRecordComponents());
   }
 
   /** The signatures of all, as "one of" reads. */
@@ -70,15 +101,22 @@ public final class Choices<T> {
   }
 
   /**
-   * @throws IllegalArgumentException if there is no such method or a parameter is not allowed
+   * @throws UnknownChoiceException if there is no such method
+   * @throws IllegalArgumentException if a parameter is not allowed
    */
   public T parse(String text) {
     int open = text.indexOf('(');
     boolean bare = open < 0;
     String name = (bare ? text : text.substring(0, open)).strip();
-    Class<? extends Record> type = types.get(name);
+    Class<? extends Record> type =
+        fixed == null
+            ? Catalog.find(Catalog.contextLoader(), kind, name).orElse(null)
+            : fixed.get(name);
     if (type == null || !bare && !text.endsWith(")")) {
-      throw new IllegalArgumentException("'%s' is none of %s".formatted(text, signatures()));
+      String message = "'%s' is none of %s".formatted(text, signatures());
+      throw type == null
+          ? new UnknownChoiceException(kind, name, message)
+          : new IllegalArgumentException(message);
     }
     String inside = bare ? "" : text.substring(open + 1, text.length() - 1).strip();
     RecordComponent[] components = type.getRecordComponents();
@@ -94,7 +132,7 @@ public final class Choices<T> {
       if (index < 0 || index >= components.length) {
         throw new IllegalArgumentException(
             "%s has no parameter '%s': it is written %s"
-                .formatted(name, given[i].strip(), signature(type.getAnnotation(Choice.class))));
+                .formatted(name, given[i].strip(), signature(type)));
       }
       if (seen.get(index)) {
         throw new IllegalArgumentException(
@@ -110,9 +148,14 @@ public final class Choices<T> {
   public String format(T method) {
     Class<?> type = method.getClass();
     return written(
-        type.getAnnotation(Choice.class).name(),
+        fixed != null || isFoundByName(type) ? ChoiceRecords.name(type) : type.getName(),
         Stream.of(type.getRecordComponents())
             .map(component -> name(component) + "=" + number(valueOf(method, component))));
+  }
+
+  /** Asks the record's own loader, so that every thread writes the same text. */
+  private boolean isFoundByName(Class<?> type) {
+    return Catalog.find(type.getClassLoader(), kind, ChoiceRecords.name(type)).orElse(null) == type;
   }
 
   private static String written(String name, Stream<String> parameters) {
@@ -145,11 +188,7 @@ public final class Choices<T> {
     } catch (NumberFormatException e) {
       value = Double.NaN;
     }
-    boolean inside =
-        (range.above() ? value > range.from() : value >= range.from())
-            && (range.below() ? value < range.to() : value <= range.to())
-            && (component.getType() != int.class || value == Math.rint(value));
-    if (!inside) {
+    if (!ChoiceRecords.allows(component, value)) {
       throw new IllegalArgumentException(
           "%s: %s is '%s', allowed is a %snumber %s"
               .formatted(
@@ -197,6 +236,19 @@ public final class Choices<T> {
       Class<?>[] types =
           Arrays.stream(components).map(RecordComponent::getType).toArray(Class<?>[]::new);
       return type.getDeclaredConstructor(types).newInstance(values);
+    } catch (InvocationTargetException e) {
+      if (e.getCause() instanceof IllegalArgumentException refusal) {
+        throw new IllegalArgumentException(
+            "%s: %s".formatted(ChoiceRecords.name(type), refusal.getMessage()), refusal);
+      }
+      throw new PluginException(
+          "the constructor of %s failed: %s".formatted(ChoiceRecords.describe(type), e.getCause()),
+          e.getCause());
+    } catch (LinkageError e) {
+      throw new PluginException(
+          "%s cannot be initialized: %s"
+              .formatted(ChoiceRecords.describe(type), e.getCause() == null ? e : e.getCause()),
+          e);
     } catch (ReflectiveOperationException e) {
       throw new IllegalStateException("%s is no public record".formatted(type), e);
     }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /**
- * How a method gets a name in {@code federation.yaml}: a record whose components are its
- * parameters, and one line in the {@link anabranch.udf.choice.Choices} of its kind.
+ * Named, configurable methods and the loading of plug-ins. A method is a record whose components
+ * are its parameters; a {@link anabranch.udf.choice.ChoiceProvider} registers it.
  */
 package anabranch.udf.choice;

@@ -6,14 +6,7 @@ import anabranch.udf.choice.Choices;
 /** The rules that a configuration can name. */
 public final class AggregationRules {
 
-  public static final Choices<AggregationRule> ALL =
-      new Choices<>(
-          AggregationRule.class, // a line each, in the order of the page
-          WeightedMean.class,
-          CoordinateCountMean.class,
-          MajorityVote.class,
-          Median.class,
-          TrimmedMean.class);
+  public static final Choices<AggregationRule> ALL = Choices.registered(AggregationRule.class);
 
   private AggregationRules() {}
 }

@@ -8,22 +8,7 @@ import anabranch.udf.choice.Choices;
 /** The methods that a configuration can name. */
 public final class TrainingMethods {
 
-  public static final Choices<TrainingMethod> ALL =
-      new Choices<>(
-          TrainingMethod.class, // a line each, in the order of the page
-          FedAvg.class,
-          Lag.class,
-          Laq.class,
-          Magnusson.class,
-          FedCom.class,
-          FedComGate.class,
-          Scaffold.class,
-          SignSgd.class,
-          LotteryFl.class,
-          Admm.class,
-          PersonalTopK.class,
-          Ditto.class,
-          LocalHead.class);
+  public static final Choices<TrainingMethod> ALL = Choices.registered(TrainingMethod.class);
 
   private TrainingMethods() {}
 

@@ -6,12 +6,7 @@ import anabranch.udf.choice.Choices;
 /** The ways of sampling that a configuration can name. */
 public final class ClientSamplings {
 
-  public static final Choices<ClientSampling> ALL =
-      new Choices<>(
-          ClientSampling.class, // a line each, in the order of the page
-          Uniform.class,
-          BySamples.class,
-          OrnsteinUhlenbeck.class);
+  public static final Choices<ClientSampling> ALL = Choices.registered(ClientSampling.class);
 
   private ClientSamplings() {}
 }

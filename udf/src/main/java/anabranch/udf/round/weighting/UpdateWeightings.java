@@ -6,8 +6,7 @@ import anabranch.udf.choice.Choices;
 /** The update weightings that a configuration can name. */
 public final class UpdateWeightings {
 
-  public static final Choices<UpdateWeighting> ALL =
-      new Choices<>(UpdateWeighting.class, SampleWeighting.class);
+  public static final Choices<UpdateWeighting> ALL = Choices.registered(UpdateWeighting.class);
 
   private UpdateWeightings() {}
 }

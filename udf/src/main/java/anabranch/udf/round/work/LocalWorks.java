@@ -6,11 +6,7 @@ import anabranch.udf.choice.Choices;
 /** The ways that a configuration can name. */
 public final class LocalWorks {
 
-  public static final Choices<LocalWork> ALL =
-      new Choices<>(
-          LocalWork.class, // a line each, in the order of the page
-          Fixed.class,
-          ByDrift.class);
+  public static final Choices<LocalWork> ALL = Choices.registered(LocalWork.class);
 
   private LocalWorks() {}
 }
