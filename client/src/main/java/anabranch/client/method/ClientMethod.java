@@ -18,7 +18,8 @@ import java.util.Set;
  * KeptVector}s of each block. It reads and writes them through a {@link MethodState}; what it has
  * written holds once the receipt says that the update was folded, through any crash.
  *
- * <p>A new method is a file with this interface and a line in {@link ClientMethods}.
+ * <p>A {@link ClientMethodProvider} or {@code ParticipantSettings.withMethods} registers a method.
+ * If it throws, the client skips the round and the stored vectors keep their previous values.
  *
  * <p>It has no fields that change: one instance serves all clients of a process.
  */

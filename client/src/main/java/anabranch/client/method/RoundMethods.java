@@ -33,7 +33,8 @@ public record RoundMethods(List<ClientMethod> methods, MethodState state) {
     String name = MethodTerms.nameIn(task.settings());
     if (!name.isEmpty() && methods.stream().noneMatch(method -> method.names().contains(name))) {
       throw new IllegalArgumentException(
-          "this client does not know training.method %s: install a newer one".formatted(name));
+          "this client does not know training.method %s: upgrade it, or pass the method's jar with --plugin"
+              .formatted(name));
     }
     LocalTrainer through = trainer;
     for (ClientMethod method : methods) {

@@ -2,6 +2,7 @@
 package anabranch.client.round;
 
 import anabranch.client.method.ClientMethod;
+import anabranch.client.method.ClientMethodException;
 import anabranch.client.method.RoundMethods;
 import anabranch.client.protection.ProtectedUpdate;
 import anabranch.client.protection.Protector;
@@ -307,8 +308,10 @@ public final class ClientRound {
             plan.planId(),
             shareable
                 ? cause.getMessage()
-                : "training failed with %s, see the site's log"
-                    .formatted(cause.getClass().getSimpleName()));
+                : cause instanceof ClientMethodException failure
+                    ? failure.summary() + ", see the site's log"
+                    : "training failed with %s, see the site's log"
+                        .formatted(cause.getClass().getSimpleName()));
   }
 
   private void answerOpenPlan() throws InterruptedException {

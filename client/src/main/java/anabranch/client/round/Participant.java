@@ -3,6 +3,7 @@ package anabranch.client.round;
 
 import anabranch.client.link.BandwidthLimiter;
 import anabranch.client.link.Traffic;
+import anabranch.client.method.ClientMethod;
 import anabranch.client.method.ClientMethods;
 import anabranch.client.protection.Protector;
 import anabranch.client.state.ClientState;
@@ -12,7 +13,6 @@ import anabranch.client.topic.ModelCache;
 import anabranch.client.topic.ModelIncompleteException;
 import anabranch.client.topic.ReceiptReader;
 import anabranch.client.train.LocalTrainer;
-import anabranch.protocol.avro.UnreadableRecordException;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.ClientFeature;
@@ -54,6 +54,7 @@ public final class Participant implements AutoCloseable {
 
   private final ParticipantSettings settings;
   private final LocalTrainer trainer;
+  private final List<ClientMethod> methods;
   private final ParticipantListener listener;
   private final ClientState state;
   private final Protector protector;
@@ -72,11 +73,13 @@ public final class Participant implements AutoCloseable {
    * @param trainer with the client's own samples
    * @throws StateException if the state directory cannot be used: it belongs to another client, to
    *     one that runs, or is damaged
+   * @throws IllegalArgumentException if a client method cannot be loaded or its name is taken
    */
   public Participant(
       ParticipantSettings settings, LocalTrainer trainer, ParticipantListener listener) {
     this.settings = settings;
     this.trainer = trainer;
+    this.methods = ClientMethods.available(settings.methods());
     this.listener = listener;
     String federation = settings.topics().federation();
     this.state =
@@ -168,7 +171,7 @@ public final class Participant implements AutoCloseable {
               state,
               cache,
               trainer,
-              ClientMethods.ALL,
+              methods,
               settings.memoryBytes(),
               protector,
               uplink,
@@ -243,7 +246,7 @@ public final class Participant implements AutoCloseable {
         Thread.interrupted();
       } catch (Uplink.NoAnswerException e) {
         backoff.stalled(e);
-      } catch (KafkaException | ModelIncompleteException | UnreadableRecordException e) {
+      } catch (KafkaException | ModelIncompleteException e) {
         try {
           backoff.failed(e);
         } catch (InterruptedException interrupted) {

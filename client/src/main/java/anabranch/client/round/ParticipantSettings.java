@@ -2,12 +2,15 @@
 package anabranch.client.round;
 
 import anabranch.client.link.Bandwidth;
+import anabranch.client.method.ClientMethod;
 import anabranch.client.protection.PrivacyFloor;
 import anabranch.client.topic.KafkaConnection;
 import anabranch.protocol.Topics;
 import anabranch.protocol.signature.ClientKey;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 
 /**
  * Who a participant is and where its federation lies.
@@ -26,6 +29,7 @@ import java.util.regex.Pattern;
  * @param key with which it signs all that it writes; null when it does not
  * @param rests whether it leaves for a while when a plan lets it, and comes back by itself
  * @param floor the least protection that it accepts
+ * @param methods client methods in addition to the built-in ones and those of plug-ins
  */
 public record ParticipantSettings(
     Topics topics,
@@ -38,11 +42,41 @@ public record ParticipantSettings(
     Path state,
     ClientKey key,
     boolean rests,
-    PrivacyFloor floor) {
+    PrivacyFloor floor,
+    List<ClientMethod> methods) {
 
   private static final Pattern CLIENT_ID = Pattern.compile("[A-Za-z0-9._-]{1,128}");
 
+  /** Settings without additional client methods. */
+  public ParticipantSettings(
+      Topics topics,
+      KafkaConnection connection,
+      String clientId,
+      long memoryBytes,
+      String agent,
+      Bandwidth uplink,
+      Bandwidth downlink,
+      Path state,
+      ClientKey key,
+      boolean rests,
+      PrivacyFloor floor) {
+    this(
+        topics,
+        connection,
+        clientId,
+        memoryBytes,
+        agent,
+        uplink,
+        downlink,
+        state,
+        key,
+        rests,
+        floor,
+        List.of());
+  }
+
   public ParticipantSettings {
+    methods = List.copyOf(methods);
     requireId(clientId);
     if (memoryBytes < 0) {
       throw new IllegalArgumentException(
@@ -78,7 +112,18 @@ public record ParticipantSettings(
 
   public ParticipantSettings withMemory(long bytes) {
     return new ParticipantSettings(
-        topics, connection, clientId, bytes, agent, uplink, downlink, state, key, rests, floor);
+        topics,
+        connection,
+        clientId,
+        bytes,
+        agent,
+        uplink,
+        downlink,
+        state,
+        key,
+        rests,
+        floor,
+        methods);
   }
 
   public ParticipantSettings withAgent(String name) {
@@ -93,12 +138,24 @@ public record ParticipantSettings(
         state,
         key,
         rests,
-        floor);
+        floor,
+        methods);
   }
 
   public ParticipantSettings withLine(Bandwidth up, Bandwidth down) {
     return new ParticipantSettings(
-        topics, connection, clientId, memoryBytes, agent, up, down, state, key, rests, floor);
+        topics,
+        connection,
+        clientId,
+        memoryBytes,
+        agent,
+        up,
+        down,
+        state,
+        key,
+        rests,
+        floor,
+        methods);
   }
 
   /** The same participant, remembering what it must in a directory. */
@@ -114,7 +171,8 @@ public record ParticipantSettings(
         directory,
         key,
         rests,
-        floor);
+        floor,
+        methods);
   }
 
   /** The same participant, signing all that it writes. */
@@ -130,7 +188,8 @@ public record ParticipantSettings(
         state,
         own,
         rests,
-        floor);
+        floor,
+        methods);
   }
 
   /** The same participant, there only while it may be needed. */
@@ -146,7 +205,26 @@ public record ParticipantSettings(
         state,
         key,
         wanted,
-        floor);
+        floor,
+        methods);
+  }
+
+  /** Adds client methods that {@code training.method} can select, without a plug-in jar. */
+  public ParticipantSettings withMethods(ClientMethod... more) {
+    List<ClientMethod> all = Stream.concat(methods.stream(), Stream.of(more)).toList();
+    return new ParticipantSettings(
+        topics,
+        connection,
+        clientId,
+        memoryBytes,
+        agent,
+        uplink,
+        downlink,
+        state,
+        key,
+        rests,
+        floor,
+        all);
   }
 
   /** The same with a floor of its own. */
@@ -162,6 +240,7 @@ public record ParticipantSettings(
         state,
         key,
         rests,
-        least);
+        least,
+        methods);
   }
 }

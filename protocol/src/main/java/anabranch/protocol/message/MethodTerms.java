@@ -26,7 +26,7 @@ public record MethodTerms(String name, Map<String, Double> parameters, long step
   /** Metrics with this beginning are told in the round's note where they are above 0. */
   public static final String ALARM = "alarm.";
 
-  private static final Pattern PARAMETER = Pattern.compile("([a-z-]+)=([^,)]+)");
+  private static final Pattern PARAMETER = Pattern.compile("([a-z][a-z0-9-]*)=([^,)]+)");
 
   /**
    * @throws NumberFormatException if the extras are not sound
