@@ -8,6 +8,8 @@ import anabranch.job.kafka.GroupLease;
 import anabranch.job.kafka.RoomForRound;
 import anabranch.job.kafka.TopicSnapshot;
 import anabranch.protocol.model.ModelManifest;
+import anabranch.udf.choice.PluginException;
+import anabranch.udf.choice.Plugins;
 import anabranch.udf.operator.FederationTakenException;
 import anabranch.udf.round.FederationPolicy;
 import anabranch.udf.round.UpdateSize;
@@ -54,6 +56,12 @@ public final class Main {
   private List<String> settings = List.of();
 
   @Option(
+      names = "--plugin",
+      paramLabel = "JAR",
+      description = "Load the methods in this jar and send it to the cluster. Repeatable.")
+  private List<Path> plugins = List.of();
+
+  @Option(
       names = "--rewind",
       description =
           "goes on from a state that is older than the topics, under a new incarnation; from one that is"
@@ -89,7 +97,16 @@ public final class Main {
     } catch (ParameterException e) {
       throw new SubmissionException(e.getMessage() + ". Try --help");
     }
-    main.run();
+    try {
+      Plugins.callWith(
+          main.plugins,
+          () -> {
+            main.run();
+            return null;
+          });
+    } catch (PluginException e) {
+      throw new SubmissionException(e.getMessage(), e);
+    }
   }
 
   private void run() throws Exception {
@@ -159,6 +176,7 @@ public final class Main {
     } catch (IllegalArgumentException | IllegalStateException | FederationTakenException e) {
       throw new SubmissionException(e.getMessage(), e);
     }
+    PluginUpload.addTo(env);
     new FederatedLearningJob(config, head, rewind, allowLostRounds).define(env);
   }
 

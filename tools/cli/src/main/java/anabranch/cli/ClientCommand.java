@@ -146,6 +146,7 @@ final class ClientCommand implements Callable<Integer> {
   @Override
   public Integer call() throws Exception {
     requireWho();
+    options.loadPlugins();
     FederationConfig config = invitation == null ? options.load() : FederationOptions.defaults();
     ParticipantSettings settings =
         settings(invitation == null ? configured(config) : invited()).withFloor(floor(config));

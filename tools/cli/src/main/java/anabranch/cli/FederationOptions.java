@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cli;
 
+import anabranch.client.method.ClientMethods;
 import anabranch.client.topic.KafkaConnection;
 import anabranch.job.config.ConfigException;
 import anabranch.job.config.EffectiveValue;
 import anabranch.job.config.FederationConfig;
 import anabranch.job.config.FederationConfigLoader;
 import anabranch.job.doctor.BrokerContact;
+import anabranch.udf.choice.Plugins;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -35,6 +37,21 @@ final class FederationOptions {
       description = "Override a configuration key. Repeatable.")
   private List<String> settings = List.of();
 
+  @Option(
+      names = "--plugin",
+      paramLabel = "JAR",
+      description = "Load the methods in this jar. Repeatable.")
+  private List<Path> plugins = List.of();
+
+  /** Makes the methods of {@code --plugin} available to this thread and those that it starts. */
+  public void loadPlugins() {
+    if (!plugins.isEmpty()) {
+      Plugins.install(plugins);
+      // Reports a faulty client method to the operator before any site runs it.
+      ClientMethods.available(List.of());
+    }
+  }
+
   /** Takes a file that was named without the option; null changes nothing. */
   FederationOptions at(Path named) {
     file = named == null ? file : named;
@@ -45,6 +62,7 @@ final class FederationOptions {
    * @throws ConfigException if the configuration is not sound; its message lists every error
    */
   FederationConfig load() throws ConfigException {
+    loadPlugins();
     return FederationConfigLoader.load(file(), settings);
   }
 
@@ -56,6 +74,7 @@ final class FederationOptions {
    * @throws ConfigException if the configuration is not sound; its message lists every error
    */
   FederationConfig loadOrDefaults(List<String> more) throws ConfigException {
+    loadPlugins();
     boolean isFile = file != null || Files.exists(DEFAULT_FILE);
     List<String> all = new ArrayList<>(isFile ? List.of() : MADE_UP);
     all.addAll(settings);
@@ -75,6 +94,7 @@ final class FederationOptions {
 
   /** Every key with its value. */
   List<EffectiveValue> effective() throws ConfigException {
+    loadPlugins();
     return FederationConfigLoader.effective(file(), settings);
   }
 
