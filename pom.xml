@@ -18,6 +18,7 @@
     <module>job</module>
     <module>client</module>
     <module>tools/local</module>
+    <module>tools/dashboard</module>
     <module>tools/training</module>
     <module>tools/quickstart</module>
     <module>dev/experiments</module>
@@ -141,6 +142,11 @@
       <dependency>
         <groupId>anabranch</groupId>
         <artifactId>local</artifactId>
+        <version>${project.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>anabranch</groupId>
+        <artifactId>dashboard</artifactId>
         <version>${project.version}</version>
       </dependency>
       <dependency>

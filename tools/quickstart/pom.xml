@@ -19,6 +19,10 @@
     </dependency>
     <dependency>
       <groupId>anabranch</groupId>
+      <artifactId>dashboard</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>anabranch</groupId>
       <artifactId>job</artifactId>
     </dependency>
     <dependency>
@@ -44,10 +48,6 @@
     <dependency>
       <groupId>org.jline</groupId>
       <artifactId>jline-terminal</artifactId>
-    </dependency>
-    <dependency>
-      <groupId>org.webjars.npm</groupId>
-      <artifactId>d3</artifactId>
     </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>
