@@ -6,7 +6,7 @@ import picocli.CommandLine.ITypeConverter;
 import picocli.CommandLine.TypeConversionException;
 
 /** Reads {@code 1mbit}. */
-final class BandwidthConverter implements ITypeConverter<Bandwidth> {
+public final class BandwidthConverter implements ITypeConverter<Bandwidth> {
 
   @Override
   public Bandwidth convert(String text) {

@@ -17,7 +17,7 @@ import java.util.List;
 import picocli.CommandLine.Option;
 
 /** Which federation a command is about. */
-final class FederationOptions {
+public final class FederationOptions {
 
   private static final Path DEFAULT_FILE = Path.of("federation.yaml");
   private static final List<String> MADE_UP =
@@ -61,7 +61,7 @@ final class FederationOptions {
   /**
    * @throws ConfigException if the configuration is not sound; its message lists every error
    */
-  FederationConfig load() throws ConfigException {
+  public FederationConfig load() throws ConfigException {
     loadPlugins();
     return FederationConfigLoader.load(file(), settings);
   }
@@ -83,12 +83,12 @@ final class FederationOptions {
   }
 
   /** Whether anything was said of a federation. */
-  boolean isChosen() {
+  public boolean isChosen() {
     return file != null || !settings.isEmpty();
   }
 
   /** A configuration of which nobody has said anything. */
-  static FederationConfig defaults() throws ConfigException {
+  public static FederationConfig defaults() throws ConfigException {
     return FederationConfigLoader.load(null, MADE_UP);
   }
 
@@ -99,7 +99,7 @@ final class FederationOptions {
   }
 
   /** How clients and tools reach the configuration's cluster. */
-  static KafkaConnection connection(FederationConfig config) {
+  public static KafkaConnection connection(FederationConfig config) {
     return new KafkaConnection(config.kafka().bootstrapServers(), config.kafka().properties());
   }
 

@@ -5,7 +5,7 @@ import java.util.Objects;
 import picocli.CommandLine.IVersionProvider;
 
 /** The version that the build wrote into the jar. */
-final class ImplementationVersion implements IVersionProvider {
+public final class ImplementationVersion implements IVersionProvider {
 
   @Override
   public String[] getVersion() {

@@ -6,7 +6,7 @@ import picocli.CommandLine.ITypeConverter;
 import picocli.CommandLine.TypeConversionException;
 
 /** Reads {@code 2gb}. */
-final class MemoryConverter implements ITypeConverter<MemorySize> {
+public final class MemoryConverter implements ITypeConverter<MemorySize> {
 
   @Override
   public MemorySize convert(String text) {

@@ -13,7 +13,7 @@ import org.jline.utils.Signals;
  * (In a shutdown hook everybody's hooks would run at the same time: Flink would delete files under
  * a job that still runs.)
  */
-final class StopSignal {
+public final class StopSignal {
 
   private static final int FIRST_SIGNAL_CODE = 128;
 
@@ -41,7 +41,7 @@ final class StopSignal {
   private StopSignal() {}
 
   /** From now on signals interrupt the current thread. */
-  static StopSignal interruptCurrentThread() {
+  public static StopSignal interruptCurrentThread() {
     StopSignal stop = new StopSignal();
     Thread command = Thread.currentThread();
     for (Kind kind : Kind.values()) {
@@ -60,12 +60,12 @@ final class StopSignal {
   }
 
   /** Whether a signal has come. */
-  boolean caught() {
+  public boolean caught() {
     return caught.get() != null;
   }
 
   /** The exit code that shells expect of a process that a signal has ended. */
-  int exitCode() {
+  public int exitCode() {
     return FIRST_SIGNAL_CODE + caught.get().number;
   }
 }

@@ -7,7 +7,7 @@ import java.util.List;
 import java.util.regex.Pattern;
 
 /** Rows under headings, as wide as they need to be: numbers to the right, words to the left. */
-final class TextTable {
+public final class TextTable {
 
   private static final Pattern NUMBER = Pattern.compile("[-.,0-9]*");
   private static final String GAP = "  ";
@@ -15,7 +15,7 @@ final class TextTable {
   private final List<Object[]> rows = new ArrayList<>();
   private final int[] widths;
 
-  TextTable(String... headings) {
+  public TextTable(String... headings) {
     widths = new int[headings.length];
     row((Object[]) headings);
   }
@@ -23,14 +23,14 @@ final class TextTable {
   /**
    * @param cells one for each heading
    */
-  void row(Object... cells) {
+  public void row(Object... cells) {
     rows.add(cells);
     for (int i = 0; i < widths.length; i++) {
       widths[i] = Math.max(widths[i], cells[i].toString().length());
     }
   }
 
-  void print(PrintWriter out) {
+  public void print(PrintWriter out) {
     for (Object[] row : rows) {
       StringBuilder line = new StringBuilder();
       for (int i = 0; i < row.length; i++) {
