@@ -27,7 +27,7 @@
   </module>
   <module name="SuppressWarningsFilter"/>
   <module name="SuppressionSingleFilter">
-    <property name="files" value="[\\/](cli|quickstart)[\\/]src[\\/]|Main\.java$"/>
+    <property name="files" value="[\\/](cli|quickstart)[\\/]src[\\/]|[\\/]anabranch[\\/]\w+[\\/]cli[\\/]\w+\.java$|Main\.java$"/>
     <property name="message" value="Log it"/>
   </module>
   <!-- Tests need no package description; golden tables may be long. -->

@@ -19,11 +19,11 @@
     <module>client</module>
     <module>tools/local</module>
     <module>tools/dashboard</module>
+    <module>tools/cli</module>
     <module>tools/training</module>
     <module>tools/quickstart</module>
-    <module>dev/experiments</module>
     <module>dev/bench</module>
-    <module>tools/cli</module>
+    <module>dev/experiments</module>
     <!-- Behind what others wait for. -->
     <module>dev/job-test</module>
     <module>dev/fuzz</module>
@@ -60,7 +60,9 @@
     <junit.version>5.13.4</junit.version>
     <assertj.version>3.27.6</assertj.version>
     <json-schema-validator.version>1.5.9</json-schema-validator.version>
+    <archunit.version>1.4.1</archunit.version>
     <jazzer.version>0.30.0</jazzer.version>
+    <japicmp.version>0.26.1</japicmp.version>
     <jmh.version>1.37</jmh.version>
 
     <maven-clean-plugin.version>3.4.1</maven-clean-plugin.version>
@@ -179,6 +181,12 @@
         <groupId>anabranch</groupId>
         <artifactId>cli</artifactId>
         <version>${project.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>anabranch</groupId>
+        <artifactId>cli</artifactId>
+        <version>${project.version}</version>
+        <type>test-jar</type>
       </dependency>
 
       <dependency>
@@ -407,6 +415,11 @@
         <groupId>org.assertj</groupId>
         <artifactId>assertj-core</artifactId>
         <version>${assertj.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>com.tngtech.archunit</groupId>
+        <artifactId>archunit</artifactId>
+        <version>${archunit.version}</version>
       </dependency>
       <dependency>
         <groupId>com.networknt</groupId>

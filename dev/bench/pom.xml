@@ -30,6 +30,14 @@
       <artifactId>client</artifactId>
     </dependency>
     <dependency>
+      <groupId>anabranch</groupId>
+      <artifactId>training</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>anabranch</groupId>
+      <artifactId>cli</artifactId>
+    </dependency>
+    <dependency>
       <groupId>org.apache.flink</groupId>
       <artifactId>flink-streaming-java</artifactId>
     </dependency>
@@ -55,14 +63,8 @@
       <artifactId>slf4j-api</artifactId>
     </dependency>
     <dependency>
-      <groupId>org.apache.logging.log4j</groupId>
-      <artifactId>log4j-slf4j-impl</artifactId>
-      <scope>test</scope>
-    </dependency>
-    <dependency>
-      <groupId>org.apache.logging.log4j</groupId>
-      <artifactId>log4j-core</artifactId>
-      <scope>test</scope>
+      <groupId>info.picocli</groupId>
+      <artifactId>picocli</artifactId>
     </dependency>
     <!-- In the place of Flink's lib/: clusters are in this JVM, and so are runs without one. -->
     <dependency>

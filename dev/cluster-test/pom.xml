@@ -57,6 +57,27 @@
     </dependency>
     <dependency>
       <groupId>anabranch</groupId>
+      <artifactId>cli</artifactId>
+      <type>test-jar</type>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>anabranch</groupId>
+      <artifactId>quickstart</artifactId>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>anabranch</groupId>
+      <artifactId>experiments</artifactId>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>com.tngtech.archunit</groupId>
+      <artifactId>archunit</artifactId>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>anabranch</groupId>
       <artifactId>deploy</artifactId>
       <version>${project.version}</version>
       <type>pom</type>

@@ -10,20 +10,16 @@
     <relativePath>../../pom.xml</relativePath>
   </parent>
   <artifactId>cli</artifactId>
-  <description>The launcher: every command of ./anabranch.</description>
+  <description>The operator commands of ./anabranch. Other modules add theirs as services.</description>
 
   <dependencies>
     <dependency>
       <groupId>anabranch</groupId>
-      <artifactId>quickstart</artifactId>
+      <artifactId>local</artifactId>
     </dependency>
     <dependency>
       <groupId>anabranch</groupId>
-      <artifactId>bench</artifactId>
-    </dependency>
-    <dependency>
-      <groupId>anabranch</groupId>
-      <artifactId>experiments</artifactId>
+      <artifactId>dashboard</artifactId>
     </dependency>
     <dependency>
       <groupId>info.picocli</groupId>
@@ -60,20 +56,21 @@
             </manifest>
           </archive>
         </configuration>
-      </plugin>
-      <plugin>
-        <artifactId>maven-surefire-plugin</artifactId>
-        <configuration>
-          <!-- The doctor has to find it missing. -->
-          <classpathDependencyExcludes>org.nd4j:nd4j-api</classpathDependencyExcludes>
-        </configuration>
-      </plugin>
-      <plugin>
-        <artifactId>maven-failsafe-plugin</artifactId>
-        <configuration>
-          <!-- The doctor has to find it missing. -->
-          <classpathDependencyExcludes>org.nd4j:nd4j-api</classpathDependencyExcludes>
-        </configuration>
+        <executions>
+          <execution>
+            <id>test-support-for-contributed-commands</id>
+            <goals>
+              <goal>test-jar</goal>
+            </goals>
+            <configuration>
+              <!-- Maven resolves this jar even in the launcher's build, which skips tests. -->
+              <skip>false</skip>
+              <includes>
+                <include>anabranch/cli/CommandRun.class</include>
+              </includes>
+            </configuration>
+          </execution>
+        </executions>
       </plugin>
       <plugin>
         <artifactId>maven-dependency-plugin</artifactId>

@@ -17,6 +17,12 @@
       <groupId>anabranch</groupId>
       <artifactId>client</artifactId>
     </dependency>
+    <!-- Only for the commands: a program that trains with this library gets no Flink or broker. -->
+    <dependency>
+      <groupId>anabranch</groupId>
+      <artifactId>cli</artifactId>
+      <scope>provided</scope>
+    </dependency>
     <dependency>
       <groupId>org.apache.commons</groupId>
       <artifactId>commons-rng-sampling</artifactId>
@@ -59,7 +65,8 @@
     </dependency>
     <dependency>
       <groupId>anabranch</groupId>
-      <artifactId>kafka-setup</artifactId>
+      <artifactId>cli</artifactId>
+      <type>test-jar</type>
       <scope>test</scope>
     </dependency>
     <dependency>
@@ -68,4 +75,29 @@
       <scope>test</scope>
     </dependency>
   </dependencies>
+
+  <build>
+    <plugins>
+      <plugin>
+        <artifactId>maven-enforcer-plugin</artifactId>
+        <executions>
+          <execution>
+            <!-- ./anabranch looks for this id in the log of a failed build. -->
+            <id>require-pytorch-natives</id>
+            <goals>
+              <goal>enforce</goal>
+            </goals>
+            <configuration>
+              <rules>
+                <requireProperty>
+                  <property>pytorch.classifier</property>
+                  <message>PyTorch has no native library for ${os.name} on ${os.arch}. Build only the operator commands with: mvn -pl tools/cli -am package</message>
+                </requireProperty>
+              </rules>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
+    </plugins>
+  </build>
 </project>

@@ -26,14 +26,18 @@ final class Repository {
 
   private static final Path LAUNCHER = ROOT.resolve("tools/cli/target/launcher");
 
+  /** Its class path has the operator commands, {@code client} and the built-in models. */
+  private static final Path QUICKSTART = ROOT.resolve("tools/quickstart/target");
+
   private Repository() {}
 
   /** What {@code ./anabranch} executes once it has built: the launcher, without the build. */
   static List<String> launcher() {
     try {
-      String jars = Files.readString(LAUNCHER.resolve("classpath")).strip();
+      String jars = Files.readString(QUICKSTART.resolve("launcher/classpath")).strip();
       String cli =
-          "tools/cli/target/cli-%s.jar:".formatted(System.getProperty("anabranch.version")) + jars;
+          "%s/quickstart-%s.jar:".formatted(QUICKSTART, System.getProperty("anabranch.version"))
+              + jars;
       return List.of(
           java(),
           // Processes that live for seconds do not win back what the second compiler takes.
@@ -43,7 +47,8 @@ final class Repository {
           cli,
           "anabranch.cli.Anabranch");
     } catch (IOException e) {
-      throw new UncheckedIOException("build the launcher first: mvn package -pl tools/cli -am", e);
+      throw new UncheckedIOException(
+          "build the launcher first: mvn package -pl tools/quickstart -am", e);
     }
   }
 

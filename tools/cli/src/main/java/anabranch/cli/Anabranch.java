@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cli;
 
+import anabranch.cli.extension.CommandProvider;
+import java.util.List;
+import java.util.ServiceLoader;
 import picocli.CommandLine;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.HelpCommand;
@@ -15,34 +18,31 @@ import picocli.CommandLine.ScopeType;
     scope = ScopeType.INHERIT,
     versionProvider = ImplementationVersion.class,
     synopsisSubcommandLabel = "COMMAND",
-    usageHelpAutoWidth = true,
-    subcommands = {
-      QuickstartCommand.class,
-      ServeCommand.class,
-      ConfigCommand.class,
-      TopicsCommand.class,
-      ModelCommand.class,
-      DoctorCommand.class,
-      ClientCommand.class,
-      ClientsCommand.class,
-      InviteCommand.class,
-      KeysCommand.class,
-      OpenerCommand.class,
-      RoundsCommand.class,
-      PageCommand.class,
-      ControlCommand.Pause.class,
-      ControlCommand.Resume.class,
-      ControlCommand.Finish.class,
-      ControlCommand.StopAfter.class,
-      ControlCommand.Limit.class,
-      ControlCommand.Rollback.class,
-      EvaluateCommand.class,
-      SizeCommand.class,
-      BenchCommand.class,
-      ExperimentCommand.class,
-      HelpCommand.class
-    })
+    usageHelpAutoWidth = true)
 public final class Anabranch {
+
+  /** The operator commands. Other modules add theirs through {@link CommandProvider}. */
+  private static final List<Class<?>> COMMANDS =
+      List.of(
+          ServeCommand.class,
+          ConfigCommand.class,
+          TopicsCommand.class,
+          ModelCommand.class,
+          DoctorCommand.class,
+          ClientsCommand.class,
+          InviteCommand.class,
+          KeysCommand.class,
+          OpenerCommand.class,
+          RoundsCommand.class,
+          PageCommand.class,
+          ControlCommand.Pause.class,
+          ControlCommand.Resume.class,
+          ControlCommand.Finish.class,
+          ControlCommand.StopAfter.class,
+          ControlCommand.Limit.class,
+          ControlCommand.Rollback.class,
+          EvaluateCommand.class,
+          SizeCommand.class);
 
   @Option(
       names = "--verbose",
@@ -61,7 +61,12 @@ public final class Anabranch {
   static CommandLine commandLine() {
     Anabranch root = new Anabranch();
     CommandLine commands = new CommandLine(root);
-    ExperimentCommand.complete(commands.getSubcommands().get("experiment"));
+    ContributedCommands contributed =
+        new ContributedCommands(ServiceLoader.load(CommandProvider.class));
+    contributed.addTo(commands, OptionalCommand.QUICKSTART);
+    COMMANDS.forEach(commands::addSubcommand);
+    contributed.addRemainingTo(commands);
+    commands.addSubcommand(HelpCommand.class);
     return commands
         .setCaseInsensitiveEnumValuesAllowed(true)
         .setParameterExceptionHandler(new WrongUsage())

@@ -11,11 +11,5 @@ import picocli.CommandLine.Command;
       "Profile training memory and plan stages for a memory limit."
     },
     synopsisSubcommandLabel = "COMMAND",
-    subcommands = {
-      ModelInitCommand.class,
-      ModelInfoCommand.class,
-      ModelExportCommand.class,
-      ModelProfileCommand.class,
-      ModelPlanCommand.class
-    })
+    subcommands = {ModelInitCommand.class, ModelInfoCommand.class, ModelExportCommand.class})
 final class ModelCommand {}

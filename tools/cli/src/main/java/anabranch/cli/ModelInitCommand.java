@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cli;
 
+import anabranch.cli.extension.BuiltInModel;
 import anabranch.client.file.StateDict;
 import anabranch.client.topic.ModelExistsException;
 import anabranch.client.topic.ModelInitializer;
@@ -11,8 +12,6 @@ import anabranch.protocol.model.Block;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Tensor;
 import anabranch.protocol.privacy.ModelKey;
-import anabranch.training.memory.SpanCosts;
-import anabranch.training.model.ModelDefinition;
 import java.io.IOException;
 import java.io.PrintWriter;
 import java.nio.file.Path;
@@ -83,7 +82,7 @@ final class ModelInitCommand implements Callable<Integer> {
     if (singleWordBuffers && modelKey == null) {
       throw new ParameterException(spec.commandLine(), "--single-word-buffers needs --model-key");
     }
-    ModelDefinition shipped = from == null || network.isChosen() ? define() : null;
+    BuiltInModel shipped = from == null || network.isChosen() ? define() : null;
     FederationConfig config = options.load();
     if ((modelKey != null) != (config.privacy().kind() == Protection.Kind.ENCRYPTED)) {
       throw new ParameterException(
@@ -134,9 +133,9 @@ final class ModelInitCommand implements Callable<Integer> {
     return 0;
   }
 
-  private ModelDefinition define() throws IOException {
+  private BuiltInModel define() throws IOException {
     try {
-      return network.define();
+      return network.define("To publish your own model, use --from FILE alone.");
     } catch (IllegalArgumentException e) {
       throw new ParameterException(spec.commandLine(), e.getMessage(), e);
     }
@@ -145,13 +144,13 @@ final class ModelInitCommand implements Callable<Integer> {
   /**
    * @param shipped null for a model of the user's own
    */
-  private Beginning begin(ModelDefinition shipped, FederationConfig config) throws IOException {
+  private Beginning begin(BuiltInModel shipped, FederationConfig config) throws IOException {
     StateDict weights = from == null ? null : StateDict.read(from);
     ModelManifest manifest =
         shipped == null
             ? weights.manifestWithFixedTensors(
                 name(from), config.modelRing(), local, modelKey == null)
-            : SpanCosts.manifest(shipped, config.modelRing());
+            : shipped.manifestWithCosts(config.modelRing());
     List<float[]> initial =
         shipped == null
             ? manifest.blocks().stream().map(block -> new float[block.size()]).toList()

@@ -1,20 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cli;
 
-import anabranch.training.data.DatasetCatalog;
-import anabranch.training.model.Architecture;
-import anabranch.training.model.ModelChoice;
-import anabranch.training.model.ModelDefinition;
+import anabranch.cli.extension.BuiltInModel;
+import anabranch.cli.extension.ModelProvider;
+import anabranch.cli.extension.ModelRequest;
 import java.io.IOException;
 import java.util.Map;
 import java.util.Optional;
+import java.util.ServiceLoader;
 import picocli.CommandLine.Option;
 
 /** Which network a command is about. */
-final class NetworkOptions {
-
-  private static final String DEFAULT = "conv-small";
-  private static final String CUT_DEFAULT = "resnet";
+public final class NetworkOptions {
 
   @Option(
       names = "--model",
@@ -45,25 +42,22 @@ final class NetworkOptions {
     return name != null || dataset != null || !settings.isEmpty();
   }
 
-  /**
-   * @throws IllegalArgumentException if there is no such network, or it does not fit the data set
-   */
-  ModelDefinition define() throws IOException {
-    return define(DEFAULT);
+  /** Returns the options as they were given. */
+  public ModelRequest request() {
+    return new ModelRequest(name, settings, dataset);
   }
 
   /**
-   * The same for a command about cuts: with neither network nor data set, one that can be cut.
-   *
+   * @param alternative how to run the command without a built-in model
    * @throws IllegalArgumentException if there is no such network, or it does not fit the data set
+   * @throws IllegalStateException if the built-in models are not installed
    */
-  ModelDefinition defineToCut() throws IOException {
-    return define(CUT_DEFAULT);
-  }
-
-  private ModelDefinition define(String otherwise) throws IOException {
-    return dataset == null
-        ? Architecture.named(name == null ? otherwise : name).define(settings)
-        : ModelChoice.of(DatasetCatalog.named(dataset).open(Optional.empty()), name, settings);
+  BuiltInModel define(String alternative) throws IOException {
+    Optional<ModelProvider> provider = ServiceLoader.load(ModelProvider.class).findFirst();
+    if (provider.isEmpty()) {
+      throw new IllegalStateException(
+          MissingModule.message("a built-in model", "tools/training") + " " + alternative);
+    }
+    return provider.get().define(request());
   }
 }

@@ -154,7 +154,10 @@ final class SizeCommand implements Callable<Integer> {
       return published(config);
     }
     return model.size == null
-        ? model.network.define().manifest(config.modelRing())
+        ? model
+            .network
+            .define("For your own model, use --parameters or --published.")
+            .manifest(config.modelRing())
         : SizedModel.of(model.size.parameters, model.size.blocks, config.modelRing());
   }
 

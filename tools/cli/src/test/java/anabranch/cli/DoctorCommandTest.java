@@ -120,7 +120,7 @@ class DoctorCommandTest {
         .contains("broker 1 takes clients without encryption at PLAINTEXT://localhost:")
         .contains("see docs/security.md");
     assertThat(run.line("brokers")).contains("1 broker at localhost:" + broker.port());
-    assertThat(run.line("model")).contains("version 0 of mlp, 12,730 parameters");
+    assertThat(run.line("model")).contains("version 0 of sized, 12,730 parameters");
     assertThat(run.line("broker clocks")).containsPattern("broker 1 [+-]\\d+ ms");
     assertThat(run.line("flink"))
         .startsWith("not checked")

@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cli;
 
+import anabranch.cli.size.SizedModel;
 import anabranch.job.config.ConfigException;
 import anabranch.kafka.broker.LocalBroker;
 import anabranch.kafka.broker.LocalBrokerSettings;
 import anabranch.local.LocalFederation;
 import anabranch.protocol.Topics;
-import anabranch.training.model.Architecture;
-import anabranch.training.model.ModelDefinition;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -62,9 +61,8 @@ final class ExaminedFederations {
 
   /** With its topics and a small model. */
   static void prepare(LocalBroker on, String federation) throws ConfigException {
-    ModelDefinition model = Architecture.MLP.define(Map.of("hidden", "16"));
     LocalFederation.of("federation=" + federation)
-        .model(model::manifest, model.initialWeights(1))
+        .model(ring -> SizedModel.of(12_730, 2, ring), List.of(new float[6_365], new float[6_365]))
         .on(on.bootstrapServers())
         .prepare()
         .close();

@@ -2,6 +2,6 @@
 
 /**
  * A whole federation in one JVM. Start with {@link anabranch.quickstart.Quickstart}; the command
- * line is in {@code cli}.
+ * line is in {@link anabranch.quickstart.cli}.
  */
 package anabranch.quickstart;
