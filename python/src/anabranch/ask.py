@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import io
 import os
 import pathlib
 import pickle
@@ -14,6 +15,7 @@ import numpy as np
 
 from anabranch.model import Adjust, Array
 from anabranch.randomness import global_random, set_global_random
+from anabranch.steps import StepCounter
 
 SHORT = 0.05  # seconds: what is written so fast is written after every epoch
 REST = 10  # else training goes on for so many times as long as the writing took
@@ -69,6 +71,7 @@ class Ask:
     mask_absent_labels: bool = dataclasses.field(default=False, kw_only=True)
     noise_multiplier: float = dataclasses.field(default=0, kw_only=True)
     noise_clip: float = dataclasses.field(default=0, kw_only=True)
+    _counter: StepCounter | None = dataclasses.field(default=None, kw_only=True, repr=False, compare=False)
 
     def each_epoch(self, *state: Any) -> Iterator[int]:
         """Counts the epochs from 0, and goes on behind the last whole one if the process was killed.
@@ -107,11 +110,14 @@ class Ask:
 
         state: whatever can be pickled
         """
-        write(self.folder / "kept", state)
+        write(self.folder / "kept", state, self._counter.total if self._counter else None)
 
     def kept(self) -> Any:
         """What was kept last in this round's training, before the process was killed; else None."""
-        return read(self.folder / "kept")
+        state, steps, *_ = *read_all(self.folder / "kept"), None, None
+        if self._counter and state is not None:
+            self._counter.resume_from(steps)
+        return state
 
     def adjust(self, gradients: dict[str, Array]) -> dict[str, Array]:
         """Gradients as the round wants them, for models of arrays: call it before each step.
@@ -122,9 +128,12 @@ class Ask:
         return self._adjust(gradients) if self._adjust else gradients
 
 
-def write(file: pathlib.Path, state: Any) -> None:
-    """Writes whatever can be pickled, in the place of what the file had."""
-    content = pickle.dumps(state, protocol=pickle.HIGHEST_PROTOCOL)
+def write(file: pathlib.Path, state: Any, *more: Any) -> None:
+    """Writes whatever can be pickled, in the place of what the file had.
+
+    more: further values for `read_all`, which `read` and earlier releases ignore
+    """
+    content = b"".join(pickle.dumps(each, protocol=pickle.HIGHEST_PROTOCOL) for each in (state, *more))
     unfinished = file.with_name(file.name + ".unfinished")
     unfinished.write_bytes(zlib.crc32(content).to_bytes(4, "little") + content)
     os.replace(unfinished, file)
@@ -132,13 +141,22 @@ def write(file: pathlib.Path, state: Any) -> None:
 
 def read(file: pathlib.Path) -> Any:
     """What was written; None if there is no file, or if the power failed as it was written."""
+    return next(iter(read_all(file)), None)
+
+
+def read_all(file: pathlib.Path) -> list[Any]:
+    """All values that were written together; none if the file is missing or incomplete."""
     try:
         content = file.read_bytes()
     except FileNotFoundError:
-        return None
+        return []
     if zlib.crc32(content[4:]).to_bytes(4, "little") != content[:4]:
-        return None
-    return pickle.loads(content[4:])
+        return []
+    stream, values = io.BytesIO(content), []
+    stream.seek(4)
+    while stream.tell() < len(content):
+        values.append(pickle.load(stream))
+    return values
 
 
 def held_of(each: Any) -> Any:

@@ -13,7 +13,7 @@ MAX_SAMPLES = 2**31 - 1
 # Control, format and line characters; surrogates; and characters that a newer Unicode may put among those.
 FORBIDDEN_CATEGORIES = "Cc", "Cf", "Zl", "Zp", "Cs", "Cn"
 # These steer weighting and privacy accounting, so they are never the ones dropped for lack of room.
-ESSENTIAL = "samples", "noisySteps", "heldOutSamples"
+ESSENTIAL = "samples", "steps", "noisySteps", "heldOutSamples"
 
 Warn = Callable[[str], None]
 

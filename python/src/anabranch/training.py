@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import dataclasses
 import math
 import pathlib
 import secrets
@@ -29,6 +30,7 @@ from anabranch.records import Fields
 from anabranch.reported import as_number, limited, sendable
 from anabranch.score import Metric, Score, score
 from anabranch.state import State
+from anabranch.steps import METRIC as STEPS, StepCounter
 
 Fit = Callable[..., Any]  # (model, ask), and what a user gives beside these
 INNOVATION_METRICS = 3  # that the client adds where a plan asks for innovations
@@ -212,12 +214,17 @@ class Training:
             return sendable(returned["metrics"], self.warn)
         asked = settings or self.asked
         assert asked
-        ask = amend(self._ask(round_, seed, trained, adjust, folder, asked))
+        counter = StepCounter(self.model.module, local, resumed=has_checkpoint(folder))
+        ask = self._ask(round_, seed, trained, adjust, folder, asked)
+        ask = amend(dataclasses.replace(ask, _counter=counter))
         start = time.perf_counter()
-        with self.model.training(trained, adjust, local), \
+        with self.model.training(trained, adjust, local), counter.counting(), \
                 secret(self.warn) if ask.noise_multiplier else contextlib.nullcontext():
             measured = sendable(self._fit(self.model.module, ask), self.warn)
-        metrics = {"seconds": time.perf_counter() - start, **measured}
+        metrics = {"seconds": time.perf_counter() - start, **counter.metrics(), **measured}
+        if round_ and counter.is_incomplete and STEPS not in metrics:
+            self.warn(f"round {round_} reports no metric '{STEPS}', because fit resumed from its own "
+                      f"checkpoint. Return '{STEPS}' from fit, or use ask.each_epoch or ask.keep")
         if round_:
             write(end, {"model": self.model.read(), "random": global_random(), "metrics": metrics})
         return metrics
@@ -241,6 +248,11 @@ class Training:
                    micro_batch_size=asked.get("microBatchSize") or asked["batchSize"],
                    mask_absent_labels=asked.get("maskAbsentLabels", False),
                    noise_multiplier=multiplier, noise_clip=inside["clip"])
+
+
+def has_checkpoint(folder: pathlib.Path) -> bool:
+    """Whether an interrupted training has left files that the loop may resume from."""
+    return any(file.suffix != ".unfinished" for file in folder.glob("*"))
 
 
 def asked_by(plan: Fields) -> Fields:
