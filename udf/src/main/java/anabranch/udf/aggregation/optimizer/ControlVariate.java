@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.aggregation.optimizer;
 
+import anabranch.udf.choice.Capability;
 import anabranch.udf.choice.Choice;
 import anabranch.udf.choice.Parameter;
+import java.util.Set;
 
 /**
  * θ ← θ + c + Δ, c ← φ·(c + p·Δ), where Δ is by how much clients have changed their control
@@ -31,5 +33,10 @@ public record ControlVariate(
       own[0][from + i] = (float) (memory * (variate + share * change[i]));
       change[i] += variate;
     }
+  }
+
+  @Override
+  public Set<Capability> rulesOut() {
+    return Set.of(Capability.SCALABLE_UPDATES);
   }
 }

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.aggregation.optimizer;
 
+import anabranch.udf.choice.Capability;
+import anabranch.udf.choice.Declaration;
+import anabranch.udf.choice.DeclaresCapabilities;
 import java.io.Serializable;
 
 /**
@@ -10,7 +13,7 @@ import java.io.Serializable;
  * <p>A new one is a record with an {@link anabranch.udf.choice.Choice} on it and a line in {@link
  * ServerOptimizers}.
  */
-public interface ServerOptimizer extends Serializable {
+public interface ServerOptimizer extends Serializable, DeclaresCapabilities {
 
   /** Arrays that it keeps beside the model, each of its size; they begin with 0. */
   default int arrays() {
@@ -43,5 +46,12 @@ public interface ServerOptimizer extends Serializable {
     for (int i = 0; i < count; i++) {
       weights[i] += model[from + i];
     }
+  }
+
+  /** An optimizer's declaration. It rules out {@link Capability#ADDITIVE_STEP} by default. */
+  static Declaration declarationOf(ServerOptimizer optimizer) {
+    return Declaration.of(optimizer)
+        .rulingOutIf(
+            !optimizer.supports().contains(Capability.ADDITIVE_STEP), Capability.ADDITIVE_STEP);
   }
 }

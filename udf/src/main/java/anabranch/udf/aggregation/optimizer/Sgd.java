@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.aggregation.optimizer;
 
+import anabranch.udf.choice.Capability;
 import anabranch.udf.choice.Choice;
 import anabranch.udf.choice.Parameter;
+import java.util.Set;
 
 /**
  * θ + η·Δ.
@@ -31,5 +33,10 @@ public record Sgd(@Parameter(fallback = 1, from = 0, above = true) double learni
     for (int i = 0; i < count; i++) {
       weights[i] = kept * model[from + i] + learningRate * weights[i];
     }
+  }
+
+  @Override
+  public Set<Capability> supports() {
+    return learningRate == 1 ? Set.of(Capability.ADDITIVE_STEP) : Set.of();
   }
 }

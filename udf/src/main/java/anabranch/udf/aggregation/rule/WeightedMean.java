@@ -3,7 +3,9 @@ package anabranch.udf.aggregation.rule;
 
 import anabranch.protocol.codec.DecodedSegment;
 import anabranch.udf.aggregation.FixedPointGrid;
+import anabranch.udf.choice.Capability;
 import anabranch.udf.choice.Choice;
+import java.util.Set;
 
 /** Σωx / Σω over all updates. */
 @Choice(
@@ -62,5 +64,10 @@ public record WeightedMean() implements SummingRule {
     for (int j = 0; j < count; j++) {
       sum[indices[j]] += FixedPointGrid.units(scaledWeight, values[j]);
     }
+  }
+
+  @Override
+  public Set<Capability> supports() {
+    return Set.of(Capability.WEIGHTED_MEAN);
   }
 }

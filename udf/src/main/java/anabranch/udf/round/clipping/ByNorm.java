@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.round.clipping;
 
+import anabranch.udf.choice.Capability;
 import anabranch.udf.choice.Choice;
 import anabranch.udf.choice.Parameter;
+import java.util.Set;
 
 /**
  * min(1, S/‖Δ‖).
@@ -20,5 +22,10 @@ public record ByNorm(@Parameter(fallback = 10, above = true) double limit) imple
   @Override
   public double limit(long weight, double usualPull) {
     return limit;
+  }
+
+  @Override
+  public Set<Capability> supports() {
+    return Set.of(Capability.FIXED_NORM_LIMIT);
   }
 }

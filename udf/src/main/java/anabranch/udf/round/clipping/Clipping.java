@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.round.clipping;
 
+import anabranch.udf.choice.Capability;
+import anabranch.udf.choice.Declaration;
+import anabranch.udf.choice.DeclaresCapabilities;
 import java.io.Serializable;
 
 /**
@@ -11,7 +14,7 @@ import java.io.Serializable;
  * <p>A new way is a record with an {@link anabranch.udf.choice.Choice} on it and a line in {@link
  * Clippings}.
  */
-public interface Clipping extends Serializable {
+public interface Clipping extends Serializable, DeclaresCapabilities {
 
   /** Whether it looks at norms, which are then measured of every update. */
   default boolean isOn() {
@@ -31,5 +34,20 @@ public interface Clipping extends Serializable {
   /** Whether the limit is known before the other updates are. */
   default boolean isFixed() {
     return limit(1, Double.POSITIVE_INFINITY) < Double.POSITIVE_INFINITY;
+  }
+
+  /**
+   * A clipping's declaration with the defaults. It rules out {@link Capability#FIXED_NORM_LIMIT}
+   * unless it supports it, which promises that {@link #limit} ignores both arguments.
+   */
+  static Declaration declarationOf(Clipping clipping) {
+    if (!clipping.isOn()) {
+      return Declaration.of(clipping);
+    }
+    boolean sameForAll =
+        clipping.isFixed() && clipping.supports().contains(Capability.FIXED_NORM_LIMIT);
+    return Declaration.of(clipping)
+        .needingIf(clipping.isFixed(), Capability.DELTAS)
+        .rulingOutIf(!sameForAll, Capability.FIXED_NORM_LIMIT);
   }
 }

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.round.method;
 
+import anabranch.udf.choice.Capability;
 import anabranch.udf.choice.Choice;
+import java.util.Set;
 
 /** Plain training; plans say nothing of it. */
 @Choice(
@@ -9,4 +11,10 @@ import anabranch.udf.choice.Choice;
     purpose =
         "Clients train the model that they get, and keep nothing but what their encoding asks for.",
     source = "McMahan et al., arXiv 1602.05629")
-public record FedAvg() implements TrainingMethod {}
+public record FedAvg() implements TrainingMethod {
+
+  @Override
+  public Set<Capability> supports() {
+    return Set.of(Capability.PLAIN_TRAINING);
+  }
+}

@@ -2,7 +2,11 @@
 package anabranch.udf.round.method;
 
 import anabranch.protocol.message.TrainingSettings;
+import anabranch.udf.choice.Capability;
+import anabranch.udf.choice.Declaration;
+import anabranch.udf.choice.DeclaresCapabilities;
 import java.io.Serializable;
+import java.util.ArrayList;
 import java.util.List;
 
 /**
@@ -12,7 +16,7 @@ import java.util.List;
  * <p>A new one is a record with an {@link anabranch.udf.choice.Choice} on it and a line in {@link
  * TrainingMethods}.
  */
-public interface TrainingMethod extends Serializable {
+public interface TrainingMethod extends Serializable, DeclaresCapabilities {
 
   /** How far a round rests on the one before. */
   enum Continuity {
@@ -52,4 +56,40 @@ public interface TrainingMethod extends Serializable {
    * @throws IllegalArgumentException if it cannot keep a promise with them
    */
   default void requireFits(long parameters, TrainingSettings training) {}
+
+  /**
+   * A method's declaration with the defaults.
+   *
+   * <p>Unless it supports {@link Capability#PLAIN_TRAINING}, a method needs the whole model and
+   * rules out differential privacy. Unless it supports {@link Capability#INDEPENDENT_UPDATES}, it
+   * rules out secure aggregation and encryption.
+   */
+  static Declaration declarationOf(TrainingMethod method) {
+    boolean continues = method.continuity() != Continuity.NONE;
+    boolean plain = !continues && method.supports().contains(Capability.PLAIN_TRAINING);
+    boolean independent =
+        plain || !continues && method.supports().contains(Capability.INDEPENDENT_UPDATES);
+    return Declaration.of(method)
+        .needingIf(!plain, Capability.WHOLE_MODEL, Capability.SAME_BLOCKS)
+        .rulingOutIf(!plain, Capability.PLAIN_TRAINING)
+        .rulingOutIf(!independent, Capability.INDEPENDENT_UPDATES)
+        .needingIf(continues, Capability.DELTAS, Capability.WEIGHTED_MEAN, Capability.ALL_UPDATES)
+        .rulingOutIf(method.continuity() == Continuity.SUMMED, Capability.SCALABLE_UPDATES);
+  }
+
+  /** What a method {@link #requires}, and the settings that its {@link #continuity} needs. */
+  static List<String> requiredSettingsOf(TrainingMethod method) {
+    List<String> settings = new ArrayList<>(method.requires());
+    if (method.continuity() != Continuity.NONE) {
+      settings.addAll(
+          List.of(
+              "round.trigger=synchronous", "cohort.over-selection=1", "aggregation.clipping=none"));
+    }
+    if (method.continuity() == Continuity.SUMMED) {
+      settings.addAll(
+          List.of(
+              "encoding.index=dense", "encoding.transform=none", "encoding.error-feedback=false"));
+    }
+    return settings;
+  }
 }

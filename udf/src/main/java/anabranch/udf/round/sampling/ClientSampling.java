@@ -4,9 +4,13 @@ package anabranch.udf.round.sampling;
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.Draw;
 import anabranch.protocol.message.InnovationTerms;
+import anabranch.udf.choice.Capability;
+import anabranch.udf.choice.Declaration;
+import anabranch.udf.choice.DeclaresCapabilities;
 import java.io.Serializable;
 import java.util.List;
 import java.util.Map;
+import java.util.stream.LongStream;
 
 /**
  * Which of the clients that can train a round are drawn for it.
@@ -14,7 +18,7 @@ import java.util.Map;
  * <p>A new way is a record with an {@link anabranch.udf.choice.Choice} on it and a line in {@link
  * ClientSamplings}.
  */
-public interface ClientSampling extends Serializable {
+public interface ClientSampling extends Serializable, DeclaresCapabilities {
 
   /**
    * Draws without replacement.
@@ -59,5 +63,33 @@ public interface ClientSampling extends Serializable {
    */
   default long weight(long samples) {
     return samples;
+  }
+
+  /**
+   * A sampling's declaration with the defaults. It rules out {@link Capability#SAMPLE_WEIGHTS} if
+   * {@link #weight} returns neither the sample count nor 1.
+   */
+  static Declaration declarationOf(ClientSampling sampling) {
+    long[] counts = {1, 2, 7, 1_000, 1_000_003, 1_000_000_000_000L};
+    boolean standardWeights =
+        LongStream.of(counts).allMatch(samples -> sampling.weight(samples) == samples)
+            || LongStream.of(counts).allMatch(samples -> sampling.weight(samples) == 1);
+    Declaration declaration =
+        Declaration.of(sampling).rulingOutIf(!standardWeights, Capability.SAMPLE_WEIGHTS);
+    if (sampling.firstInnovation() == null) {
+      return declaration;
+    }
+    // The server keeps one sum of what it expects from all clients, for the next round only.
+    return declaration
+        .needing(
+            Capability.SYNCHRONOUS,
+            Capability.WHOLE_MODEL,
+            Capability.SAME_BLOCKS,
+            Capability.ALL_UPDATES,
+            Capability.PLAIN_TRAINING,
+            Capability.INDEPENDENT_UPDATES,
+            Capability.DELTAS,
+            Capability.WEIGHTED_MEAN)
+        .rulingOut(Capability.COMMON_POSITIONS, Capability.SCALABLE_UPDATES);
   }
 }

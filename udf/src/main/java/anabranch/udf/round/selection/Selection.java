@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.round.selection;
 
+import anabranch.udf.choice.Capability;
+import anabranch.udf.choice.Declaration;
+import anabranch.udf.choice.DeclaresCapabilities;
 import java.io.Serializable;
 
 /**
@@ -11,7 +14,7 @@ import java.io.Serializable;
  * <p>A new way is a record with an {@link anabranch.udf.choice.Choice} on it and a line in {@link
  * Selections}.
  */
-public interface Selection extends Serializable {
+public interface Selection extends Serializable, DeclaresCapabilities {
 
   /** Whether folding waits for it; otherwise every update counts as it comes. */
   default boolean isOn() {
@@ -39,4 +42,16 @@ public interface Selection extends Serializable {
    * @return ω of each from now on, 0 for an update that does not count; at least one is above 0
    */
   long[] choose(double[][] products, long[] weights);
+
+  /** A selection's declaration, with what comparing the updates of a round needs. */
+  static Declaration declarationOf(Selection selection) {
+    return Declaration.of(selection)
+        .needingIf(
+            selection.isOn(),
+            Capability.INDIVIDUAL_UPDATES,
+            Capability.SYNCHRONOUS,
+            Capability.SAME_BLOCKS,
+            Capability.ZERO_FILL)
+        .rulingOutIf(selection.isOn(), Capability.ALL_UPDATES);
+  }
 }

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.round.staleness;
 
+import anabranch.udf.choice.Capability;
 import anabranch.udf.choice.Choice;
+import java.util.Set;
 
 /** s(τ) = 1. */
 @Choice(name = "constant", purpose = "Old updates count like new ones.")
@@ -10,5 +12,10 @@ public record Constant() implements StalenessDiscount {
   @Override
   public double of(long staleness) {
     return 1;
+  }
+
+  @Override
+  public Set<Capability> supports() {
+    return Set.of(Capability.ADDITIVE_STEP);
   }
 }

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.round.staleness;
 
+import anabranch.udf.choice.Capability;
+import anabranch.udf.choice.Declaration;
+import anabranch.udf.choice.DeclaresCapabilities;
 import java.io.Serializable;
 
 /**
@@ -10,7 +13,7 @@ import java.io.Serializable;
  * <p>A new one is a record with an {@link anabranch.udf.choice.Choice} on it and a line in {@link
  * StalenessDiscounts}.
  */
-public interface StalenessDiscount extends Serializable {
+public interface StalenessDiscount extends Serializable, DeclaresCapabilities {
 
   /**
    * s(τ), above 0 and at most 1.
@@ -19,4 +22,11 @@ public interface StalenessDiscount extends Serializable {
    *     or updates where each is mixed in by itself; 0 for the newest model
    */
   double of(long staleness);
+
+  /** A discount's declaration. It rules out {@link Capability#ADDITIVE_STEP} by default. */
+  static Declaration declarationOf(StalenessDiscount discount) {
+    return Declaration.of(discount)
+        .rulingOutIf(
+            !discount.supports().contains(Capability.ADDITIVE_STEP), Capability.ADDITIVE_STEP);
+  }
 }

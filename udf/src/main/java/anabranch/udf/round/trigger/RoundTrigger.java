@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.round.trigger;
 
+import anabranch.udf.choice.Capability;
+import anabranch.udf.choice.Declaration;
+import anabranch.udf.choice.DeclaresCapabilities;
 import java.io.Serializable;
 
 /**
@@ -10,7 +13,7 @@ import java.io.Serializable;
  * <p>A new way is a record with an {@link anabranch.udf.choice.Choice} on it and a line in {@link
  * RoundTriggers}.
  */
-public interface RoundTrigger extends Serializable {
+public interface RoundTrigger extends Serializable, DeclaresCapabilities {
 
   /**
    * What has come in a round.
@@ -47,5 +50,17 @@ public interface RoundTrigger extends Serializable {
    */
   default double mixing() {
     return 0;
+  }
+
+  /** A trigger's declaration, with what follows from its staleness and its mixing. */
+  static Declaration declarationOf(RoundTrigger trigger) {
+    boolean stale = trigger.mostStaleness() > 0;
+    boolean mixes = trigger.mixing() > 0;
+    return Declaration.of(trigger)
+        .rulingOutIf(stale, Capability.SYNCHRONOUS)
+        // The mean of old weights would undo the rounds since.
+        .needingIf(stale && !mixes, Capability.DELTAS)
+        .needingIf(mixes, Capability.WEIGHTED_MEAN, Capability.SAME_BLOCKS)
+        .rulingOutIf(mixes, Capability.ADDITIVE_STEP, Capability.SCALABLE_UPDATES);
   }
 }

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.round.weighting;
 
+import anabranch.udf.choice.Capability;
+import anabranch.udf.choice.Declaration;
+import anabranch.udf.choice.DeclaresCapabilities;
 import java.io.Serializable;
 import java.util.List;
 import java.util.Map;
@@ -12,7 +15,7 @@ import java.util.Map;
  * <p>Clipping and the staleness discount apply as well. Buffers, such as batch normalization
  * statistics, are averaged without the factors. An implementation must be deterministic.
  */
-public interface UpdateWeighting extends Serializable {
+public interface UpdateWeighting extends Serializable, DeclaresCapabilities {
 
   /** The metric in which clients report their optimizer steps. */
   String STEPS = "steps";
@@ -50,4 +53,14 @@ public interface UpdateWeighting extends Serializable {
    *     abandons the round and leaves the model unchanged
    */
   double[] factors(List<Update> updates);
+
+  /** A weighting's declaration, with what rescaling the updates of a round needs. */
+  static Declaration declarationOf(UpdateWeighting weighting) {
+    return Declaration.of(weighting)
+        .needingIf(
+            weighting.isOn(),
+            Capability.SCALABLE_UPDATES,
+            Capability.DELTAS,
+            Capability.SAME_BLOCKS);
+  }
 }

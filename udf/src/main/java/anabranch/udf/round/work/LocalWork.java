@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.round.work;
 
+import anabranch.udf.choice.Capability;
+import anabranch.udf.choice.Declaration;
+import anabranch.udf.choice.DeclaresCapabilities;
 import java.io.Serializable;
 
 /**
@@ -10,7 +13,7 @@ import java.io.Serializable;
  * <p>A new way is a record with an {@link anabranch.udf.choice.Choice} on it and a line in {@link
  * LocalWorks}.
  */
-public interface LocalWork extends Serializable {
+public interface LocalWork extends Serializable, DeclaresCapabilities {
 
   /** Whether it goes by how similar the updates of a round are, which is then to be measured. */
   default boolean isAdaptive() {
@@ -25,5 +28,11 @@ public interface LocalWork extends Serializable {
    */
   default double next(double share, double similarity) {
     return 1;
+  }
+
+  /** The declaration of an adaptation, with what it needs if it {@link #isAdaptive}. */
+  static Declaration declarationOf(LocalWork work) {
+    return Declaration.of(work)
+        .needingIf(work.isAdaptive(), Capability.SIMILARITY, Capability.SAME_BLOCKS);
   }
 }
