@@ -15,6 +15,7 @@ import anabranch.kafka.topics.TopicParameters;
 import anabranch.kafka.topics.TopicSetup;
 import anabranch.kafka.topics.TopicTable;
 import anabranch.protocol.model.ModelManifest;
+import anabranch.udf.choice.Plugins;
 import java.io.IOException;
 import java.net.URI;
 import java.util.ArrayList;
@@ -33,6 +34,7 @@ import org.apache.flink.configuration.CheckpointingOptions;
 import org.apache.flink.configuration.Configuration;
 import org.apache.flink.configuration.StateBackendOptions;
 import org.apache.flink.core.execution.SavepointFormatType;
+import org.apache.flink.core.fs.Path;
 import org.apache.flink.runtime.client.JobExecutionException;
 import org.apache.flink.runtime.executiongraph.AccessExecutionGraph;
 import org.apache.flink.runtime.executiongraph.AccessExecutionVertex;
@@ -295,6 +297,8 @@ public final class LocalFederation implements AutoCloseable {
     beside.accept(env);
     StreamGraph graph = env.getStreamGraph();
     graph.setJobName(Main.jobName(config));
+    // The tasks' user-code class loader sees only the jars that come with the graph.
+    Plugins.jars().forEach(jar -> graph.addJar(new Path(jar.toUri())));
     if (start.savepoint() != null) {
       graph.setSavepointRestoreSettings(SavepointRestoreSettings.forPath(start.savepoint()));
     }

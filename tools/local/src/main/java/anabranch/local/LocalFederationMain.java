@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.local;
 
+import anabranch.udf.choice.Plugins;
 import java.io.IOException;
 import java.io.InputStream;
+import java.nio.file.Path;
+import java.util.stream.Stream;
 
 /**
  * A local federation as a program, for clients in other languages: {@code anabranch.simulate} of
@@ -25,7 +28,8 @@ final class LocalFederationMain {
   private LocalFederationMain() {}
 
   public static void main(String[] settings) {
-    try (LocalFederation federation = LocalFederation.of(settings).withoutModel().prepare()) {
+    try (LocalFederation federation =
+        LocalFederation.of(loadPlugins(settings)).withoutModel().prepare()) {
       say("broker " + federation.connection().bootstrapServers());
       if (hasLine(System.in)) {
         federation.submit(JobStart.PLAIN);
@@ -39,6 +43,17 @@ final class LocalFederationMain {
     }
     // Threads of Flink and Kafka would keep this JVM.
     System.exit(0);
+  }
+
+  /** Loads the jar of each {@code --plugin=JAR} and returns the other arguments. */
+  private static String[] loadPlugins(String[] arguments) {
+    String option = "--plugin=";
+    Plugins.install(
+        Stream.of(arguments)
+            .filter(argument -> argument.startsWith(option))
+            .map(argument -> Path.of(argument.substring(option.length())))
+            .toList());
+    return Stream.of(arguments).filter(each -> !each.startsWith(option)).toArray(String[]::new);
   }
 
   private static void say(String line) {
