@@ -21,6 +21,11 @@ import anabranch.udf.message.RecordId;
 import anabranch.udf.round.CoordinatorState.Phase;
 import anabranch.udf.round.clipping.ByNorm;
 import anabranch.udf.round.clipping.Clipping;
+import anabranch.udf.round.ledger.Rejection;
+import anabranch.udf.round.update.AgedUpdates;
+import anabranch.udf.round.update.NormLimits;
+import anabranch.udf.round.update.Submission;
+import anabranch.udf.round.update.UpdateWeight;
 import java.util.BitSet;
 import java.util.List;
 
@@ -47,7 +52,7 @@ final class Admission {
     this.policy = policy;
     this.topics = new Topics(policy.federation());
     this.state = state;
-    this.aged = AgedUpdates.of(policy);
+    this.aged = policy.agedUpdates();
     this.output = output;
     this.refusals = new Refusals(topics, state, output, this::giveUp);
   }
@@ -70,7 +75,7 @@ final class Admission {
 
   /** Takes a part of an opener's answer if it is wanted; more answer than are needed. */
   void receive(RecordHeader.Answer answer) {
-    state.traffic.recordBytes += answer.update().size();
+    state.traffic.addRecord(answer.update().size());
     if (state.unmasking != null && state.unmasking.take(answer)) {
       state.ledger.open();
     } else {
@@ -101,7 +106,7 @@ final class Admission {
   }
 
   private void judge(RecordHeader.Update update, long now) {
-    state.traffic.recordBytes += update.size();
+    state.traffic.addRecord(update.size());
     ClientCheckIn client = state.registry.get(update.clientId());
     if (client == null) {
       if (state.phase == Phase.OPEN && !state.open.submissions().containsKey(update.clientId())) {
@@ -511,7 +516,7 @@ final class Admission {
   private long weight(RecordHeader.Update update, ClientCheckIn client, OpenRound round) {
     if (round.plan().evaluates()) {
       return Math.min(
-          Math.min(update.samples(), state.sampleLimits.applyAsLong(client.clientId())),
+          Math.min(update.samples(), state.registry.sampleLimit(client.clientId())),
           round.maxWeight());
     }
     UpdateWeight weight = capped(update, client, round);
@@ -528,10 +533,12 @@ final class Admission {
 
   private UpdateWeight capped(RecordHeader.Update update, ClientCheckIn client, OpenRound round) {
     return UpdateWeight.of(
-        policy,
+        policy::weight,
+        policy.round().maxSamples(),
+        policy.round().maxWeightRatio(),
         update.samples(),
         client.samples(),
-        state.sampleLimits.applyAsLong(client.clientId()),
+        state.registry.sampleLimit(client.clientId()),
         round.maxWeight());
   }
 

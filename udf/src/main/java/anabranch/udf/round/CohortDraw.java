@@ -3,6 +3,7 @@ package anabranch.udf.round;
 
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.Draw;
+import anabranch.udf.round.registry.SilentClients;
 import anabranch.udf.round.sampling.ClientSampling;
 import java.util.ArrayList;
 import java.util.Arrays;

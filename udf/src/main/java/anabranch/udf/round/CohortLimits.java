@@ -5,6 +5,7 @@ import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Segment;
 import anabranch.udf.aggregation.rule.SummingRule;
+import anabranch.udf.round.update.Contributions;
 import java.util.Collection;
 import java.util.List;
 
@@ -18,7 +19,7 @@ public final class CohortLimits {
    * What contributions may take of a round's report, beside the ids of its cohort: it must fit into
    * one Kafka record.
    */
-  public static final int CONTRIBUTION_BYTES = 500_000;
+  public static final int CONTRIBUTION_BYTES = Contributions.MAX_BYTES;
 
   /** Half of what an id's lengths, its outcome and the earlier plan that it answered take. */
   private static final int ID_OVERHEAD_BYTES = 8;

@@ -16,6 +16,8 @@ import anabranch.udf.message.PendingAnnouncement;
 import anabranch.udf.message.RecordHeader;
 import anabranch.udf.round.CoordinatorState.Phase;
 import anabranch.udf.round.RoundClosing.Closed;
+import anabranch.udf.round.ledger.Notes;
+import anabranch.udf.round.registry.FirstClients;
 import anabranch.udf.stage.Spans;
 import anabranch.udf.version.ModelMissingException;
 import java.util.List;
@@ -48,10 +50,7 @@ public final class Coordinator {
   /** When no segment has come for this long, a load falls back to an older version. */
   static final long LOAD_TIMEOUT_MILLIS = 60_000;
 
-  /**
-   * Segments whose part of a comparison could be read for this long and is not there are asked
-   * again.
-   */
+  /** Segments whose part of a comparison is overdue by this long are asked again. */
   static final long COMPARISON_TIMEOUT_MILLIS = 60_000;
 
   private final ModelManifest manifest;
@@ -95,7 +94,7 @@ public final class Coordinator {
     policy.requireFits(manifest);
     Spans spans = policy.spans(manifest);
     CohortPolicy cohort = policy.cohort().requiring(spans.leastMemoryBytes());
-    state.registry.connect(cohort);
+    state.registry.connect(cohort.minSamples(), cohort.requiredMemoryBytes());
     state.control.connect(policy.round());
     state.stages.connect(
         manifest, policy.schedule(), policy.curriculum(), state.modelVersion, state.open == null);
@@ -127,7 +126,7 @@ public final class Coordinator {
 
   /** Sets the most samples that count for each client, by its id. */
   public void limitSamples(ToLongFunction<String> limits) {
-    state.sampleLimits = limits;
+    state.registry.limitSamples(limits);
   }
 
   /** Takes in one header. */

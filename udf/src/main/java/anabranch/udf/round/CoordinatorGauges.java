@@ -6,6 +6,7 @@ import anabranch.protocol.message.Ledger;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.StageMovement;
 import anabranch.udf.round.CoordinatorState.Phase;
+import anabranch.udf.round.ledger.ReceivedBytes;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -97,13 +98,13 @@ public final class CoordinatorGauges {
   }
 
   private static void bytes(CoordinatorState state, Map<String, Supplier<Number>> gauges) {
-    gauges.put("bytesIn", () -> state.traffic.recordBytes);
-    gauges.put("payloadBytes", () -> state.traffic.payloadBytes);
-    gauges.put("denseBytes", () -> state.traffic.denseBytes);
+    gauges.put("bytesIn", () -> state.traffic.recordBytes());
+    gauges.put("payloadBytes", () -> state.traffic.payloadBytes());
+    gauges.put("denseBytes", () -> state.traffic.denseBytes());
     gauges.put("compressionRatio", () -> ratio(state.traffic));
   }
 
   private static double ratio(ReceivedBytes traffic) {
-    return traffic.payloadBytes == 0 ? 0 : traffic.denseBytes / (double) traffic.payloadBytes;
+    return traffic.payloadBytes() == 0 ? 0 : traffic.denseBytes() / (double) traffic.payloadBytes();
   }
 }

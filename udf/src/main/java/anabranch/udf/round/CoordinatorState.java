@@ -5,7 +5,6 @@ import anabranch.protocol.Bytes;
 import anabranch.protocol.avro.Records;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.BlockVersion;
-import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.InnovationTerms;
 import anabranch.protocol.message.Ledger;
 import anabranch.protocol.message.Plan;
@@ -16,6 +15,14 @@ import anabranch.protocol.model.ModelManifest;
 import anabranch.udf.message.Fields;
 import anabranch.udf.message.Layout;
 import anabranch.udf.message.OrderBook;
+import anabranch.udf.round.ledger.ClosedPlans;
+import anabranch.udf.round.ledger.EarlyUpdates;
+import anabranch.udf.round.ledger.LedgerBook;
+import anabranch.udf.round.ledger.ReceivedBytes;
+import anabranch.udf.round.ledger.SiteNotices;
+import anabranch.udf.round.registry.ClientRegistry;
+import anabranch.udf.round.section.StateSections;
+import anabranch.udf.round.update.RecentPulls;
 import anabranch.udf.stage.StageProgress;
 import anabranch.udf.state.Places;
 import anabranch.udf.state.Places.Entries;
@@ -32,7 +39,6 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
-import java.util.function.ToLongFunction;
 
 /**
  * All that the coordinator knows. It lives on the heap as plain objects. At each snapshot it is
@@ -69,9 +75,6 @@ public final class CoordinatorState {
 
   /** Whether it was read from a release with other defaults; not stored. */
   boolean upgraded;
-
-  /** The most samples that count for a client, by its id; the roster stores them. */
-  ToLongFunction<String> sampleLimits = client -> Long.MAX_VALUE;
 
   /** Whose state it is; empty until a coordinator has it. */
   String federation = "";
@@ -193,9 +196,29 @@ public final class CoordinatorState {
    * @param now in milliseconds since 1970
    */
   public static CoordinatorState fresh(ModelManifest manifest, List<Announcement> heads, long now) {
+    CoordinatorState state = loading(manifest, heads, now);
+    state.grids.startFresh();
+    return state;
+  }
+
+  /**
+   * The state of a federation that was migrated from an older release. It loads the model from the
+   * topics like a job without state, but keeps its stage progress, version numbers and fixed grid.
+   */
+  public static CoordinatorState migrated(
+      ModelManifest manifest, List<Announcement> heads, StageProgress stages, long now) {
+    CoordinatorState state = loading(manifest, heads, now);
+    state.federation = heads.get(0).federation();
+    state.manifest = heads.get(0).manifest();
+    state.blocks = heads.get(0).blocks();
+    state.stages = stages;
+    return state;
+  }
+
+  private static CoordinatorState loading(
+      ModelManifest manifest, List<Announcement> heads, long now) {
     CoordinatorState state = new CoordinatorState();
     state.orders = new OrderBook(manifest.segments().size());
-    state.grids.startFresh();
     state.load = new ModelLoad(manifest, heads);
     state.unmaskingSupport.assumeWideBuffers();
     state.beginIncarnation(heads, manifest.ring());
@@ -250,11 +273,6 @@ public final class CoordinatorState {
     return open != null && open.isDue(policy, doublings, earlier.clients());
   }
 
-  /** The samples that a client has declared, as far as its invitation allows. */
-  long samplesOf(ClientCheckIn client) {
-    return Math.min(client.samples(), sampleLimits.applyAsLong(client.clientId()));
-  }
-
   /** Whether skips and rejections have put the open round's quorum out of reach. */
   boolean isRoundLost(FederationPolicy policy) {
     return open != null
@@ -302,6 +320,11 @@ public final class CoordinatorState {
 
   public long modelVersion() {
     return modelVersion;
+  }
+
+  /** The number of the open round, or else of the newest one. */
+  public long round() {
+    return round;
   }
 
   public long sequence() {

@@ -4,6 +4,7 @@ package anabranch.udf.round;
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.privacy.Ciphers;
+import anabranch.udf.round.ledger.Notes;
 import anabranch.udf.stage.StagePosition;
 import anabranch.udf.stage.StageProgress;
 import anabranch.udf.stage.StageSchedule;

@@ -8,6 +8,8 @@ import anabranch.protocol.message.Draw;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.PlanExtras;
 import anabranch.protocol.model.ModelManifest;
+import anabranch.udf.round.update.Quartile;
+import anabranch.udf.round.update.Submission;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.Stream;

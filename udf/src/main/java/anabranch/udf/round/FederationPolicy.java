@@ -14,6 +14,7 @@ import anabranch.udf.privacy.PrivacyPolicy;
 import anabranch.udf.privacy.UpdateReader;
 import anabranch.udf.round.method.TrainingMethods;
 import anabranch.udf.round.trigger.RoundTrigger;
+import anabranch.udf.round.update.AgedUpdates;
 import anabranch.udf.stage.MemoryUse;
 import anabranch.udf.stage.Spans;
 import anabranch.udf.stage.StageSchedule;
@@ -81,6 +82,14 @@ public record FederationPolicy(
    */
   long weight(long samples) {
     return round.trigger().mixing() > 0 || noisesClients() ? 1 : cohort.sampling().weight(samples);
+  }
+
+  AgedUpdates agedUpdates() {
+    return new AgedUpdates(
+        round.trigger(),
+        round.staleness().discount(),
+        round.staleness().normalized(),
+        encoding.reference());
   }
 
   private boolean noisesClients() {

@@ -12,6 +12,7 @@ import anabranch.protocol.privacy.KeyStream;
 import anabranch.protocol.privacy.Positions;
 import anabranch.udf.message.Fields;
 import anabranch.udf.message.Order;
+import anabranch.udf.round.update.Submission;
 import java.io.DataInput;
 import java.io.DataOutput;
 import java.io.IOException;

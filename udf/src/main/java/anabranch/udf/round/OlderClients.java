@@ -7,6 +7,7 @@ import anabranch.protocol.message.MethodTerms;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Role;
+import anabranch.udf.round.ledger.Notes;
 import java.util.List;
 import java.util.Set;
 

@@ -11,6 +11,7 @@ import anabranch.protocol.model.Role;
 import anabranch.protocol.privacy.EncryptedBuffers;
 import anabranch.protocol.privacy.MaskedBuffers;
 import anabranch.udf.aggregation.MagnitudeBounds;
+import anabranch.udf.round.update.Submission;
 import java.util.List;
 import java.util.Locale;
 

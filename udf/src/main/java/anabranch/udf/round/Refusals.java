@@ -11,6 +11,7 @@ import anabranch.protocol.message.RejectedRecord;
 import anabranch.protocol.message.SiteNotice;
 import anabranch.udf.message.RecordHeader;
 import anabranch.udf.round.RoundPolicy.DiscardReporting;
+import anabranch.udf.round.ledger.Rejection;
 import java.util.function.Consumer;
 
 /**
@@ -26,7 +27,7 @@ record Refusals(
     boolean update = header.id().topic() == Topic.UPDATES;
     if (update) {
       holdIfEarly(header);
-      state.traffic.recordBytes += header.size();
+      state.traffic.addRecord(header.size());
       state.ledger.end(Outcome.REJECTED);
       noteRefusal(
           header.clientId(), header.session(), header.planId(), header.reason(), header.detail());

@@ -2,6 +2,7 @@
 package anabranch.udf.round;
 
 import anabranch.protocol.message.TrainingSettings;
+import anabranch.udf.round.update.Submission;
 import anabranch.udf.round.weighting.UpdateWeighting;
 import java.util.Collections;
 import java.util.Locale;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.round;
 
+import anabranch.udf.round.section.StateSection;
 import java.io.DataInputStream;
 import java.io.DataOutput;
 import java.io.IOException;

@@ -8,6 +8,7 @@ import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Segment;
 import anabranch.udf.aggregation.optimizer.ControlVariate;
 import anabranch.udf.message.RecordId;
+import anabranch.udf.round.update.RecentPulls;
 import anabranch.udf.version.Versions;
 
 /** Makes the values of an earlier version the next one: numbers never fall. */

@@ -3,6 +3,8 @@ package anabranch.udf.round;
 
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.PlanExtras;
+import anabranch.udf.round.ledger.Notes;
+import anabranch.udf.round.section.StateSection;
 import java.io.DataInputStream;
 import java.io.DataOutput;
 import java.io.IOException;

@@ -18,6 +18,9 @@ import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Role;
 import anabranch.protocol.model.Segment;
 import anabranch.udf.message.Order;
+import anabranch.udf.round.ledger.Notes;
+import anabranch.udf.round.update.Contributions;
+import anabranch.udf.round.update.Submission;
 import anabranch.udf.version.DownlinkPolicy;
 import anabranch.udf.version.Versions;
 import java.time.Instant;
@@ -225,8 +228,7 @@ final class RoundClosing {
           similarity == null ? state.work : policy.round().work().next(state.work, similarity);
       awaited = publishVersions(round, mixing, now);
       new Averaging(manifest, policy, state).add();
-      state.traffic.payloadBytes += contributions.payloadBytes();
-      state.traffic.denseBytes += contributions.denseBytes();
+      state.traffic.addAggregated(contributions.payloadBytes(), contributions.denseBytes());
     } else {
       round.segments().stream().forEach(state.orders::discard);
     }
@@ -382,7 +384,7 @@ final class RoundClosing {
     List<Submission> updates = round.complete();
     if (state.innovation == null) {
       return MethodEpoch.mixing(round.plan().training())
-          .orElseGet(() -> AgedUpdates.of(policy).mix(updates));
+          .orElseGet(() -> policy.agedUpdates().mix(updates));
     }
     double recalled = state.innovation.recalled();
     state.innovation =

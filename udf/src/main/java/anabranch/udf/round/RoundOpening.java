@@ -17,6 +17,8 @@ import anabranch.protocol.privacy.MaskedBuffers;
 import anabranch.udf.aggregation.Bands;
 import anabranch.udf.message.RoundTerms;
 import anabranch.udf.privacy.PrivacyPolicy;
+import anabranch.udf.round.ledger.Notes;
+import anabranch.udf.round.update.Quartile;
 import anabranch.udf.stage.Spans;
 import anabranch.udf.stage.curriculum.Curriculum;
 import anabranch.udf.version.DownlinkPolicy;
@@ -263,7 +265,7 @@ final class RoundOpening {
     return Stream.concat(cohort.stream(), awaited)
         .map(state.registry::get)
         .filter(Objects::nonNull)
-        .map(client -> Math.min(maxWeight, state.samplesOf(client)))
+        .map(client -> Math.min(maxWeight, state.registry.samplesOf(client)))
         .sorted(Comparator.reverseOrder())
         .limit(doubled)
         .reduce(0L, (sum, weight) -> sum + Math.min(weight, Long.MAX_VALUE - sum));
@@ -275,7 +277,9 @@ final class RoundOpening {
         cohort.stream()
             .mapToLong(
                 id ->
-                    Math.min(state.samplesOf(state.registry.get(id)), policy.round().maxSamples()))
+                    Math.min(
+                        state.registry.samplesOf(state.registry.get(id)),
+                        policy.round().maxSamples()))
             .map(policy::weight)
             .asDoubleStream()
             .sorted()

@@ -10,6 +10,8 @@ import anabranch.protocol.message.RoundReport;
 import anabranch.protocol.message.RoundReport.Cohort;
 import anabranch.protocol.message.RoundReport.PlanSummary;
 import anabranch.protocol.message.RoundReport.Timing;
+import anabranch.udf.round.ledger.Notes;
+import anabranch.udf.round.update.Contributions;
 import java.time.Instant;
 
 /** Writes reports of rounds; each has the records and bytes since the one before. */
@@ -69,7 +71,9 @@ record RoundReporter(FederationPolicy policy, CoordinatorState state) {
         cohort,
         timing,
         new RoundReport.Traffic(
-            takeRecordBytes(), contributions.payloadBytes(), contributions.denseBytes()),
+            state.traffic.takeUnreported(),
+            contributions.payloadBytes(),
+            contributions.denseBytes()),
         contributions.metrics(),
         contributions.each(),
         mixing,
@@ -90,12 +94,6 @@ record RoundReporter(FederationPolicy policy, CoordinatorState state) {
     Ledger total = state.ledger.toLedger();
     Ledger sinceLast = total.minus(state.reported);
     state.reported = total;
-    return sinceLast;
-  }
-
-  private long takeRecordBytes() {
-    long sinceLast = state.traffic.recordBytes - state.traffic.reportedRecordBytes;
-    state.traffic.reportedRecordBytes = state.traffic.recordBytes;
     return sinceLast;
   }
 }

@@ -4,6 +4,7 @@ package anabranch.udf.round;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.BlockVersion;
 import anabranch.protocol.message.RunStart;
+import anabranch.udf.round.section.StateSection;
 import java.io.DataInputStream;
 import java.io.DataOutput;
 import java.io.IOException;

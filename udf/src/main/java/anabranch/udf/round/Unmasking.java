@@ -11,6 +11,8 @@ import anabranch.protocol.privacy.Masks;
 import anabranch.protocol.privacy.Tickets;
 import anabranch.udf.message.OrderBook;
 import anabranch.udf.message.RecordHeader;
+import anabranch.udf.round.ledger.LedgerBook;
+import anabranch.udf.round.update.Submission;
 import java.io.DataInput;
 import java.io.DataOutput;
 import java.io.IOException;

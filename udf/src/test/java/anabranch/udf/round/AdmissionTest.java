@@ -20,6 +20,7 @@ import anabranch.udf.message.RecordHeader;
 import anabranch.udf.message.RecordId;
 import anabranch.udf.round.RoundPolicy.DiscardReporting;
 import anabranch.udf.round.clipping.ByNorm;
+import anabranch.udf.round.ledger.EarlyUpdates;
 import anabranch.udf.stage.StageSchedule;
 import anabranch.udf.testkit.ControlPlane;
 import anabranch.udf.testkit.UpdateBuilder;

@@ -8,6 +8,7 @@ import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.ClientFeature;
 import anabranch.udf.message.RecordHeader;
 import anabranch.udf.message.RecordId;
+import anabranch.udf.round.registry.ClientRegistry;
 import anabranch.udf.testkit.ControlPlane;
 import anabranch.udf.testkit.PolicyBuilder;
 import java.time.Duration;

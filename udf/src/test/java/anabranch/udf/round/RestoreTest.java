@@ -187,7 +187,7 @@ class RestoreTest {
     old.send(answer("a", abandoned));
     assertThat(old.coordinator().state().ledger.toLedger().late()).isEqualTo(2);
     assertThat(old.coordinator().state().ledger.toLedger().received()).isEqualTo(2);
-    assertThat(old.coordinator().state().traffic.recordBytes).isEqualTo(2 * 168);
+    assertThat(old.coordinator().state().traffic.recordBytes()).isEqualTo(2 * 168);
   }
 
   @Test

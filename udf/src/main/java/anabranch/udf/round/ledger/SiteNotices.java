@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.udf.round;
+package anabranch.udf.round.ledger;
 
 import anabranch.protocol.json.JsonRecords;
 import anabranch.protocol.message.SiteNotice;
 import anabranch.udf.message.Layout;
+import anabranch.udf.round.section.StateSection;
 import java.io.DataInput;
 import java.io.DataInputStream;
 import java.io.DataOutput;
@@ -17,7 +18,7 @@ import java.util.TreeSet;
 import java.util.stream.Collectors;
 
 /** Collects the notices of the open round, and keeps those of the round that closed last. */
-final class SiteNotices implements StateSection {
+public final class SiteNotices implements StateSection {
   /** Every site downloads every notice, so a round has at most this many. */
   private static final int MAX_NOTICES = 200;
 
@@ -38,7 +39,7 @@ final class SiteNotices implements StateSection {
   private boolean unannounced;
 
   /** Keeps the first notice of each kind for each site. */
-  void add(SiteNotice notice) {
+  public void add(SiteNotice notice) {
     if (open.add(notice)) {
       unannounced |= isRefusal(notice);
       if (open.size() > MAX_NOTICES) {
@@ -52,17 +53,17 @@ final class SiteNotices implements StateSection {
     return notice.kind() == SiteNotice.Kind.SKIPPED || notice.kind() == SiteNotice.Kind.REJECTED;
   }
 
-  boolean has(String clientId, SiteNotice.Kind kind) {
+  public boolean has(String clientId, SiteNotice.Kind kind) {
     return open.contains(new SiteNotice(0, clientId, kind, ""));
   }
 
   /** Whether a site has skipped, or was rejected, since the last round closed. */
-  boolean hasRefusal() {
+  public boolean hasRefusal() {
     return !open.isEmpty() && isRefusal(open.first());
   }
 
   /** Whether to announce now, so that a skip or a rejection is known before the round ends. */
-  boolean takeUrgent() {
+  public boolean takeUrgent() {
     if (!unannounced || extraAnnouncements == MAX_EXTRA_ANNOUNCEMENTS) {
       return false;
     }
@@ -71,7 +72,7 @@ final class SiteNotices implements StateSection {
   }
 
   /** The notices for an announcement; those of the closed round go with its receipts. */
-  List<SiteNotice> announce(boolean withReceipts) {
+  public List<SiteNotice> announce(boolean withReceipts) {
     unannounced = false;
     List<SiteNotice> notices = fitting(withReceipts ? closed : List.of());
     notices.addAll(fitting(open.stream().filter(SiteNotices::isRefusal).toList()));
@@ -92,7 +93,7 @@ final class SiteNotices implements StateSection {
   }
 
   /** The sites that have a notice in the round that closed last, other than being an outlier. */
-  Set<String> affectedSites() {
+  public Set<String> affectedSites() {
     return closed.stream()
         .filter(notice -> notice.kind() != SiteNotice.Kind.OUTLIER)
         .map(SiteNotice::clientId)
@@ -104,7 +105,7 @@ final class SiteNotices implements StateSection {
    *
    * @param counted the sites whose updates were aggregated
    */
-  String close(Set<String> counted) {
+  public String close(Set<String> counted) {
     // A site may have sent a valid update after a rejected one; a cap matters only if it applied.
     closed =
         open.stream()

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.udf.round;
+package anabranch.udf.round.update;
 
 /** The measure for what is much beside others, which fewer than a quarter of them cannot raise. */
-final class Quartile {
+public final class Quartile {
 
   private Quartile() {}
 
@@ -12,7 +12,7 @@ final class Quartile {
    *
    * @param rising at least one
    */
-  static double upper(double[] rising) {
+  public static double upper(double[] rising) {
     return rising[3 * (rising.length - 1) / 4];
   }
 }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.udf.round;
+package anabranch.udf.round.ledger;
 
 /** Why the coordinator refuses a record that decodes; the names appear on the rejected topic. */
-enum Rejection {
+public enum Rejection {
   /** No client of this id has checked in. */
   UNKNOWN_CLIENT,
   /** The session is not that of the client's newest check-in. */

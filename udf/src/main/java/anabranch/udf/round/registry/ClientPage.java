@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.udf.round;
+package anabranch.udf.round.registry;
 
 import anabranch.protocol.Bytes;
 import anabranch.protocol.message.ClientCheckIn;

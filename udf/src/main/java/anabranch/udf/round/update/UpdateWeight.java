@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.udf.round;
+package anabranch.udf.round.update;
+
+import java.util.function.LongUnaryOperator;
 
 /**
  * The weight of an update.
@@ -7,22 +9,28 @@ package anabranch.udf.round;
  * @param value at least 1
  * @param cappedBy what made it smaller than the update's samples would give; empty if nothing did
  */
-record UpdateWeight(long value, String cappedBy) {
+public record UpdateWeight(long value, String cappedBy) {
   /**
+   * @param weight turns a sample count into a weight
    * @param samples that the update claims
    * @param declared in the client's check-in
    * @param enrolled the bound that the operator has set for this client
    * @param ofRound the largest weight that the round was opened for
    */
-  static UpdateWeight of(
-      FederationPolicy policy, long samples, long declared, long enrolled, long ofRound) {
-    long maxSamples = policy.round().maxSamples();
-    boolean byRatio = Double.isFinite(policy.round().maxWeightRatio());
-    return new UpdateWeight(policy.weight(samples), "")
-        .atMost(policy.weight(declared), "the sample count in its check-in")
-        .atMost(policy.weight(enrolled), "--max-samples of its invitation")
+  public static UpdateWeight of(
+      LongUnaryOperator weight,
+      long maxSamples,
+      double maxWeightRatio,
+      long samples,
+      long declared,
+      long enrolled,
+      long ofRound) {
+    boolean byRatio = Double.isFinite(maxWeightRatio);
+    return new UpdateWeight(weight.applyAsLong(samples), "")
+        .atMost(weight.applyAsLong(declared), "the sample count in its check-in")
+        .atMost(weight.applyAsLong(enrolled), "--max-samples of its invitation")
         // A limit of 1 is how an operator or a method asks for equal weights.
-        .atMost(policy.weight(maxSamples), maxSamples == 1 ? "" : "round.max-samples")
+        .atMost(weight.applyAsLong(maxSamples), maxSamples == 1 ? "" : "round.max-samples")
         .atMost(
             ofRound,
             byRatio

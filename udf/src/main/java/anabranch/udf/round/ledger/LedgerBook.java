@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.udf.round;
+package anabranch.udf.round.ledger;
 
 import anabranch.protocol.message.Ledger;
 import anabranch.protocol.message.Outcome;
@@ -11,37 +11,37 @@ import java.io.IOException;
  * Counts every consumed update record once: open at first or ended at once, and an open one ends
  * later. {@link Ledger#balances()} holds between any two calls.
  */
-final class LedgerBook {
+public final class LedgerBook {
 
   private final long[] ended = new long[Outcome.values().length];
   private long received;
   private long open;
 
   /** A record has come and waits for its update or its round. */
-  void open() {
+  public void open() {
     received++;
     open++;
   }
 
   /** A record has come and ends at once. */
-  void end(Outcome outcome) {
+  public void end(Outcome outcome) {
     received++;
     ended[outcome.ordinal()]++;
   }
 
   /** An open record is to be judged as if it came only now. */
-  void takeBack() {
+  public void takeBack() {
     received--;
     open--;
   }
 
   /** Records that were open end. */
-  void endOpen(Outcome outcome, int records) {
+  public void endOpen(Outcome outcome, int records) {
     open -= records;
     ended[outcome.ordinal()] += records;
   }
 
-  Ledger toLedger() {
+  public Ledger toLedger() {
     return new Ledger(
         received,
         count(Outcome.FOLDED),
@@ -57,7 +57,7 @@ final class LedgerBook {
     return ended[outcome.ordinal()];
   }
 
-  void write(DataOutput out) throws IOException {
+  public void write(DataOutput out) throws IOException {
     out.writeLong(received);
     out.writeLong(open);
     out.writeInt(ended.length);
@@ -66,7 +66,7 @@ final class LedgerBook {
     }
   }
 
-  static LedgerBook read(DataInput in) throws IOException {
+  public static LedgerBook read(DataInput in) throws IOException {
     LedgerBook read = new LedgerBook();
     read.received = in.readLong();
     read.open = in.readLong();

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.udf.round;
+package anabranch.udf.round.update;
 
 import anabranch.udf.round.clipping.Clipping;
 import java.util.List;
@@ -14,10 +14,10 @@ import java.util.stream.DoubleStream;
  * @param usualPull upper quartile of weight times norm
  * @param usualBuffers the same of buffers
  */
-record NormLimits(Clipping clipping, double usualPull, double usualBuffers) {
+public record NormLimits(Clipping clipping, double usualPull, double usualBuffers) {
 
   /** While updates still come. */
-  static NormLimits early(Clipping clipping) {
+  public static NormLimits early(Clipping clipping) {
     return new NormLimits(clipping, Double.POSITIVE_INFINITY, Double.POSITIVE_INFINITY);
   }
 
@@ -27,7 +27,7 @@ record NormLimits(Clipping clipping, double usualPull, double usualBuffers) {
    * @param updates at least one that counts
    * @param earlier what to compare them with beside each other
    */
-  static NormLimits of(Clipping clipping, List<Submission> updates, RecentPulls earlier) {
+  public static NormLimits of(Clipping clipping, List<Submission> updates, RecentPulls earlier) {
     return new NormLimits(
         clipping,
         usual(updates, Submission::norm, earlier.ofChanges()),
@@ -49,7 +49,7 @@ record NormLimits(Clipping clipping, double usualPull, double usualBuffers) {
   }
 
   /** What the changes of an update are multiplied with, from 0 to 1. */
-  double scale(Submission update) {
+  public double scale(Submission update) {
     return scale(update, update.norm(), usualPull);
   }
 
@@ -57,7 +57,7 @@ record NormLimits(Clipping clipping, double usualPull, double usualBuffers) {
    * What its buffers are multiplied with, from 0 to 1. A fixed limit is for changes alone; buffers
    * are then taken from the middle of all clients.
    */
-  double bufferScale(Submission update) {
+  public double bufferScale(Submission update) {
     return clipping.isFixed() ? 1 : scale(update, update.bufferNorm(), usualBuffers);
   }
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.udf.round;
+package anabranch.udf.round.registry;
 
 import anabranch.protocol.Bytes;
 import anabranch.protocol.message.ClientCheckIn;
@@ -11,13 +11,14 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
+import java.util.function.ToLongFunction;
 
 /**
  * The clients that have checked in, in the order of their ids. There may be millions, so they are
  * kept in pages of neighbours: a snapshot writes those anew in which something has changed, and how
  * many clients can train is counted as they come and go.
  */
-final class ClientRegistry {
+public final class ClientRegistry {
 
   /** By the lowest id that may lie in a page; that of the first page is empty. */
   private final TreeMap<String, ClientPage> pages = new TreeMap<>();
@@ -33,18 +34,21 @@ final class ClientRegistry {
   /** Check-ins since the job started, repeated ones included. Not stored. */
   private long checkIns;
 
-  ClientRegistry() {
+  /** The most samples that count for a client, by its id; the roster stores them. */
+  private ToLongFunction<String> sampleLimits = client -> Long.MAX_VALUE;
+
+  public ClientRegistry() {
     pages.put("", ClientPage.empty(nextPage++));
   }
 
   /** Counts from now on who may be drawn under a policy. */
-  void connect(CohortPolicy policy) {
-    eligible = new EligibleClients(policy);
+  public void connect(long minSamples, List<Long> requiredMemoryBytes) {
+    eligible = new EligibleClients(minSamples, requiredMemoryBytes);
     pages.values().forEach(page -> page.clients().forEach(eligible::add));
   }
 
   /** Returns whether this is a session that was not known. */
-  boolean checkIn(ClientCheckIn checkIn) {
+  public boolean checkIn(ClientCheckIn checkIn) {
     if (checkIn.status() == ClientCheckIn.Status.LEAVING) {
       remove(checkIn.clientId());
       return false;
@@ -80,7 +84,21 @@ final class ClientRegistry {
         ClientFeature.agentOf(ClientFeature.maskOf(checkIn)));
   }
 
-  long checkIns() {
+  public void limitSamples(ToLongFunction<String> limits) {
+    sampleLimits = limits;
+  }
+
+  /** The most samples that a client's invitation allows. */
+  public long sampleLimit(String clientId) {
+    return sampleLimits.applyAsLong(clientId);
+  }
+
+  /** The samples that a client has declared, as far as its invitation allows. */
+  public long samplesOf(ClientCheckIn client) {
+    return Math.min(client.samples(), sampleLimit(client.clientId()));
+  }
+
+  public long checkIns() {
     return checkIns;
   }
 
@@ -92,7 +110,7 @@ final class ClientRegistry {
     }
   }
 
-  void remove(String clientId) {
+  public void remove(String clientId) {
     Map.Entry<String, ClientPage> entry = pages.floorEntry(clientId);
     ClientPage page = entry.getValue();
     ClientCheckIn before = page.remove(clientId);
@@ -109,17 +127,17 @@ final class ClientRegistry {
   }
 
   /** The newest check-in of a client without its agent, or null. */
-  ClientCheckIn get(String clientId) {
+  public ClientCheckIn get(String clientId) {
     return page(clientId).get(clientId);
   }
 
   /** Who has let plans pass. */
-  SilentClients silent() {
+  public SilentClients silent() {
     return silent;
   }
 
   /** A client has answered a plan, in time or not. */
-  void answered(String clientId) {
+  public void answered(String clientId) {
     if (silent.remove(clientId)) {
       ClientPage page = page(clientId);
       changed.put(page.number(), page);
@@ -132,7 +150,7 @@ final class ClientRegistry {
    * @param hadTime whether it had all the time that there is
    * @param least clients that are to stay, however silent
    */
-  void letPass(String clientId, boolean hadTime, int least) {
+  public void letPass(String clientId, boolean hadTime, int least) {
     ClientPage page = page(clientId);
     if (page.get(clientId) == null) {
       return;
@@ -148,23 +166,23 @@ final class ClientRegistry {
   }
 
   /** Whether every client that is checked in supports a feature. */
-  boolean allDeclare(ClientFeature feature) {
+  public boolean allDeclare(ClientFeature feature) {
     return pages.values().stream()
         .flatMap(page -> page.clients().stream())
         .allMatch(feature::isDeclaredBy);
   }
 
-  int size() {
+  public int size() {
     return size;
   }
 
   /** How many clients may be drawn for training that takes so much memory, one of the policy's. */
-  int countEligible(long requiredMemoryBytes) {
+  public int countEligible(long requiredMemoryBytes) {
     return eligible.count(requiredMemoryBytes);
   }
 
   /** The clients that may be drawn for training that takes so much memory, by id. */
-  List<ClientCheckIn> eligible(long requiredMemoryBytes) {
+  public List<ClientCheckIn> eligible(long requiredMemoryBytes) {
     List<ClientCheckIn> found = new ArrayList<>(countEligible(requiredMemoryBytes));
     for (ClientPage page : pages.values()) {
       for (ClientCheckIn client : page.clients()) {
@@ -177,7 +195,7 @@ final class ClientRegistry {
   }
 
   /** Brings the pages in a state up to date, of which this wrote or read all that are there. */
-  void write(Entries<Integer, Bytes> state) throws IOException {
+  public void write(Entries<Integer, Bytes> state) throws IOException {
     for (ClientPage page : changed.values()) {
       if (page.clients().isEmpty()) {
         state.remove(page.number());
@@ -189,7 +207,7 @@ final class ClientRegistry {
   }
 
   /** Takes the place of an empty registry. */
-  void read(Entries<Integer, Bytes> state) throws IOException {
+  public void read(Entries<Integer, Bytes> state) throws IOException {
     List<ClientPage> read = new ArrayList<>();
     for (Bytes bytes : state.values()) {
       read.add(ClientPage.decode(bytes, silent));

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.udf.round;
+package anabranch.udf.round.section;
 
 import anabranch.udf.message.Fields;
 import java.io.ByteArrayInputStream;
@@ -13,21 +13,21 @@ import java.util.Map;
 import java.util.TreeMap;
 
 /** Stores the named sections of the coordinator's state, each as its name, length and bytes. */
-final class StateSections {
+public final class StateSections {
   private final Map<String, StateSection> known = new TreeMap<>();
 
   /** Written by a newer release, and kept so that the next upgrade finds them again. */
   private final Map<String, byte[]> unknown = new TreeMap<>();
 
   /** Registers a section and returns it. */
-  <T extends StateSection> T add(T section) {
+  public <T extends StateSection> T add(T section) {
     if (known.putIfAbsent(section.name(), section) != null) {
       throw new IllegalArgumentException("duplicate state section '" + section.name() + "'");
     }
     return section;
   }
 
-  void write(DataOutput out) throws IOException {
+  public void write(DataOutput out) throws IOException {
     Map<String, byte[]> all = new TreeMap<>(unknown);
     for (StateSection section : known.values()) {
       ByteArrayOutputStream bytes = new ByteArrayOutputStream();
@@ -41,7 +41,7 @@ final class StateSections {
     }
   }
 
-  void read(DataInput in) throws IOException {
+  public void read(DataInput in) throws IOException {
     for (int left = in.readInt(); left > 0; left--) {
       String name = in.readUTF();
       byte[] bytes = Fields.readArray(in);

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.udf.round;
+package anabranch.udf.round.registry;
 
 /**
  * When to tell how many clients are there while the first round waits for more. Not with each that
  * comes: many may come at once, and an announcement costs a transaction.
  */
-final class FirstClients {
+public final class FirstClients {
 
   private static final long PAUSE_MILLIS = 3_000;
 
@@ -13,7 +13,7 @@ final class FirstClients {
   private long tellAt = Long.MAX_VALUE;
 
   /** So many have checked in. */
-  void counted(int clients, long now) {
+  public void counted(int clients, long now) {
     if (clients == told) {
       tellAt = Long.MAX_VALUE;
     } else if (tellAt == Long.MAX_VALUE) {
@@ -22,12 +22,12 @@ final class FirstClients {
   }
 
   /** When {@link #tells} may be true, or {@link Long#MAX_VALUE}. */
-  long dueAt() {
+  public long dueAt() {
     return tellAt;
   }
 
   /** Whether to announce the number now; the next call tells of another. */
-  boolean tells(int clients, long now) {
+  public boolean tells(int clients, long now) {
     if (now < tellAt) {
       return false;
     }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.udf.round;
+package anabranch.udf.round.registry;
 
 import anabranch.protocol.message.ClientCheckIn;
 import java.util.Arrays;
@@ -22,11 +22,7 @@ final class EligibleClients {
   /** For each of them, who has as much or does not say. */
   private final int[] counts;
 
-  EligibleClients(CohortPolicy policy) {
-    this(policy.minSamples(), policy.requiredMemoryBytes());
-  }
-
-  private EligibleClients(long minSamples, List<Long> sizes) {
+  EligibleClients(long minSamples, List<Long> sizes) {
     this.minSamples = minSamples;
     this.requiredMemoryBytes = sizes.stream().mapToLong(size -> size).sorted().distinct().toArray();
     this.counts = new int[requiredMemoryBytes.length];

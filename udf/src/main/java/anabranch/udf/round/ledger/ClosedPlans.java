@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.udf.round;
+package anabranch.udf.round.ledger;
 
 import anabranch.protocol.message.Outcome;
 import java.io.DataInput;
@@ -9,7 +9,7 @@ import java.util.ArrayDeque;
 import java.util.Deque;
 
 /** The last closed plans, so that what comes for them is told late or surplus, not unknown. */
-final class ClosedPlans {
+public final class ClosedPlans {
 
   /** How many are remembered; what answers an older one is judged by its round number. */
   private static final int CAPACITY = 64;
@@ -24,7 +24,7 @@ final class ClosedPlans {
    * @param planId 0 for a round without a plan
    * @param byQuota whether enough updates had come; otherwise by its deadline, or nobody knows
    */
-  void add(long planId, long round, boolean byQuota) {
+  public void add(long planId, long round, boolean byQuota) {
     if (planId == 0 || outcomeFor(planId) != null) {
       return;
     }
@@ -35,7 +35,7 @@ final class ClosedPlans {
   }
 
   /** {@link Outcome#LATE}, {@link Outcome#SURPLUS}, or null for a plan that is not remembered. */
-  Outcome outcomeFor(long planId) {
+  public Outcome outcomeFor(long planId) {
     for (Closed closed : plans) {
       if (closed.planId() == planId) {
         return closed.byQuota() ? Outcome.SURPLUS : Outcome.LATE;
@@ -45,11 +45,11 @@ final class ClosedPlans {
   }
 
   /** Whether a round is older than all that are remembered. */
-  boolean forgotten(long round) {
+  public boolean forgotten(long round) {
     return !plans.isEmpty() && round < plans.getLast().round();
   }
 
-  void write(DataOutput out) throws IOException {
+  public void write(DataOutput out) throws IOException {
     out.writeInt(plans.size());
     for (Closed closed : plans) {
       out.writeLong(closed.planId());
@@ -58,7 +58,7 @@ final class ClosedPlans {
     }
   }
 
-  static ClosedPlans read(DataInput in) throws IOException {
+  public static ClosedPlans read(DataInput in) throws IOException {
     ClosedPlans read = new ClosedPlans();
     int size = in.readInt();
     for (int i = 0; i < size; i++) {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.udf.round;
+package anabranch.udf.round.registry;
 
 import java.util.HashMap;
 import java.util.Map;
@@ -12,7 +12,7 @@ import java.util.Map;
  * it is drawn beside as many others as the round wants, and not waited for. From three on it is
  * drawn in one round of 2, 4, 8 and so on up to 64.
  */
-final class SilentClients {
+public final class SilentClients {
 
   /** After so many plans in a row, some 450 rounds, a client is forgotten. */
   static final int FORGOTTEN_AFTER = 14;
@@ -26,22 +26,22 @@ final class SilentClients {
   private final Map<String, Integer> plans = new HashMap<>();
 
   /** Number of clients. */
-  int size() {
+  public int size() {
     return plans.size();
   }
 
   /** Plans in a row that the client has let pass. */
-  int plans(String clientId) {
+  public int plans(String clientId) {
     return plans.getOrDefault(clientId, 0);
   }
 
   /** Whether no round relies on the client. */
-  boolean isDoubted(String clientId) {
+  public boolean isDoubted(String clientId) {
     return plans(clientId) >= DOUBTED_FROM;
   }
 
   /** Whether a doubted client is left out of a round. */
-  boolean rests(String clientId, long round) {
+  public boolean rests(String clientId, long round) {
     int doublings = Math.min(plans(clientId) - DOUBTED_FROM, MOST_DOUBLINGS);
     return (round + clientId.hashCode()) % (1 << doublings) != 0;
   }
@@ -53,21 +53,21 @@ final class SilentClients {
    *     to doubt it
    * @return how many have passed now
    */
-  int letPass(String clientId, boolean hadTime) {
+  public int letPass(String clientId, boolean hadTime) {
     int passed = Math.max(plans(clientId) + 1, hadTime ? DOUBTED_FROM : 1);
     passed = Math.min(passed, MOST_PLANS);
     plans.put(clientId, passed);
     return passed;
   }
 
-  void put(String clientId, int passed) {
+  public void put(String clientId, int passed) {
     if (passed > 0) {
       plans.put(clientId, passed);
     }
   }
 
   /** Returns whether the client was one of them. */
-  boolean remove(String clientId) {
+  public boolean remove(String clientId) {
     return plans.remove(clientId) != null;
   }
 }

@@ -1,31 +1,30 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.udf.round;
+package anabranch.udf.round.update;
 
 import anabranch.protocol.codec.Reference;
 import anabranch.protocol.message.Mixing;
+import anabranch.udf.round.staleness.StalenessDiscount;
+import anabranch.udf.round.trigger.RoundTrigger;
 import java.util.Comparator;
 import java.util.List;
 
 /**
  * How updates count together that started from models of different ages.
  *
- * @param round when it ends, and what old updates count
+ * @param normalized whether the mean is divided by the discounts as well
  * @param reference of what clients send
  */
-record AgedUpdates(RoundPolicy round, Reference reference) {
-
-  static AgedUpdates of(FederationPolicy policy) {
-    return new AgedUpdates(policy.round(), policy.encoding().reference());
-  }
+public record AgedUpdates(
+    RoundTrigger trigger, StalenessDiscount discounts, boolean normalized, Reference reference) {
 
   private boolean areMixedInOneByOne() {
-    return round.trigger().mixing() > 0;
+    return trigger.mixing() > 0;
   }
 
   /**
    * Whether an update counts less with each that comes after it, so that it has to wait for all.
    */
-  boolean waitForTheLast() {
+  public boolean waitForTheLast() {
     return areMixedInOneByOne() && reference == Reference.WEIGHTS;
   }
 
@@ -35,14 +34,14 @@ record AgedUpdates(RoundPolicy round, Reference reference) {
    * @param versions made since
    * @param updates that went into the model since
    */
-  long staleness(long versions, long updates) {
+  public long staleness(long versions, long updates) {
     return areMixedInOneByOne() ? updates : versions;
   }
 
   /** What the changes of an update are multiplied with. */
-  double discount(long staleness) {
-    double discount = round.staleness().discount().of(staleness);
-    return areMixedInOneByOne() ? round.trigger().mixing() * discount : discount;
+  public double discount(long staleness) {
+    double discount = discounts.of(staleness);
+    return areMixedInOneByOne() ? trigger.mixing() * discount : discount;
   }
 
   /**
@@ -51,7 +50,7 @@ record AgedUpdates(RoundPolicy round, Reference reference) {
    *
    * @param updates at least one, all that are complete
    */
-  Mixing mix(List<Submission> updates) {
+  public Mixing mix(List<Submission> updates) {
     if (areMixedInOneByOne()) {
       double kept = 1;
       for (Submission update : lastFirst(updates)) {
@@ -63,7 +62,7 @@ record AgedUpdates(RoundPolicy round, Reference reference) {
       }
       return new Mixing(updates.size(), kept, 0);
     }
-    if (!round.staleness().normalized()) {
+    if (!normalized) {
       return Mixing.MEAN;
     }
     double weights = 0;

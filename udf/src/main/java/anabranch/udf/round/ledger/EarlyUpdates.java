@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.udf.round;
+package anabranch.udf.round.ledger;
 
 import anabranch.udf.message.Layout;
 import anabranch.udf.message.RecordHeader;
@@ -15,10 +15,10 @@ import java.util.function.Predicate;
  * its check-in first, but the job reads the two topics independently of each other, so the update
  * may be here a moment earlier.
  */
-final class EarlyUpdates {
+public final class EarlyUpdates {
 
   /** How long the check-in may take. */
-  static final long PATIENCE_MILLIS = 2_000;
+  public static final long PATIENCE_MILLIS = 2_000;
 
   /** Whoever sends more in others' names has them judged at once. */
   private static final int MOST = 200;
@@ -29,22 +29,22 @@ final class EarlyUpdates {
   private final List<Early> updates = new ArrayList<>();
 
   /** Returns whether there was room for the update. */
-  boolean hold(RecordHeader.Update update, long now) {
+  public boolean hold(RecordHeader.Update update, long now) {
     return updates.size() < MOST && updates.add(new Early(update, now + PATIENCE_MILLIS));
   }
 
   /** Gives out what a client has sent. */
-  List<RecordHeader.Update> of(String clientId) {
+  public List<RecordHeader.Update> of(String clientId) {
     return take(early -> early.update.clientId().equals(clientId));
   }
 
   /** Gives out what has waited long enough. */
-  List<RecordHeader.Update> due(long now) {
+  public List<RecordHeader.Update> due(long now) {
     return dueAt() <= now ? take(early -> early.until <= now) : List.of();
   }
 
   /** When the next has waited long enough, or {@link Long#MAX_VALUE}. */
-  long dueAt() {
+  public long dueAt() {
     return updates.isEmpty() ? Long.MAX_VALUE : updates.get(0).until;
   }
 
@@ -54,7 +54,7 @@ final class EarlyUpdates {
     return taken;
   }
 
-  void write(DataOutput out) throws IOException {
+  public void write(DataOutput out) throws IOException {
     out.writeInt(updates.size());
     for (Early early : updates) {
       Layout.of(RecordHeader.Update.class).write(early.update, out);
@@ -62,7 +62,7 @@ final class EarlyUpdates {
     }
   }
 
-  static EarlyUpdates read(DataInput in) throws IOException {
+  public static EarlyUpdates read(DataInput in) throws IOException {
     EarlyUpdates read = new EarlyUpdates();
     for (int left = in.readInt(); left > 0; left--) {
       read.updates.add(new Early(Layout.of(RecordHeader.Update.class).read(in), in.readLong()));

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.udf.round;
+package anabranch.udf.round.update;
 
 import java.io.DataInput;
 import java.io.DataOutput;
@@ -14,7 +14,7 @@ import java.util.stream.DoubleStream;
  * How hard the newest updates pulled at the model, weight times norm. Where a version may be made
  * of one update, there is nobody beside it to compare it with.
  */
-final class RecentPulls {
+public final class RecentPulls {
 
   private static final int CAPACITY = 64;
 
@@ -23,7 +23,7 @@ final class RecentPulls {
 
   private final Deque<Pull> newest = new ArrayDeque<>();
 
-  void add(List<Submission> updates) {
+  public void add(List<Submission> updates) {
     for (Submission update : updates) {
       newest.addLast(
           new Pull(update.weight() * update.norm(), update.weight() * update.bufferNorm()));
@@ -45,7 +45,7 @@ final class RecentPulls {
     return newest.stream().mapToDouble(part);
   }
 
-  void write(DataOutput out) throws IOException {
+  public void write(DataOutput out) throws IOException {
     out.writeInt(newest.size());
     for (Pull pull : newest) {
       out.writeDouble(pull.changes());
@@ -53,7 +53,7 @@ final class RecentPulls {
     }
   }
 
-  static RecentPulls read(DataInput in) throws IOException {
+  public static RecentPulls read(DataInput in) throws IOException {
     RecentPulls read = new RecentPulls();
     for (int left = in.readInt(); left > 0; left--) {
       read.newest.addLast(new Pull(in.readDouble(), in.readDouble()));

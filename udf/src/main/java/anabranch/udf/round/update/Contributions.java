@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.udf.round;
+package anabranch.udf.round.update;
 
 import anabranch.protocol.json.JsonRecords;
 import anabranch.protocol.message.Contribution;
@@ -25,7 +25,7 @@ import java.util.stream.Stream;
  * @param nhsic what the clients measured
  * @param note what was left out, or empty
  */
-record Contributions(
+public record Contributions(
     List<Contribution> each,
     Map<String, Double> metrics,
     long payloadBytes,
@@ -34,9 +34,12 @@ record Contributions(
     String note) {
 
   /** Name of the metric with a client's, and the round's, mean cosine to the other updates. */
-  static final String SIMILARITY = "similarity";
+  public static final String SIMILARITY = "similarity";
 
-  static final Contributions NONE =
+  /** The share of a round report, which must fit into one Kafka record. */
+  public static final int MAX_BYTES = 500_000;
+
+  public static final Contributions NONE =
       new Contributions(List.of(), Map.of(), 0, 0, MeanNhsic.NONE, "");
 
   /**
@@ -44,7 +47,7 @@ record Contributions(
    * @param plan of the round
    * @param similarity whether to compare the updates with each other
    */
-  static Contributions of(
+  public static Contributions of(
       SortedMap<String, Submission> folded, Plan plan, ModelManifest manifest, boolean similarity) {
     List<Contribution> each = new ArrayList<>();
     long payloadBytes = 0;
@@ -90,10 +93,7 @@ record Contributions(
             with(bare, Map.of(), "metrics of all clients left out"),
             with(List.of(), metrics, "contributions of single clients left out"),
             with(List.of(), Map.of(), "contributions and metrics left out"))
-        .filter(
-            c ->
-                JsonRecords.size(c.each) + JsonRecords.size(c.metrics)
-                    <= CohortLimits.CONTRIBUTION_BYTES)
+        .filter(c -> JsonRecords.size(c.each) + JsonRecords.size(c.metrics) <= MAX_BYTES)
         .findFirst()
         .orElseThrow();
   }

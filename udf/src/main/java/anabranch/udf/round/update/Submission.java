@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.udf.round;
+package anabranch.udf.round.update;
 
 import anabranch.protocol.message.MissingRecord;
 import anabranch.protocol.message.Ticket;
@@ -21,10 +21,10 @@ import java.util.TreeMap;
 import java.util.function.ToDoubleFunction;
 
 /** What has come of one client's update for the open plan. */
-final class Submission {
+public final class Submission {
 
   /** A part that was taken in: which record, and which segments it brought. */
-  record Part(
+  public record Part(
       RecordId id, int[] segments, float[] sketch, double squaredNorm, double squaredBufferNorm) {}
 
   private final TreeMap<Integer, Part> received = new TreeMap<>();
@@ -51,7 +51,7 @@ final class Submission {
    * @param foldedByPart whether its parts are folded as they come, and taken back if it stays
    *     incomplete; else they wait until it is complete
    */
-  Submission(long planId, int parts, long samples, long weight, boolean foldedByPart) {
+  public Submission(long planId, int parts, long samples, long weight, boolean foldedByPart) {
     this.planId = planId;
     this.parts = parts;
     this.samples = samples;
@@ -60,17 +60,17 @@ final class Submission {
   }
 
   /** Whether a record claims the same update: its number of parts, samples and ticket agree. */
-  boolean agreesWith(RecordHeader.Update update) {
+  public boolean agreesWith(RecordHeader.Update update) {
     return update.parts() == parts
         && update.samples() == samples
         && (received.isEmpty() || Objects.equals(ticket, update.ticket()));
   }
 
-  boolean has(int part) {
+  public boolean has(int part) {
     return received.containsKey(part);
   }
 
-  boolean overlaps(int[] other) {
+  public boolean overlaps(int[] other) {
     for (int segment : other) {
       if (segments.get(segment)) {
         return true;
@@ -80,11 +80,11 @@ final class Submission {
   }
 
   /** Of a masked update; else null. */
-  Ticket ticket() {
+  public Ticket ticket() {
     return ticket;
   }
 
-  void add(RecordHeader.Update update) {
+  public void add(RecordHeader.Update update) {
     ticket = update.ticket();
     received.put(
         update.part(),
@@ -105,14 +105,14 @@ final class Submission {
   }
 
   /** Whether a record is part of it. */
-  boolean has(MissingRecord record) {
+  public boolean has(MissingRecord record) {
     return received.values().stream()
         .map(Part::id)
         .anyMatch(id -> id.partition() == record.partition() && id.offset() == record.offset());
   }
 
   /** The record that brings a segment. */
-  RecordId payloadOf(int segment) {
+  public RecordId payloadOf(int segment) {
     for (Part part : received.values()) {
       if (Arrays.binarySearch(part.segments(), segment) >= 0) {
         return part.id();
@@ -121,29 +121,29 @@ final class Submission {
     throw new IllegalStateException("no part brings segment " + segment);
   }
 
-  boolean complete() {
+  public boolean complete() {
     return received.size() == parts;
   }
 
   /** Whether it has all segments of one of these sets, and no others. */
-  boolean covers(Set<BitSet> wanted) {
+  public boolean covers(Set<BitSet> wanted) {
     return wanted.contains(segments);
   }
 
   /** Indices of the blocks of which it has segments, rising. */
-  List<Integer> blocks(ModelManifest manifest) {
+  public List<Integer> blocks(ModelManifest manifest) {
     return segments.stream()
         .mapToObj(segment -> manifest.segments().get(segment).block())
         .distinct()
         .toList();
   }
 
-  Iterable<Part> received() {
+  public Iterable<Part> received() {
     return received.values();
   }
 
   /** Sketch of the whole update, added up in the order of its parts; empty without sketches. */
-  float[] sketch() {
+  public float[] sketch() {
     float[] sum = received.firstEntry().getValue().sketch().clone();
     for (Part part : received.tailMap(received.firstKey(), false).values()) {
       for (int i = 0; i < sum.length; i++) {
@@ -154,12 +154,12 @@ final class Submission {
   }
 
   /** L2 norm of what it says of all parameters. */
-  double norm() {
+  public double norm() {
     return norm(Part::squaredNorm);
   }
 
   /** L2 norm of what it says of all buffers. */
-  double bufferNorm() {
+  public double bufferNorm() {
     return norm(Part::squaredBufferNorm);
   }
 
@@ -173,47 +173,47 @@ final class Submission {
   }
 
   /** The sample count that the update claims. */
-  long samples() {
+  public long samples() {
     return samples;
   }
 
-  int records() {
+  public int records() {
     return received.size();
   }
 
   /** What its samples count for; 0 if the selection left it out. */
-  long weight() {
+  public long weight() {
     return weight;
   }
 
   /** What its changes are multiplied with, from 0 to 1. */
-  double scale() {
+  public double scale() {
     return scale;
   }
 
   /** Whether clipping, and not only its age, has scaled its parameter changes down. */
-  boolean isClipped() {
+  public boolean isClipped() {
     return scale < discount;
   }
 
   /** The part of {@link #scale} that comes from clipping. */
-  double clip() {
+  public double clip() {
     return isClipped() ? scale / discount : 1;
   }
 
   /** What the changes of its buffers are multiplied with, from 0 to 1. */
-  double bufferScale() {
+  public double bufferScale() {
     return bufferScale;
   }
 
   /** What is folded from now on is multiplied so. */
-  void scale(double changes, double buffers) {
+  public void scale(double changes, double buffers) {
     scale = changes;
     bufferScale = buffers;
   }
 
   /** Id of the plan that it answers. */
-  long planId() {
+  public long planId() {
     return planId;
   }
 
@@ -223,16 +223,16 @@ final class Submission {
   }
 
   /** Age of the model that it started from, when it joined the round that it counts in. */
-  long staleness() {
+  public long staleness() {
     return staleness;
   }
 
   /** What its age leaves of its changes, from 0 to 1. */
-  double discount() {
+  public double discount() {
     return discount;
   }
 
-  void discount(double share) {
+  public void discount(double share) {
     discount = share;
   }
 
@@ -243,49 +243,49 @@ final class Submission {
    * @param age of the model that it started from
    * @param greatestWeight that the round was made for
    */
-  void join(int before, long age, long greatestWeight) {
+  public void join(int before, long age, long greatestWeight) {
     place = before;
     staleness = age;
     weight = Math.min(weight, greatestWeight);
   }
 
   /** The selection says what it counts. */
-  void select(long chosen) {
+  public void select(long chosen) {
     weight = chosen;
   }
 
   /** Whether its parts are folded as they come. */
-  boolean foldedByPart() {
+  public boolean foldedByPart() {
     return foldedByPart;
   }
 
   /** From now on its parts wait for each other, and those that are there count for nothing. */
-  void holdBack() {
+  public void holdBack() {
     foldedByPart = false;
   }
 
   /** Whether it takes part as a whole. */
-  boolean ordered() {
+  public boolean ordered() {
     return ordered;
   }
 
-  void order() {
+  public void order() {
     ordered = true;
   }
 
-  Map<String, Double> metrics() {
+  public Map<String, Double> metrics() {
     return metrics;
   }
 
-  long payloadBytes() {
+  public long payloadBytes() {
     return payloadBytes;
   }
 
-  long denseBytes() {
+  public long denseBytes() {
     return denseBytes;
   }
 
-  void write(DataOutput out) throws IOException {
+  public void write(DataOutput out) throws IOException {
     out.writeLong(planId);
     out.writeInt(parts);
     out.writeLong(samples);
@@ -315,7 +315,7 @@ final class Submission {
     }
   }
 
-  static Submission read(DataInput in) throws IOException {
+  public static Submission read(DataInput in) throws IOException {
     Submission read =
         new Submission(in.readLong(), in.readInt(), in.readLong(), in.readLong(), in.readBoolean());
     read.scale = in.readDouble();

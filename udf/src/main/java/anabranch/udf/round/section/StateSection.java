@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.udf.round;
+package anabranch.udf.round.section;
 
 import java.io.DataInputStream;
 import java.io.DataOutput;
@@ -9,7 +9,7 @@ import java.io.IOException;
  * A part of the coordinator's state that is stored under its own name. State without the section
  * leaves it at its defaults. A section may append fields: older readers ignore the extra bytes.
  */
-interface StateSection {
+public interface StateSection {
   /** The name under which the section is stored. It must never change. */
   String name();
 
