@@ -17,6 +17,7 @@ import anabranch.udf.round.clipping.ByNorm;
 import anabranch.udf.round.clipping.Relative;
 import anabranch.udf.round.clipping.Unclipped;
 import anabranch.udf.round.method.Admm;
+import anabranch.udf.round.method.Custom;
 import anabranch.udf.round.method.Ditto;
 import anabranch.udf.round.method.FedAvg;
 import anabranch.udf.round.method.FedCom;
@@ -107,6 +108,7 @@ public final class BuiltInChoices implements ChoiceProvider {
         Admm.class,
         PersonalTopK.class,
         Ditto.class,
-        LocalHead.class);
+        LocalHead.class,
+        Custom.class);
   }
 }
