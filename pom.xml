@@ -303,6 +303,11 @@
         <version>${flink.version}</version>
         <type>test-jar</type>
       </dependency>
+      <dependency>
+        <groupId>org.nd4j</groupId>
+        <artifactId>nd4j-api</artifactId>
+        <version>${nd4j.version}</version>
+      </dependency>
       <!-- Its native parts for the machine that builds: .mvn/maven.config says so. -->
       <dependency>
         <groupId>org.nd4j</groupId>

@@ -11,6 +11,10 @@
   <artifactId>udf</artifactId>
   <description>The job's functions: mathematics on arrays and the Flink operators that call it.</description>
 
+  <properties>
+    <nd4j.artifact>nd4j-api</nd4j.artifact>
+  </properties>
+
   <dependencies>
     <dependency>
       <groupId>anabranch</groupId>
@@ -24,7 +28,7 @@
     <!-- Lies in Flink's lib/ where a federation needs it, never in the job's jar. -->
     <dependency>
       <groupId>org.nd4j</groupId>
-      <artifactId>nd4j-native-platform</artifactId>
+      <artifactId>${nd4j.artifact}</artifactId>
       <scope>provided</scope>
     </dependency>
     <dependency>
@@ -58,4 +62,38 @@
       <scope>test</scope>
     </dependency>
   </dependencies>
+
+  <!-- Only the tests need ND4J's native libraries, which do not exist for other architectures. -->
+  <profiles>
+    <profile>
+      <id>nd4j-natives-amd64</id>
+      <activation>
+        <os><arch>amd64</arch></os>
+        <property><name>!maven.test.skip</name></property>
+      </activation>
+      <properties>
+        <nd4j.artifact>nd4j-native-platform</nd4j.artifact>
+      </properties>
+    </profile>
+    <profile>
+      <id>nd4j-natives-x86_64</id>
+      <activation>
+        <os><arch>x86_64</arch></os>
+        <property><name>!maven.test.skip</name></property>
+      </activation>
+      <properties>
+        <nd4j.artifact>nd4j-native-platform</nd4j.artifact>
+      </properties>
+    </profile>
+    <profile>
+      <id>nd4j-natives-aarch64</id>
+      <activation>
+        <os><arch>aarch64</arch></os>
+        <property><name>!maven.test.skip</name></property>
+      </activation>
+      <properties>
+        <nd4j.artifact>nd4j-native-platform</nd4j.artifact>
+      </properties>
+    </profile>
+  </profiles>
 </project>
