@@ -48,6 +48,35 @@
     </resources>
     <plugins>
       <plugin>
+        <artifactId>maven-enforcer-plugin</artifactId>
+        <executions>
+          <execution>
+            <id>keep-operator-commands-small</id>
+            <goals>
+              <goal>enforce</goal>
+            </goals>
+            <configuration>
+              <rules>
+                <bannedDependencies>
+                  <message>Operator commands must not depend on training, benchmark or experiment code, even in tests. Contribute the command through anabranch.cli.extension.CommandProvider instead.</message>
+                  <excludes>
+                    <exclude>anabranch:training</exclude>
+                    <exclude>anabranch:quickstart</exclude>
+                    <exclude>anabranch:bench</exclude>
+                    <exclude>anabranch:experiments</exclude>
+                    <exclude>ai.djl*</exclude>
+                    <exclude>org.nd4j</exclude>
+                    <exclude>org.bytedeco</exclude>
+                    <exclude>org.openjdk.jmh</exclude>
+                    <exclude>org.knowm.xchart</exclude>
+                  </excludes>
+                </bannedDependencies>
+              </rules>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
+      <plugin>
         <artifactId>maven-jar-plugin</artifactId>
         <configuration>
           <archive>

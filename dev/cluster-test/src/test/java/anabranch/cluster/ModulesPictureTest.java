@@ -53,6 +53,18 @@ class ModulesPictureTest {
         .isEqualTo(drawn);
   }
 
+  @Test
+  void nothingOutsideDevDependsOnDev() throws Exception {
+    List<String> modules = texts(pom("."), "module");
+    List<String> dev =
+        modules.stream().filter(m -> m.startsWith("dev/")).map(m -> m.substring(4)).toList();
+    for (String module : modules) {
+      if (!module.startsWith("dev/")) {
+        assertThat(texts(pom(module), "artifactId")).as(module).doesNotContainAnyElementsOf(dev);
+      }
+    }
+  }
+
   private static Document pom(String module) throws Exception {
     Path file = Repository.ROOT.resolve(module).resolve("pom.xml");
     return DocumentBuilderFactory.newInstance().newDocumentBuilder().parse(file.toFile());
