@@ -9,7 +9,7 @@
 # Clients reach the broker and nothing else: they have a network of their own.
 name: anabranch
 
-# One service builds each image, the first that needs it: topics and jobmanager. The others name it.
+# One service builds each image, the first that needs it: topics, model and jobmanager.
 x-flink: &flink
   image: anabranch/flink:0.1.0
   pull_policy: never
@@ -66,11 +66,12 @@ services:
       start_period: 10s
 
   topics:
-    <<: *anabranch
+    image: anabranch/operator:0.1.0
+    pull_policy: never
     build:
       context: .
       dockerfile: deploy/Dockerfile
-      target: anabranch
+      target: operator
     command:
       - ./anabranch
       - topics
@@ -84,6 +85,10 @@ services:
 
   model:
     <<: *anabranch
+    build:
+      context: .
+      dockerfile: deploy/Dockerfile
+      target: anabranch
     command:
       - ./anabranch
       - model

@@ -1,5 +1,8 @@
 # syntax=docker/dockerfile:1
-# The two images of docker-compose.yml: "flink" runs the job, "anabranch" every other command.
+# The images of docker-compose.yml:
+#   flink      runs the job
+#   operator   has the operator commands, without PyTorch
+#   anabranch  also has the commands that train and the built-in models
 # Versions are those of pom.xml.
 
 FROM maven:3.9.11-eclipse-temurin-17 AS build
@@ -9,7 +12,15 @@ RUN --mount=type=cache,target=/root/.m2 \
     mvn -q -B -ntp -Dmaven.test.skip=true -Dspotless.check.skip=true -Dcheckstyle.skip=true \
         -pl tools/cli,deploy -am package \
     && mkdir lib \
-    && cp $(tr ':' ' ' <tools/cli/target/launcher/classpath) tools/cli/target/cli-*.jar tools/cli/target/launcher/jvm.options lib/
+    && cp $(tr ':' ' ' <tools/cli/target/launcher/classpath) tools/cli/target/cli-*.jar tools/cli/target/launcher/jvm.options lib/ \
+    && rm lib/*-tests.jar
+
+FROM build AS build-training
+RUN --mount=type=cache,target=/root/.m2 \
+    mvn -q -B -ntp -Dmaven.test.skip=true -Dspotless.check.skip=true -Dcheckstyle.skip=true \
+        -pl tools/quickstart -am package \
+    && rm lib/*.jar \
+    && cp $(tr ':' ' ' <tools/quickstart/target/launcher/classpath) tools/quickstart/target/quickstart-*.jar lib/
 
 FROM flink:2.2.1-java17 AS flink
 # ND4J for report.similarity: in Flink's lib/, where its native code is loaded once.
@@ -20,12 +31,19 @@ COPY --chown=flink:flink deploy/flink/config.yaml conf/
 # Volumes that are mounted here take the owner along.
 RUN mkdir state
 
-FROM eclipse-temurin:17-jre AS anabranch
+FROM eclipse-temurin:17-jre AS command-line
 RUN useradd --create-home anabranch
 USER anabranch
 WORKDIR /anabranch
-COPY --from=build /anabranch/lib/ lib/
 # What the doctor has Flink run.
 COPY --from=build /anabranch/job/target/job-*-cluster.jar job/target/
 COPY deploy/federation.yaml deploy/
 COPY --chmod=755 deploy/anabranch .
+
+FROM command-line AS operator
+COPY --from=build /anabranch/lib/ lib/
+# For the Flink cluster that serve embeds.
+COPY --from=build /anabranch/deploy/target/nd4j/ lib/
+
+FROM command-line AS anabranch
+COPY --from=build-training /anabranch/lib/ lib/

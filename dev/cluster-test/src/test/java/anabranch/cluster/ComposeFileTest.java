@@ -144,7 +144,7 @@ class ComposeFileTest {
             .filter(name -> image(name).startsWith("anabranch/"))
             .collect(Collectors.groupingBy(ComposeFileTest::image, Collectors.toList()));
 
-    assertThat(users).hasSize(2);
+    assertThat(users).hasSize(3);
     users.forEach(
         (image, names) -> {
           List<Object> builders =
