@@ -2,17 +2,15 @@
 package anabranch.protocol.avro;
 
 import java.io.IOException;
-import java.io.UncheckedIOException;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import org.apache.avro.Schema;
 import org.apache.avro.generic.GenericData;
 import org.apache.avro.generic.GenericDatumReader;
-import org.apache.avro.generic.GenericDatumWriter;
-import org.apache.avro.io.EncoderFactory;
 
 /**
  * One type of record in single-object encoding, see the Avro specification, "Single-object
@@ -27,15 +25,16 @@ final class RecordFormat<T> {
   /** Without Avro's fast reader: the plain one asks the decoder how many bytes are left. */
   private static final GenericData DATA = new GenericData().setFastReaderEnabled(false);
 
-  private static final byte[] MARKER = {(byte) 0xC3, 0x01};
+  static final byte[] MARKER = {(byte) 0xC3, 0x01};
 
   private final Class<T> type;
   private final SchemaStore schemas;
   private final Schema schema;
   private final long fingerprint;
   private final Binding binding;
-  private final GenericDatumWriter<Object> writer;
-  private final Map<Long, GenericDatumReader<Object>> readers = new HashMap<>();
+  private final RecordWriter writer;
+  private final GenericDatumReader<Object> reader;
+  private final Map<Long, Schema> older = new HashMap<>();
 
   RecordFormat(Class<T> type, SchemaStore schemas) {
     this.type = type;
@@ -43,13 +42,10 @@ final class RecordFormat<T> {
     this.schema = schemas.current(type.getSimpleName());
     this.fingerprint = SchemaStore.fingerprint(schema);
     this.binding = Binding.of(type, schema);
-    this.writer = new GenericDatumWriter<>(schema);
-    for (Schema written : schemas.all()) {
-      if (written.getFullName().equals(schema.getFullName())) {
-        readers.put(
-            SchemaStore.fingerprint(written), new GenericDatumReader<>(written, schema, DATA));
-      }
-    }
+    this.reader = new GenericDatumReader<>(schema, schema, DATA);
+    List<SchemaVersion> versions = schemas.older(schema).stream().map(SchemaVersion::new).toList();
+    versions.forEach(version -> older.put(version.fingerprint(), version.schema()));
+    this.writer = new RecordWriter(new SchemaVersion(schema), versions);
   }
 
   Schema schema() {
@@ -57,22 +53,17 @@ final class RecordFormat<T> {
   }
 
   byte[] encode(T record) {
-    Object datum = binding.toAvro().apply(record);
-    long size = write(datum, null);
-    if (size > Records.MAX_BYTES) {
-      throw new IllegalArgumentException(
-          "a %s of %d bytes is larger than the %d that a record may have"
-              .formatted(type.getSimpleName(), size, Records.MAX_BYTES));
-    }
-    byte[] bytes = new byte[(int) size];
-    ByteBuffer.wrap(bytes).order(ByteOrder.LITTLE_ENDIAN).put(MARKER).putLong(fingerprint);
-    write(datum, bytes);
-    return bytes;
+    return writer.encode(binding.toAvro().apply(record));
   }
 
-  /** Bytes that the record takes, header included, of whatever size. */
+  /** Encodes the fields that the record has in its baseline schema. */
+  byte[] encodeBaseline(T record) {
+    return writer.encodeBaseline(binding.toAvro().apply(record));
+  }
+
+  /** The record's size in the current schema, header included. {@link #encode} never needs more. */
   long size(T record) {
-    return write(binding.toAvro().apply(record), null);
+    return writer.current().size(binding.toAvro().apply(record));
   }
 
   T decode(byte[] bytes) {
@@ -88,10 +79,43 @@ final class RecordFormat<T> {
       throw new UnreadableRecordException("there are no bytes: a tombstone");
     }
     Objects.checkFromIndexSize(offset, length, bytes.length);
-    GenericDatumReader<Object> reader = readerFor(bytes, offset, length);
-    BoundedDecoder body = new BoundedDecoder(bytes, offset, length, HEADER_BYTES, mostItems);
+    long found = fingerprintOf(bytes, offset, length);
+    if (found == SelfDescribingRecord.FINGERPRINT) {
+      return decodeSelfDescribing(bytes, offset, length, mostItems);
+    }
+    Schema written = found == fingerprint ? schema : older.get(found);
+    if (written == null) {
+      throw unexpected(found);
+    }
+    return read(
+        written, new BoundedDecoder(bytes, offset, length, HEADER_BYTES, mostItems), length);
+  }
+
+  private T decodeSelfDescribing(byte[] bytes, int offset, int length, int mostItems) {
+    SelfDescribingRecord record = SelfDescribingRecord.read(bytes, offset, length);
+    if (!record.isVersionOf(schema)) {
+      throw new UnreadableRecordException(
+          "the record's schema does not define %s in parsing canonical form"
+              .formatted(type.getSimpleName()));
+    }
+    int start = record.body().position() - offset;
     try {
-      Object datum = reader.read(null, body);
+      return read(
+          WriterSchema.parse(record.schema()),
+          new BoundedDecoder(bytes, offset, length, start, mostItems),
+          length);
+    } catch (UnreadableRecordException e) {
+      throw UnreadableRecordException.incompatible(
+          "cannot resolve the %s: %s".formatted(type.getSimpleName(), e.getMessage()));
+    }
+  }
+
+  private T read(Schema written, BoundedDecoder body, int length) {
+    try {
+      Object datum =
+          written == schema
+              ? reader.read(null, body)
+              : new ResolvingReader(body).read(written, schema);
       body.expectEnd();
       return type.cast(binding.fromAvro().apply(datum));
     } catch (UnreadableRecordException e) {
@@ -104,18 +128,23 @@ final class RecordFormat<T> {
     }
   }
 
-  boolean hasCurrentHeader(byte[] bytes) {
-    return bytes.length >= HEADER_BYTES
-        && isMarked(bytes, 0, bytes.length)
-        && ByteBuffer.wrap(bytes).order(ByteOrder.LITTLE_ENDIAN).getLong(MARKER.length)
-            == fingerprint;
+  /** Whether the bytes claim to be a record of this type, in any version. */
+  boolean matches(byte[] bytes) {
+    try {
+      long found = fingerprintOf(bytes, 0, bytes.length);
+      return found == SelfDescribingRecord.FINGERPRINT
+          ? SelfDescribingRecord.read(bytes, 0, bytes.length).isVersionOf(schema)
+          : found == fingerprint || older.containsKey(found);
+    } catch (UnreadableRecordException e) {
+      return false;
+    }
   }
 
   static boolean isMarked(byte[] bytes, int offset, int length) {
     return length >= MARKER.length && bytes[offset] == MARKER[0] && bytes[offset + 1] == MARKER[1];
   }
 
-  private GenericDatumReader<Object> readerFor(byte[] bytes, int offset, int length) {
+  private static long fingerprintOf(byte[] bytes, int offset, int length) {
     if (length > Records.MAX_BYTES) {
       throw new UnreadableRecordException(
           "%d bytes are more than the %d that a record may have"
@@ -130,35 +159,20 @@ final class RecordFormat<T> {
           "the record starts with %02x %02x instead of c3 01, the mark of Avro's single-object encoding"
               .formatted(bytes[offset], bytes[offset + 1]));
     }
-    long found =
-        ByteBuffer.wrap(bytes).order(ByteOrder.LITTLE_ENDIAN).getLong(offset + MARKER.length);
-    GenericDatumReader<Object> reader = readers.get(found);
-    if (reader == null) {
-      Schema written = schemas.written(found);
-      throw new UnreadableRecordException(
-          "fingerprint %016x is of %s, expected is a schema of %s, now %016x"
-              .formatted(
-                  found,
-                  written == null ? "no known schema" : "a " + written.getName(),
-                  type.getSimpleName(),
-                  fingerprint));
-    }
-    return reader;
+    return ByteBuffer.wrap(bytes).order(ByteOrder.LITTLE_ENDIAN).getLong(offset + MARKER.length);
   }
 
-  /**
-   * Writes a body behind the place for the header.
-   *
-   * @param target null to find out how large it has to be
-   * @return where the record ends
-   */
-  private long write(Object datum, byte[] target) {
-    ArrayOutput output = new ArrayOutput(target, HEADER_BYTES);
-    try {
-      writer.write(datum, EncoderFactory.get().directBinaryEncoder(output, null));
-    } catch (IOException e) {
-      throw new UncheckedIOException("an array does no input or output", e);
-    }
-    return output.position();
+  private UnreadableRecordException unexpected(long found) {
+    Schema written = schemas.written(found);
+    String problem =
+        "fingerprint %016x is of %s, expected is a schema of %s, now %016x"
+            .formatted(
+                found,
+                written == null ? "no known schema" : "a " + written.getName(),
+                type.getSimpleName(),
+                fingerprint);
+    return written == null
+        ? UnreadableRecordException.incompatible(problem)
+        : new UnreadableRecordException(problem);
   }
 }

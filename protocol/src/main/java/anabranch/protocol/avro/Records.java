@@ -22,6 +22,9 @@ import java.util.Optional;
  * records give equal bytes. Decoded byte fields are runs of the array that was passed in, without a
  * copy, so nobody may change it afterwards. All methods may be called from any thread.
  *
+ * <p>A record is written with the oldest schema that can hold its values. If that is not a baseline
+ * schema, the record carries it, and readers resolve it against their own.
+ *
  * <p>The records that clients write, {@link ClientUpdate} and {@link ClientCheckIn}, are checked
  * down to the ranges of their fields and refused with a checked exception. The others are refused
  * with {@link UnreadableRecordException}. Nothing else is ever thrown for bytes that were passed
@@ -190,6 +193,14 @@ public final class Records {
     }
   }
 
+  /**
+   * Encodes an announcement without the fields that were added after its baseline schema. Every
+   * release gets the same bytes, so parties can agree on their hash.
+   */
+  public static byte[] encodeBaseline(Announcement record) {
+    return ANNOUNCEMENT.encodeBaseline(record);
+  }
+
   /** Encodes a client's report that it skips a round. */
   public static byte[] encode(ClientSkip record) {
     return SKIP.encode(record);
@@ -202,7 +213,7 @@ public final class Records {
    */
   public static Optional<ClientSkip> decodeIfClientSkip(byte[] bytes)
       throws MalformedUpdateException {
-    if (!SKIP.hasCurrentHeader(bytes)) {
+    if (!SKIP.matches(bytes)) {
       return Optional.empty();
     }
     try {

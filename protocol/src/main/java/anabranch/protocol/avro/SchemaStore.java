@@ -6,8 +6,12 @@ import java.io.InputStream;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
 import java.util.HashMap;
+import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.apache.avro.Schema;
 import org.apache.avro.SchemaNormalization;
 
@@ -30,10 +34,17 @@ final class SchemaStore {
           "Envelope",
           "ClientSkip");
 
+  private static final Set<Long> BASELINE =
+      lines("baseline")
+          .map(line -> Long.reverseBytes(HexFormat.fromHexDigitsToLong(line.split(" ")[1])))
+          .collect(Collectors.toUnmodifiableSet());
+
+  private final List<Schema> older;
   private final Map<String, Schema> current = new HashMap<>();
   private final Map<Long, Schema> byFingerprint = new HashMap<>();
 
   SchemaStore(List<Schema> current, List<Schema> older) {
+    this.older = List.copyOf(older);
     for (Schema schema : older) {
       byFingerprint.put(fingerprint(schema), schema);
     }
@@ -52,12 +63,19 @@ final class SchemaStore {
 
   /** The schemas in a folder beside this class, as the folder's index lists them. */
   static List<Schema> listed(String folder) {
-    return resource(folder + "index")
+    return lines(folder + "index").map(file -> parse(resource(folder + file))).toList();
+  }
+
+  private static Stream<String> lines(String file) {
+    return resource(file)
         .lines()
         .map(String::strip)
-        .filter(line -> !line.isEmpty() && !line.startsWith("#"))
-        .map(file -> parse(resource(folder + file)))
-        .toList();
+        .filter(line -> !line.isEmpty() && !line.startsWith("#"));
+  }
+
+  /** Whether every reader bundles this schema, so that records need not carry it. */
+  static boolean isBaseline(long fingerprint) {
+    return BASELINE.contains(fingerprint);
   }
 
   static Schema parse(String json) {
@@ -85,12 +103,20 @@ final class SchemaStore {
     return byFingerprint.get(fingerprint);
   }
 
+  /** The earlier versions of a record's schema, oldest first. */
+  List<Schema> older(Schema record) {
+    return older.stream()
+        .filter(schema -> schema.getFullName().equals(record.getFullName()))
+        .filter(schema -> fingerprint(schema) != fingerprint(record))
+        .toList();
+  }
+
   /** All schemas, current and older. */
   List<Schema> all() {
     return List.copyOf(byFingerprint.values());
   }
 
-  private static String resource(String name) {
+  static String resource(String name) {
     try (InputStream in = SchemaStore.class.getResourceAsStream(name)) {
       if (in == null) {
         throw new IllegalStateException(

@@ -9,5 +9,8 @@
  *   record ── Binding ──▶ generic Avro ── ArrayOutput ──▶ header and body
  *   record ◀── Binding ── generic Avro ◀── BoundedDecoder ── header (SchemaStore: which schema), body
  * </pre>
+ *
+ * <p>{@code RecordWriter} chooses the schema version to write. A {@code SelfDescribingRecord} is
+ * checked by {@code WriterSchema} and read by {@code ResolvingReader}.
  */
 package anabranch.protocol.avro;
