@@ -38,7 +38,7 @@ class ProtocolPageTest {
             Records.CONTROL,
             Records.RECEIPT)) {
       String fingerprint =
-          HexFormat.of().toHexDigits(Long.reverseBytes(SchemaStore.fingerprint(format.schema())));
+          HexFormat.of().toHexDigits(Long.reverseBytes(baselineFingerprint(format)));
       assertThat(PAGE)
           .contains("| `%s` | `c3 01 %s` |".formatted(format.schema().getName(), fingerprint));
     }
@@ -73,6 +73,15 @@ class ProtocolPageTest {
   @Test
   void thePageGivesTheLimitOfARecord() {
     assertThat(PAGE).contains(String.format(Locale.ROOT, "%,d bytes", Records.MAX_BYTES));
+  }
+
+  private static long baselineFingerprint(RecordFormat<?> format) {
+    return SchemaStore.load().all().stream()
+        .filter(schema -> schema.getName().equals(format.schema().getName()))
+        .mapToLong(SchemaStore::fingerprint)
+        .filter(SchemaStore::isBaseline)
+        .findFirst()
+        .orElseThrow();
   }
 
   private static String page() {

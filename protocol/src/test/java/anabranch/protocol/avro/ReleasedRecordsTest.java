@@ -8,13 +8,10 @@ import anabranch.protocol.message.ClientReceipt;
 import anabranch.protocol.message.ClientSkip;
 import anabranch.protocol.message.Envelope;
 import anabranch.protocol.message.Outcome;
-import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.function.Function;
-import org.apache.avro.Schema;
-import org.apache.avro.SchemaNormalization;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
@@ -65,27 +62,13 @@ class ReleasedRecordsTest {
     assertThat(sample.encoded()).isEqualTo(released);
   }
 
-  @ParameterizedTest
-  @MethodSource("samples")
-  void schemaKeepsItsFingerprint(Sample<?> sample) throws IOException {
-    assertThat(canonical(Path.of("src/main/avro", sample + ".avsc")))
-        .isEqualTo(canonical(FIXTURES.resolve(sample + ".avsc")));
-  }
-
-  /** The form from which the fingerprint is computed. */
   @Test
-  void skipReportKeepsItsBytesAndFingerprint() throws Exception {
+  void skipReportKeepsItsBytes() throws Exception {
     Path folder = FIXTURES.resolveSibling("e8369d43");
     byte[] released = Files.readAllBytes(folder.resolve("ClientSkip.bin"));
     ClientSkip skip = new ClientSkip("anna", -1, -5, "too little memory");
 
     assertThat(Records.decodeIfClientSkip(released)).contains(skip);
     assertThat(Records.encode(skip)).isEqualTo(released);
-    assertThat(canonical(Path.of("src/main/avro/ClientSkip.avsc")))
-        .isEqualTo(canonical(folder.resolve("ClientSkip.avsc")));
-  }
-
-  private static String canonical(Path schema) throws IOException {
-    return SchemaNormalization.toParsingForm(new Schema.Parser().parse(schema.toFile()));
   }
 }

@@ -4,8 +4,13 @@ package anabranch.protocol.avro;
 import static org.apache.avro.SchemaCompatibility.SchemaCompatibilityType.COMPATIBLE;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Set;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.apache.avro.Schema;
 import org.apache.avro.SchemaCompatibility;
@@ -13,10 +18,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.FieldSource;
 
-/**
- * A change that fails here locks out clients in the field, or records on the topics. Until the
- * first release there are none, and the current schemas are compared with themselves.
- */
+/** Compares the schemas with the frozen copies of every release in src/test/resources/releases. */
 class SchemaCompatibilityTest {
 
   static final List<String> RECORDS =
@@ -28,22 +30,60 @@ class SchemaCompatibilityTest {
           "ModelSegment",
           "ModelDelta",
           "ControlRecord",
-          "ClientReceipt");
+          "ClientReceipt",
+          "Envelope",
+          "ClientSkip");
 
+  private static final Path RELEASES = Path.of("src/test/resources/releases");
   private static final SchemaStore STORE = SchemaStore.load();
 
   @ParameterizedTest
   @FieldSource("RECORDS")
-  void everyReleasedVersionReadsAndIsReadByTheCurrentOne(String record) {
+  void everyReleasedVersionReadsAndIsReadByTheCurrentOne(String record) throws IOException {
     Schema current = STORE.current(record);
 
-    assertThat(STORE.all().stream().filter(v -> v.getName().equals(record)))
+    assertThat(released(record))
         .isNotEmpty()
         .allSatisfy(
             version -> {
               assertThat(reads(current, version)).as("backward, " + version).isTrue();
               assertThat(reads(version, current)).as("forward, " + version).isTrue();
+              assertThat(STORE.written(SchemaStore.fingerprint(version)))
+                  .as("copy the released schema of %s to src/main/avro/older", record)
+                  .isNotNull();
             });
+  }
+
+  /** A record in any other schema has to carry it, or deployed readers could not resolve it. */
+  @Test
+  void baselineIsExactlyTheFirstReleasedSchemas() throws IOException {
+    Set<Long> first =
+        Stream.concat(
+                schemasIn(RELEASES.resolve("42278f1d")).stream(),
+                schemasIn(RELEASES.resolve("e8369d43")).stream())
+            .map(SchemaStore::fingerprint)
+            .collect(Collectors.toSet());
+
+    assertThat(STORE.all().stream().map(SchemaStore::fingerprint).filter(SchemaStore::isBaseline))
+        .hasSize(10)
+        .containsExactlyInAnyOrderElementsOf(first);
+  }
+
+  private static List<Schema> released(String record) throws IOException {
+    return schemasIn(RELEASES).stream().filter(schema -> schema.getName().equals(record)).toList();
+  }
+
+  private static List<Schema> schemasIn(Path folder) throws IOException {
+    List<Schema> schemas = new ArrayList<>();
+    try (Stream<Path> files = Files.walk(folder)) {
+      for (Path file : files.filter(each -> each.toString().endsWith(".avsc")).toList()) {
+        // The records of 7e029bc belong to another protocol and are converted by `migrate`.
+        if (!file.toString().contains("7e029bc")) {
+          schemas.add(SchemaStore.parse(Files.readString(file)));
+        }
+      }
+    }
+    return schemas;
   }
 
   @Test
