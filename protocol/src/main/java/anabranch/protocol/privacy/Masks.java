@@ -96,7 +96,7 @@ public final class Masks {
             .map(block -> new BlockVersion(block.block(), 0, 0, block.digest(), 0))
             .toList();
     byte[] record =
-        Records.encode(
+        Records.encodeBaseline(
             new Announcement(
                 open.federation(),
                 0,
