@@ -2,58 +2,94 @@
 """The protocol's records as dicts: Avro in single-object encoding, by the schemas of the job."""
 from __future__ import annotations
 
-import io
 import json
 import pathlib
 from typing import Any
 
 import fastavro
-from fastavro.schema import fingerprint, to_parsing_canonical_form
 
+from anabranch import writer_schema
 from anabranch.errors import AnabranchError
+from anabranch.resolution import ResolutionError
+from anabranch.schema_version import SchemaVersion
 
 Fields = dict[str, Any]
 
 MARK = b"\xc3\x01"
 HEADER_BYTES = 10
 SCHEMAS = pathlib.Path(__file__).parent / "schemas"
+MAX_PROBLEM_LENGTH = 200  # names in a writer's schema can be very long
 
 
 class Records:
-    """Writes records by the newest schemas, reads them by those as well that were current once."""
+    """Writes each record with the oldest schema that holds it, and reads any version as the current one."""
 
     def __init__(self) -> None:
-        self._by_name: dict[str, tuple[bytes, Any]] = {}
-        self._by_header: dict[bytes, Any] = {}
-        # The current ones last: what is written has them, what is read may have an older one.
-        for file in [*sorted(SCHEMAS.glob("older/*.avsc")), *sorted(SCHEMAS.glob("*.avsc"))]:
-            raw = json.loads(file.read_text(encoding="utf-8"))
-            header = MARK + bytes.fromhex(fingerprint(to_parsing_canonical_form(raw), "CRC-64-AVRO"))
-            schema = fastavro.parse_schema(raw)
-            self._by_name[raw["name"]] = header, schema
-            self._by_header[header] = schema
+        older = sorted(SCHEMAS.glob("older/*.avsc"), key=lambda file: int(file.stem.rpartition("-")[2]))
+        self._versions: dict[str, list[SchemaVersion]] = {}  # oldest first
+        self._by_header: dict[bytes, SchemaVersion] = {}
+        for file in [*older, *sorted(SCHEMAS.glob("*.avsc"))]:
+            version = SchemaVersion(json.loads(file.read_text(encoding="utf-8")))
+            self._versions.setdefault(version.name, []).append(version)
+            self._by_header[version.header] = version
+        self._self_describing, = self._versions.pop("SelfDescribingRecord")
+        lines = (SCHEMAS / "baseline").read_text(encoding="utf-8").splitlines()
+        self._baseline = {MARK + bytes.fromhex(line.split()[1]) for line in lines if not line.startswith("#")}
 
     def encode(self, name: str, record: Fields) -> bytes:
         """The bytes of a record; name: of its schema."""
-        header, schema = self._by_name[name]
-        body = io.BytesIO()
-        body.write(header)
-        fastavro.schemaless_writer(body, schema, record)
-        return body.getvalue()
+        *older, current = self._versions[name]
+        body = current.write(record)
+        newest = self._framed(current, body)
+        for version in older:
+            try:
+                converted = version.resolve(body, current.schema)
+            except ResolutionError:  # an enum symbol or union branch that it lacks
+                continue
+            value = self._framed(version, converted)
+            if current.resolve(converted, version.schema) == body and len(value) <= len(newest):
+                return value
+        return newest
+
+    def encode_baseline(self, name: str, record: Fields) -> bytes:
+        """Encodes only the fields of the record's baseline schema, so every release gets the same bytes."""
+        version = next(each for each in self._versions[name] if each.header in self._baseline)
+        return version.header + version.write(record)
+
+    def _framed(self, version: SchemaVersion, body: bytes) -> bytes:
+        if version.header in self._baseline:
+            return version.header + body
+        return self._self_describing.header + self._self_describing.write(
+            {"schema": version.canonical_form, "body": body})
 
     def decode(self, value: bytes, branches: bool = False) -> Fields:
-        """The record in these bytes.
+        """The record in these bytes, with the fields of this release.
 
         branches: a union's record comes as (name of its schema, fields)
         """
-        schema = self._by_header.get(value[:HEADER_BYTES])
-        if schema is None:
+        try:
+            return self._decode(value[:HEADER_BYTES], value[HEADER_BYTES:], branches)
+        except Exception as problem:  # fastavro reports bad input with many unrelated types
+            reason = (str(problem) or type(problem).__name__)[:MAX_PROBLEM_LENGTH]
             raise AnabranchError(
-                "the federation's job writes records of a newer release: "
-                "pip install --upgrade anabranch")
-        fields: Any = fastavro.schemaless_reader(
-            io.BytesIO(value[HEADER_BYTES:]), schema, None, return_record_name=branches)
-        return dict(fields)
+                f"cannot read a record of the federation ({reason}). If a newer release wrote it, run "
+                "'pip install --upgrade anabranch' or ask the operator to turn off the new feature; "
+                "otherwise it is damaged") from problem
+
+    def _decode(self, header: bytes, body: bytes, branches: bool) -> Fields:
+        version = self._by_header.get(header)
+        if version is None:
+            raise ValueError(f"the schema fingerprint {header[len(MARK):].hex()} is unknown")
+        if version is self._self_describing:
+            carrier = version.read(body, False)
+            schema = writer_schema.parse(carrier["schema"].encode())
+            name = schema["name"].removeprefix("anabranch.protocol.")
+            if name not in self._versions:
+                raise ValueError(f"this release has no record {name}")
+            current = self._versions[name][-1]
+            return current.read(current.resolve(carrier["body"], fastavro.parse_schema(schema)), branches)
+        current = self._versions[version.name][-1]
+        return current.read(body if version is current else current.resolve(body, version.schema), branches)
 
     @staticmethod
     def is_marked(value: bytes | None) -> bool:

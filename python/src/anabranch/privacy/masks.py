@@ -40,7 +40,7 @@ def context(announcement: Fields, records: Records) -> bytes:
     """What a round's masks are bound to: its plan and its model."""
     blocks = [{**block, "version": 0, "issued": 0, "publishedAt": 0, "snapshot": None}
               for block in announcement["blocks"]]
-    return hashlib.sha256(records.encode("Announcement", {
+    return hashlib.sha256(records.encode_baseline("Announcement", {
         **announcement, "incarnation": 0, "sequence": 0, "modelVersion": 0, "blocks": blocks,
         "state": "RUNNING", "stateReason": "", "receipts": None, "opening": []})).digest()
 

@@ -1,0 +1,165 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Releases whose schemas differ read each other's records."""
+from __future__ import annotations
+
+import io
+import json
+import pathlib
+import unittest
+from typing import Any
+
+import fastavro
+from next_release import add_field, definition, installed, records_with
+
+from anabranch import AnabranchError
+from anabranch.privacy import masks
+from anabranch.records import Records
+
+RESOURCES = pathlib.Path(__file__).parents[2] / "protocol/src/test/resources"
+RELEASED = {file.stem: file.read_bytes() for file in sorted(RESOURCES.glob("releases/*/*.bin"))}
+SELF_DESCRIBING = bytes.fromhex("c3015fb2c1003ea91647")
+RECEIPT = RELEASED["ClientReceipt"]
+THIS = Records()
+
+
+def avro(schema: Any, value: Any) -> bytes:
+    out = io.BytesIO()
+    fastavro.schemaless_writer(out, schema, value)
+    return out.getvalue()
+
+
+def self_describing(schema: str, body: bytes) -> bytes:
+    return SELF_DESCRIBING + avro("string", schema) + avro("bytes", body)
+
+
+def receipt_with(kind: Any, value: bytes) -> bytes:
+    """The released receipt with one more field at its end."""
+    schema = json.loads((RESOURCES / "releases/42278f1d/ClientReceipt.avsc").read_text(encoding="utf-8"))
+    schema["fields"].append({"name": "note", "type": kind})
+    return self_describing(json.dumps(schema, separators=(",", ":")), RECEIPT[10:] + value)
+
+
+class AddedFieldTest(unittest.TestCase):
+    def test_every_record_works_in_both_directions(self) -> None:
+        self.assertGreaterEqual(len(RELEASED), 10)
+        for name, released in RELEASED.items():
+            with self.subTest(name):
+                later = records_with(name, add_field(name))
+                fields = THIS.decode(released, branches=True)
+                self.assertEqual(later.decode(released, branches=True), {**fields, "note": ""})
+                self.assertEqual(later.encode(name, {**fields, "note": ""}), released)
+                used = later.encode(name, {**fields, "note": "héllo"})
+                self.assertEqual(used[:10], SELF_DESCRIBING)
+                self.assertEqual(THIS.decode(used, branches=True), fields)
+                self.assertEqual(THIS.decode(used), THIS.decode(released))
+                self.assertEqual(later.decode(used)["note"], "héllo")
+
+    def test_nested_fields_of_every_type(self) -> None:
+        pair = {"type": "record", "name": "Pair", "fields": [
+            {"name": "a", "type": "bytes"}, {"name": "b", "type": "long", "default": 7}]}
+        cases: list[tuple[Any, Any, Any, Any]] = [
+            ("bytes", "\u00ff", b"\xff", b"x"), ("double", 0, 0.0, -0.0), ("float", 0.5, 0.5, 2.0),
+            ("boolean", True, True, False), (["null", "long"], None, None, 0),
+            ({"type": "array", "items": "bytes"}, ["a"], [b"a"], []),
+            ({"type": "map", "values": "int"}, {}, {}, {"k": 1}),
+            ({"type": "enum", "name": "Mood", "symbols": ["A", "B"]}, "B", "B", "A"),
+            (pair, {"a": "z"}, {"a": b"z", "b": 7}, {"a": b"", "b": 7}),
+            (["null", pair], None, None, {"a": b"", "b": 1})]
+        released = RELEASED["Announcement"]
+        for kind, default, applied, other in cases:
+            with self.subTest(kind):
+                later = records_with("Announcement", add_field("BlockGrid", kind, default))
+                fields = later.decode(released)
+                self.assertEqual([grid["note"] for grid in fields["plan"]["grids"]], [applied] * 2)
+                self.assertEqual(later.encode("Announcement", fields), released)
+                self.assertEqual(later.encode("Announcement", THIS.decode(released)), released)
+                fields["plan"]["grids"][1]["note"] = other
+                used = later.encode("Announcement", fields)
+                self.assertEqual(used[:10], SELF_DESCRIBING)
+                self.assertEqual(later.decode(used), fields)
+                self.assertEqual(THIS.decode(used), THIS.decode(released))
+
+    def test_field_that_takes_over_the_definition_of_a_type(self) -> None:
+        def change(schema: dict[str, Any]) -> None:
+            outcome = definition(schema, "Outcome")
+            definition(schema, "Receipt")["fields"][1]["type"] = "Outcome"
+            add_field("Announcement", outcome, "LATE")(schema)
+        later, released = records_with("Announcement", change), RELEASED["Announcement"]
+        self.assertEqual(later.decode(released), {**THIS.decode(released), "note": "LATE"})
+        used = later.encode("Announcement", {**later.decode(released), "note": "FOLDED"})
+        self.assertEqual(THIS.decode(used), THIS.decode(released))
+
+    def test_defaults_are_not_shared(self) -> None:
+        numbers = {"type": "array", "items": "int"}
+        later = records_with("ClientReceipt", add_field("ClientReceipt", numbers, []))
+        later.decode(RECEIPT)["note"].append(1)
+        self.assertEqual(later.decode(RECEIPT)["note"], [])
+
+    def test_the_oldest_of_three_versions_is_written(self) -> None:
+        with installed({"ClientReceipt": add_field("ClientReceipt")}):
+            second = Records()
+            third = records_with("ClientReceipt", lambda schema: schema["fields"].append(
+                {"name": "rank", "type": "int", "default": 3}))
+        fields = {**THIS.decode(RECEIPT), "note": "n"}
+        self.assertEqual(third.encode("ClientReceipt", THIS.decode(RECEIPT)), RECEIPT)
+        self.assertEqual(third.encode("ClientReceipt", fields), second.encode("ClientReceipt", fields))
+        self.assertEqual(third.decode(second.encode("ClientReceipt", fields)), {**fields, "rank": 3})
+        self.assertEqual(second.decode(third.encode("ClientReceipt", {**fields, "rank": 4})), fields)
+
+    def test_java_and_python_write_the_same_bytes(self) -> None:
+        later = records_with("ClientReceipt", add_field("ClientReceipt"))
+        self.assertEqual(later.encode("ClientReceipt", {**THIS.decode(RECEIPT), "note": "hello"}),
+                         (RESOURCES / "evolution/ClientReceipt-with-note.bin").read_bytes())
+
+    def test_releases_agree_on_the_mask_context(self) -> None:
+        later = records_with("Announcement", add_field("Plan"))
+        fields = later.decode(RELEASED["Announcement"])
+        fields["plan"]["note"] = "new"
+        self.assertEqual(masks.context(fields, later),
+                         masks.context(THIS.decode(later.encode("Announcement", fields)), THIS))
+
+
+class UnresolvableRecordTest(unittest.TestCase):
+    def assert_refused(self, value: bytes, problem: str) -> None:
+        with self.assertRaisesRegex(AnabranchError, f"{problem}.*pip install --upgrade anabranch") as caught:
+            THIS.decode(value)
+        self.assertLess(len(str(caught.exception)), 400)
+
+    def test_new_union_branch_fails_only_when_used(self) -> None:
+        def change(schema: dict[str, Any]) -> None:
+            codes = next(f for f in definition(schema, "SegmentUpdate")["fields"] if f["name"] == "indexCode")
+            codes["type"].append({"type": "record", "name": "Golomb", "fields": []})
+        later = records_with("ModelDelta", change)
+        fields = later.decode(RELEASED["ModelDelta"], branches=True)
+        self.assertEqual(later.encode("ModelDelta", fields), RELEASED["ModelDelta"])
+        fields["change"]["indexCode"] = "anabranch.protocol.Golomb", {}
+        self.assert_refused(later.encode("ModelDelta", fields), "found Golomb")
+
+    def test_new_enum_symbol_fails_only_when_used(self) -> None:
+        later = records_with("Announcement",
+                             lambda schema: definition(schema, "State")["symbols"].append("IDLE"))
+        fields = later.decode(RELEASED["Announcement"])
+        self.assertEqual(later.encode("Announcement", fields), RELEASED["Announcement"])
+        self.assert_refused(later.encode("Announcement", {**fields, "state": "IDLE"}), "IDLE")
+
+    def test_unknown_or_incomplete_schemas(self) -> None:
+        self.assert_refused(b"\xc3\x01" + bytes(range(8)), "0001020304050607 is unknown")
+        for name, problem in ("Greeting", "no record Greeting"), ("ClientReceipt", "planId"):
+            schema = {"name": f"anabranch.protocol.{name}", "type": "record", "fields": []}
+            self.assert_refused(self_describing(json.dumps(schema), b""), problem)
+
+    def test_schema_limits_match_java(self) -> None:
+        for case in json.loads((RESOURCES / "evolution/added-types.json").read_text(encoding="utf-8")):
+            with self.subTest(case["name"]):
+                value = receipt_with(case["type"], b"\0")
+                if case["error"]:
+                    self.assert_refused(value, case["error"])
+                else:
+                    self.assertEqual(THIS.decode(value), THIS.decode(RECEIPT))
+        self.assert_refused(self_describing(" " * 65_537, b""), "65536 bytes")
+        self.assert_refused(self_describing("[" * 60_000, b""), "not a valid Avro schema")
+
+    def test_skipped_field_must_fit_the_body(self) -> None:
+        self.assert_refused(receipt_with({"type": "array", "items": "double"}, avro("long", 2**60)), "ends")
+        self.assert_refused(receipt_with("bytes", avro("long", -5)), "ends")
+        self.assert_refused(receipt_with("int", b"\0\0"), "1 bytes follow")
