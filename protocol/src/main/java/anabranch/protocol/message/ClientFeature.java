@@ -20,7 +20,9 @@ public enum ClientFeature {
   /** Discards residuals and method state when the plan's rollback count changes. */
   ROLLBACK,
   /** Encodes buffers in their own range in masked and encrypted rounds. */
-  BUFFER_RANGE;
+  BUFFER_RANGE,
+  /** Reads records that carry their writer's schema. */
+  SCHEMAS;
 
   private static final String MARKER = " features=";
   private static final int MAX_AGENT_LENGTH = 256;
