@@ -37,6 +37,7 @@ public record OpenerService(
    * Answers until it is interrupted; while the cluster is away it tries again.
    *
    * @throws KafkaException if the cluster does not let it in
+   * @throws UnreadableRecordException if the job writes records that this release cannot read
    */
   @Override
   public void run() {
@@ -46,7 +47,7 @@ public record OpenerService(
           follow();
         } catch (AuthenticationException | AuthorizationException | InterruptException e) {
           throw e;
-        } catch (KafkaException | ModelIncompleteException | UnreadableRecordException e) {
+        } catch (KafkaException | ModelIncompleteException e) {
           log.accept("trying again: " + e.getMessage());
           Thread.sleep(PAUSE.toMillis());
         }

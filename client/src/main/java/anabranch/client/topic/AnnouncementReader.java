@@ -62,10 +62,12 @@ public final class AnnouncementReader implements AutoCloseable {
     if (!atHead) {
       List<ConsumerRecord<byte[], byte[]>> records =
           TopicTail.read(consumer, partition, lookBack, downlink);
-      if (records.stream().anyMatch(StrayRecord::is)) {
-        records = TopicTail.read(consumer, partition, lookBack + MOST_STRAY_RECORDS, downlink);
-      }
       List<Announcement> newest = announcements(records);
+      if (newest.size() < records.size()) {
+        newest =
+            announcements(
+                TopicTail.read(consumer, partition, lookBack + MOST_STRAY_RECORDS, downlink));
+      }
       atHead = true;
       if (!newest.isEmpty()) {
         return newest.subList(Math.max(0, newest.size() - lookBack), newest.size());
@@ -82,10 +84,12 @@ public final class AnnouncementReader implements AutoCloseable {
   private List<Announcement> announcements(Iterable<ConsumerRecord<byte[], byte[]>> records) {
     List<Announcement> announcements = new ArrayList<>();
     for (ConsumerRecord<byte[], byte[]> record : records) {
-      if (!StrayRecord.is(record)) {
-        announcements.add(Records.decodeAnnouncement(record.value()));
-        notices.read(record);
-      }
+      StrayRecord.decodeOrSkip(record, Records::decodeAnnouncement)
+          .ifPresent(
+              announcement -> {
+                announcements.add(announcement);
+                notices.read(record);
+              });
     }
     return announcements;
   }

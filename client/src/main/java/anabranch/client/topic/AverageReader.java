@@ -56,8 +56,10 @@ final class AverageReader {
     Map<Publication, Map<Integer, Bytes>> found = new HashMap<>();
     Publication whole = null;
     for (ConsumerRecord<byte[], byte[]> record : inOrder) {
-      ModelSegment read = Records.decodeModelSegment(record.value());
-      if (wanted.contains(read.segment())
+      ModelSegment read =
+          StrayRecord.decodeOrSkip(record, Records::decodeModelSegment).orElse(null);
+      if (read != null
+          && wanted.contains(read.segment())
           && read.values().length()
               == Float.BYTES * manifest.segments().get(read.segment()).length()) {
         Publication of = new Publication(read.version(), record.timestamp());

@@ -145,12 +145,14 @@ final class BlockReader {
       for (ConsumerRecord<byte[], byte[]> record : records) {
         TopicPartition partition = new TopicPartition(topic, record.partition());
         download.positions.put(partition, record.offset() + 1);
-        if (Arrays.equals(record.key(), ModelManifest.KEY.getBytes(StandardCharsets.UTF_8))
-            || StrayRecord.is(record)) {
+        if (Arrays.equals(record.key(), ModelManifest.KEY.getBytes(StandardCharsets.UTF_8))) {
           continue;
         }
-        ModelSegment segment = Records.decodeModelSegment(record.value());
-        if (pending.take(segment) && missing.get(partition).remove(segment.segment())) {
+        ModelSegment segment =
+            StrayRecord.decodeOrSkip(record, Records::decodeModelSegment).orElse(null);
+        if (segment != null
+            && pending.take(segment)
+            && missing.get(partition).remove(segment.segment())) {
           // No more of it is fetched, as far as is known now.
           pauseIfNoneIsMissing(partition, missing.get(partition));
         }

@@ -78,11 +78,8 @@ final class DeltaReader {
   private boolean takeSome(Map<Integer, BlockReplay> byBlock) {
     boolean taken = false;
     for (ConsumerRecord<byte[], byte[]> record : Downlink.poll(consumer, POLL, downlink)) {
-      if (StrayRecord.is(record)) {
-        continue;
-      }
-      ModelDelta delta = Records.decodeModelDelta(record.value());
-      BlockReplay replay = byBlock.get(delta.block());
+      ModelDelta delta = StrayRecord.decodeOrSkip(record, Records::decodeModelDelta).orElse(null);
+      BlockReplay replay = delta == null ? null : byBlock.get(delta.block());
       if (replay != null) {
         long bytes = StoredRecord.bytes(record.key(), record.value());
         taken |= replay.take(delta, record.partition(), record.offset(), bytes);

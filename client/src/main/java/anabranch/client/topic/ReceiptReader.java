@@ -64,8 +64,8 @@ public final class ReceiptReader implements AutoCloseable {
   public List<ClientReceipt> poll(Duration patience) {
     List<ClientReceipt> receipts = new ArrayList<>();
     for (ConsumerRecord<byte[], byte[]> record : Downlink.poll(consumer, patience, downlink)) {
-      if (Arrays.equals(record.key(), key) && !StrayRecord.is(record)) {
-        receipts.add(Records.decodeClientReceipt(record.value()));
+      if (Arrays.equals(record.key(), key)) {
+        StrayRecord.decodeOrSkip(record, Records::decodeClientReceipt).ifPresent(receipts::add);
       }
     }
     return receipts;
