@@ -23,7 +23,7 @@ Mask = npt.NDArray[np.bool_]
 
 OF_BUFFERS = {"reference": "WEIGHTS", "index": "DENSE", "value": "F32", "fraction": 1.0,
               "selection": "LARGEST", "group": 1, "unbiased": False, "errorFeedback": False}
-OF_NOTHING = {**OF_BUFFERS, "reference": "DELTA", "index": "SMALLEST"}  # leaves out zeros
+OF_NOTHING = {**OF_BUFFERS, "reference": "DELTA", "index": "SMALLEST", "bits": 32}  # leaves out zeros
 
 
 def shares(encoding: Fields, manifest: Fields) -> list[float]:
