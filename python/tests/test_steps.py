@@ -18,6 +18,7 @@ from offline_site import OfflineSite, needs, optional, published, warned
 
 from anabranch import Ask
 from anabranch.ask import write
+from anabranch.model import model_of
 
 torch = optional("torch")
 
@@ -115,6 +116,19 @@ class TorchTest(unittest.TestCase):
         with concurrent.futures.ThreadPoolExecutor(3) as pool:
             trained = list(pool.map(lambda each: each.train(1), [site(count) for count in counts]))
         self.assertEqual(tuple(each.metrics["steps"] for each in trained), counts)
+
+    def test_a_site_can_start_training_during_the_step_of_another(self) -> None:
+        other = OfflineSite(self, network(), lambda model, ask: train(model, 2, sgd(model)))
+        model, reported = network(), []
+
+        def adjust(gradients: dict[str, Any]) -> dict[str, Any]:
+            reported.append(other.train(len(reported) + 1, proximal=0.1).metrics["steps"])
+            return gradients
+
+        names = dict(model.named_parameters())
+        with model_of(model).training(names, adjust), model_of(network()).training(names, lambda same: same):
+            train(model, 3, sgd(model))
+        self.assertEqual(reported, [2, 2, 2])
 
     def test_a_resumed_round_includes_the_steps_before_its_checkpoint(self) -> None:
         crashes = [3, 2]

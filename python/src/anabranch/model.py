@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import importlib
 import sys
 from typing import Any, Callable, Collection, ContextManager, Iterator, Mapping, Protocol
 
@@ -15,6 +14,7 @@ from anabranch.batchnorm import hold_untrained_norms
 from anabranch.errors import AnabranchError
 from anabranch.forward import Forward, predictions_of
 from anabranch.inputs import is_array, to_numpy
+from anabranch.step_hooks import around_steps
 from anabranch.wrappers import OpacusHooks, unwrap, unwrapped_name
 
 Array = npt.NDArray[Any]
@@ -200,16 +200,13 @@ class TorchModel:
                 for name, array in adjust(gradients).items():
                     graded[name].grad.copy_(self._torch.from_numpy(array))
 
-        register = importlib.import_module("torch.optim.optimizer").register_optimizer_step_pre_hook
-        hook = register(before_step) if adjust else None
         try:
             for name, parameter in parameters.items():
                 parameter.requires_grad_(wanted[name] and name in trained)
-            with hold_untrained_norms(self._inner, trained, local), self._opacus.replaceable():
+            with hold_untrained_norms(self._inner, trained, local), self._opacus.replaceable(), \
+                    around_steps(before_step) if adjust else contextlib.nullcontext():
                 yield
         finally:
-            if hook:
-                hook.remove()
             for name, parameter in parameters.items():
                 parameter.requires_grad_(wanted[name])
                 parameter.grad = None

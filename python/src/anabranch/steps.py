@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import contextlib
-import importlib
 import sys
-import threading
 from collections.abc import Collection, Iterator
 from typing import Any
+
+from anabranch.step_hooks import around_steps
 
 METRIC = "steps"
 
@@ -52,7 +52,7 @@ class StepCounter:
     @contextlib.contextmanager
     def counting(self) -> Iterator[None]:
         """Surrounds the call of the training loop."""
-        with _HOOKS.serving(self) if self._counts else contextlib.nullcontext():
+        with around_steps(self._before_step, self._after_step) if self._counts else contextlib.nullcontext():
             yield
 
     def _own(self, optimizer: Any) -> list[Any]:
@@ -70,43 +70,3 @@ class StepCounter:
             for parameter in own:
                 if parameter.grad is not None:
                     self._counts[id(parameter)] += 1
-
-
-class _SharedHooks:
-    """One pair of global hooks for all counters.
-
-    PyTorch iterates over its global hooks without a lock, so a site that added or removed its own could
-    break the step of a site in another thread.
-    """
-
-    def __init__(self) -> None:
-        self._lock = threading.Lock()
-        self._counters: tuple[StepCounter, ...] = ()
-        self._handles: list[Any] = []
-
-    @contextlib.contextmanager
-    def serving(self, counter: StepCounter) -> Iterator[None]:
-        with self._lock:
-            if not self._handles:
-                optimizers = importlib.import_module("torch.optim.optimizer")
-                self._handles = [optimizers.register_optimizer_step_pre_hook(self._before),
-                                 optimizers.register_optimizer_step_post_hook(self._after)]
-            self._counters += (counter,)
-        try:
-            yield
-        finally:
-            with self._lock:
-                self._counters = tuple(each for each in self._counters if each is not counter)
-                while self._handles and not self._counters:
-                    self._handles.pop().remove()
-
-    def _before(self, optimizer: Any, *_: Any) -> None:
-        for counter in self._counters:
-            counter._before_step(optimizer)
-
-    def _after(self, optimizer: Any, *_: Any) -> None:
-        for counter in self._counters:
-            counter._after_step(optimizer)
-
-
-_HOOKS = _SharedHooks()

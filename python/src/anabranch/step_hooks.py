@@ -1,0 +1,54 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Calls functions around every step of a PyTorch optimizer, safely for sites in several threads."""
+from __future__ import annotations
+
+import contextlib
+import importlib
+import threading
+from collections.abc import Callable, Iterator
+from typing import Any
+
+Hook = Callable[[Any], None]  # takes the optimizer
+
+
+class _SharedHooks:
+    """One pair of global hooks for all sites.
+
+    PyTorch iterates over its global hooks without a lock, so a site that added or removed its own could
+    break the step of a site in another thread.
+    """
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._pairs: tuple[tuple[Hook, Hook | None], ...] = ()
+        self._handles: list[Any] = []
+
+    @contextlib.contextmanager
+    def around_steps(self, before: Hook, after: Hook | None = None) -> Iterator[None]:
+        """The hooks see the optimizers of all threads, and must ignore those of other models."""
+        pair = before, after
+        with self._lock:
+            if not self._handles:
+                optimizers = importlib.import_module("torch.optim.optimizer")
+                self._handles = [optimizers.register_optimizer_step_pre_hook(self._before),
+                                 optimizers.register_optimizer_step_post_hook(self._after)]
+            self._pairs += (pair,)
+        try:
+            yield
+        finally:
+            with self._lock:
+                self._pairs = tuple(each for each in self._pairs if each is not pair)
+                while self._handles and not self._pairs:
+                    self._handles.pop().remove()
+
+    def _before(self, optimizer: Any, *_: Any) -> None:
+        for before, _after in self._pairs:
+            before(optimizer)
+
+    def _after(self, optimizer: Any, *_: Any) -> None:
+        for _before, after in self._pairs:
+            if after:
+                after(optimizer)
+
+
+around_steps = _SharedHooks().around_steps
