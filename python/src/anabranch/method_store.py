@@ -1,0 +1,91 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Stores the state of client methods, and commits it together with the update that it belongs to."""
+from __future__ import annotations
+
+import json
+import os
+import pathlib
+import zipfile
+from collections.abc import Mapping
+from typing import Any
+
+import numpy as np
+
+from anabranch import features
+from anabranch.errors import AnabranchError
+from anabranch.methods import ClientMethod
+from anabranch.model import Array
+from anabranch.records import Fields
+
+FORMAT = 1
+
+
+class MethodStore:
+    """One `.npz` file for each method, with a JSON header and one entry for each array.
+
+    New state is staged before its update is recorded, and renamed into place before the update's receipt is
+    recorded. After a crash at any point, either the round or the receipt is processed again, and both are
+    idempotent.
+    """
+
+    def __init__(self, folder: pathlib.Path) -> None:
+        self._folder = folder
+
+    @property
+    def _staged(self) -> pathlib.Path:
+        return self._folder / "method.staged"
+
+    def _committed(self, name: str) -> pathlib.Path:
+        return self._folder / f"method-{name}.npz"
+
+    def load(self, method: ClientMethod, announcement: Fields) -> dict[str, Array]:
+        """The state as of the last aggregated update; empty if there is none for this model."""
+        file = self._committed(method.name)
+        if not file.exists():
+            return {}
+        header, arrays = _read(file)
+        rolled_back = header["rollbacks"] != features.rollbacks(announcement["plan"])
+        if header["manifest"] != announcement["manifest"].hex() or rolled_back and method.mirrors_server:
+            return {}
+        return arrays
+
+    def stage(self, method: ClientMethod, announcement: Fields, state: Mapping[str, Array]) -> None:
+        """Writes the state that applies if the update for this plan is aggregated."""
+        plan = announcement["plan"]
+        header = {"format": FORMAT, "method": method.name, "mirrorsServer": method.mirrors_server,
+                  "plan": plan["planId"], "manifest": announcement["manifest"].hex(),
+                  "rollbacks": features.rollbacks(plan), "names": list(state)}
+        unfinished = self._folder / "method.unfinished"
+        try:
+            with open(unfinished, "wb") as out:
+                np.savez(out, *state.values(), header=np.array(json.dumps(header)))
+                out.flush()
+                os.fsync(out.fileno())
+            os.replace(unfinished, self._staged)
+        except OSError as problem:
+            raise AnabranchError(f"the state of the client method '{method.name}' cannot be written to "
+                                 f"{self._folder} ({problem.strerror}): free some space") from None
+
+    def settle(self, plan_id: int, aggregated: bool | None) -> None:
+        """Commits or discards the staged state. aggregated: None if that will never be known."""
+        if not self._staged.exists():
+            return
+        header, _ = _read(self._staged)
+        if header["plan"] == plan_id and aggregated:
+            os.replace(self._staged, self._committed(header["method"]))
+        elif header["plan"] == plan_id and aggregated is None and header["mirrorsServer"]:
+            self._committed(header["method"]).unlink(missing_ok=True)
+        self._staged.unlink(missing_ok=True)
+
+
+def _read(file: pathlib.Path) -> tuple[dict[str, Any], dict[str, Array]]:
+    try:
+        with open(file, "rb") as stream, np.load(stream, allow_pickle=False) as stored:
+            header = json.loads(str(stored["header"]))
+            if header["format"] == FORMAT:
+                return header, {name: stored[f"arr_{index}"] for index, name in enumerate(header["names"])}
+    except (OSError, ValueError, KeyError, TypeError, EOFError, zipfile.BadZipFile) as problem:
+        raise AnabranchError(f"{file} is damaged ({problem}): restore it from a backup, or delete it to "
+                             "continue without this state of the client method") from None
+    raise AnabranchError(f"{file} has format {header['format']}, but this release reads format {FORMAT}: "
+                         "upgrade anabranch. The file was not changed")
