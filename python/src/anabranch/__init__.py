@@ -10,9 +10,10 @@ from anabranch.ask import Ask
 from anabranch.errors import AnabranchError, AnabranchWarning
 from anabranch.invitation import Invitation
 from anabranch.join import Result, join
+from anabranch.methods import ClientMethod, MethodRound
 from anabranch.privacy.floor import PrivacyFloor
 from anabranch.publish import publish
 from anabranch.simulate import simulate
 
-__all__ = ["AnabranchError", "AnabranchWarning", "Ask", "Invitation", "PrivacyFloor", "Result", "join",
-           "publish", "simulate"]
+__all__ = ["AnabranchError", "AnabranchWarning", "Ask", "ClientMethod", "Invitation", "MethodRound",
+           "PrivacyFloor", "Result", "join", "publish", "simulate"]

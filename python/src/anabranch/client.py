@@ -2,15 +2,19 @@
 """One client of a federation: follows the plans, answers those that draw it, takes the receipts."""
 from __future__ import annotations
 
-from typing import Any, Callable, Mapping, NamedTuple, Protocol
+from typing import Any, Callable, Iterable, Mapping, NamedTuple, Protocol, runtime_checkable
 
 import numpy as np
 
 from anabranch.codec import UpdateEncoder, draws
+from anabranch.codec.update import has_common_positions
 from anabranch.errors import AnabranchError, Away, SitOut
 from anabranch.features import declare_all
 from anabranch.innovation import innovation, is_asked
 from anabranch.invitation import Invitation
+from anabranch.method_run import HOOKS, MethodRun, overrides, requested
+from anabranch.method_store import MethodStore
+from anabranch.methods import BUILT_IN, ClientMethod, by_name
 from anabranch.notices import Notice
 from anabranch.privacy.floor import PrivacyFloor
 from anabranch.privacy.protector import Protector
@@ -24,7 +28,7 @@ from anabranch.uplink import Uplink
 
 MOST_BYTES = 900_000  # of a record
 AGENT = "anabranch for Python"
-PLAIN_ON_THE_WIRE = "", "fedcom", "sign-sgd", "ditto", "personal-top-k"  # plain training answers these
+PLAIN_ON_THE_WIRE = "", *(method.name for method in BUILT_IN[1:])  # deprecated: see anabranch.methods
 AFTER_THE_END = 60  # polls for a receipt that may still come when the federation is finished
 
 Vectors = Mapping[int, Vector]
@@ -56,6 +60,15 @@ class Trainer(Protocol):
         """Measures the model on samples that it does not train on; nothing without any."""
 
 
+@runtime_checkable
+class MethodTrainer(Protocol):
+    """A trainer that can call the hooks of a client method."""
+
+    def train_with(self, method: MethodRun, announcement: Fields, manifest: Fields, received: Vectors,
+                   encoder: UpdateEncoder) -> Trained:
+        """Like `Trainer.train`."""
+
+
 class Listener(Protocol):
     """Is told what happens."""
 
@@ -69,7 +82,9 @@ class Client:
     """Takes part. What fails for a while is taken up where it stood."""
 
     def __init__(self, invitation: Invitation, topics: Topics, state: State, trainer: Trainer,
-                 listener: Listener, memory: int = 0, floor: PrivacyFloor = PrivacyFloor()) -> None:
+                 listener: Listener, memory: int = 0, floor: PrivacyFloor = PrivacyFloor(),
+                 methods: Iterable[ClientMethod] = ()) -> None:
+        self._methods, self._method_store = by_name(methods), MethodStore(state.folder)
         self._protector = Protector(floor, state.folder)
         self.memory = memory  # bytes that it gives to training, 0 where it does not say
         self.me, self.topics, self.state = invitation.client, topics, state
@@ -243,7 +258,9 @@ class Client:
     def _settle(self, outcome: str) -> None:
         update = self.state.pending
         assert update
-        self.state.settle(None if outcome == "LOST" else outcome == "FOLDED")
+        folded = None if outcome == "LOST" else outcome == "FOLDED"
+        self._method_store.settle(update.plan_id, folded)  # first: a crash then repeats the receipt
+        self.state.settle(folded)
         if outcome in ("LOST", "NOT LISTED", "REJECTED"):  # perhaps the job does not know this client
             self.check_ins.missed()
         else:
@@ -342,9 +359,7 @@ class Client:
         """Trains, and writes the update; none if the round is sat out."""
         plan, manifest = announcement["plan"], self.manifest(announcement)
         try:
-            method = plan["training"]["extra"].get("training.method", "").split("(")[0]
-            if method not in PLAIN_ON_THE_WIRE:
-                raise SitOut(f"training.method {method} needs the Java client: choose another")
+            method, parameters = requested(plan, self._methods)
             self._protector.admit(plan, self.state.samples)
             plan = within(plan, manifest, self.memory)
             needed = plan["assignment"]["trainBlocks"] + plan["assignment"]["holdBlocks"]
@@ -356,8 +371,16 @@ class Client:
                 self.listener.say("the model was rolled back: residuals of earlier rounds are dropped, "
                                   "local tensors are kept")
             encoder = UpdateEncoder(self.me, plan, manifest)
-            trained = self.trainer.train({**announcement, "plan": plan}, manifest, received, encoder)
-            self._prepare(announcement, plan, encoder, trained, received)
+            task, run = {**announcement, "plan": plan}, None
+            if not overrides(method, *HOOKS):  # hooks cost copies of the model
+                trained = self.trainer.train(task, manifest, received, encoder)
+            elif isinstance(self.trainer, MethodTrainer):
+                kept = self._method_store.load(method, announcement)
+                run = MethodRun(method, parameters, task, self.state.samples, kept)
+                trained = self.trainer.train_with(run, task, manifest, received, encoder)
+            else:
+                raise AnabranchError(f"the client method '{method.name}' needs a trainer with train_with")
+            self._prepare(announcement, plan, encoder, trained, received, run)
         except SitOut as reason:
             self._sat_out = plan["planId"]
             self.listener.say(f"round {plan['round']} is skipped: {reason}")
@@ -378,16 +401,21 @@ class Client:
         self.state.prepare(announcement, samples, metrics, [record], {}, evaluates=True)
 
     def _prepare(self, announcement: Fields, plan: Fields, encoder: UpdateEncoder, trained: Trained,
-                 received: Vectors) -> None:
+                 received: Vectors, run: MethodRun | None = None) -> None:
         metrics = self._protector.release(plan, self.state.samples, trained.metrics)
         more: list[int] = []
         if is_asked(plan):
             expected = self.state.expected(announcement, encoder.segments)
             coded, own, now = innovation(plan, encoder, trained.old, trained.new, expected)
             kept, more, metrics = now.vectors, [now.decayed, int(now.sent)], {**metrics, **own}
+        elif run and not run.uploads and can_be_empty(plan):
+            coded, kept = encoder.silence(trained.new), {}
         else:
             residual = self.state.residual(announcement, encoder.segments)
             coded, kept = encoder.encode(trained.old, trained.new, residual)
+        if run:
+            state = run.after_encoding(coded, encoder, trained.new)
+            self._method_store.stage(run.method, announcement, state)
         # A round may have trained on fewer than were checked in, which bound what counts.
         samples = min(self.state.samples, max(1, int(metrics.pop("samples", self.state.samples))))
         update = self._head(plan, samples, metrics)
@@ -407,6 +435,11 @@ class Client:
         for reader in filter(None, (self._receipts, self._refusals)):
             reader.close()
         self.uplink.close()
+
+
+def can_be_empty(plan: Fields) -> bool:
+    """Whether an update without changes may leave out its values. Otherwise it is encoded as usual."""
+    return bool(plan["encoding"]["reference"] == "DELTA") and not has_common_positions(plan)
 
 
 def by_block(left_out: Mapping[int, Vector], segments: list[Fields], like: Vectors) -> dict[int, Vector]:

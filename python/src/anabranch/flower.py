@@ -15,7 +15,7 @@ import pickle
 import sys
 import time
 import zlib
-from typing import Any, Callable, Mapping, cast
+from typing import Any, Callable, Iterable, Mapping, cast
 
 import numpy as np
 
@@ -26,6 +26,7 @@ from anabranch.invitation import Invitation, invitation
 from anabranch.join import Result
 from anabranch.join import join as take_part
 from anabranch.manifest import some
+from anabranch.methods import ClientMethod
 from anabranch.model import Array
 from anabranch.privacy.floor import PrivacyFloor
 from anabranch.records import Fields
@@ -56,7 +57,8 @@ def join(invite: str | os.PathLike[str] | Invitation, app: Any, model: Any = Non
          node_config: Settings | None = None, run_config: Settings | None = None, test: Any = None,
          samples: int | None = None, alone: bool = True, rounds: int | None = None,
          state: str | os.PathLike[str] | None = None, quiet: bool = False,
-         floor: PrivacyFloor = PrivacyFloor(), metric: Metric = None) -> Result:
+         floor: PrivacyFloor = PrivacyFloor(), metric: Metric = None,
+         methods: Iterable[ClientMethod] = ()) -> Result:
     """Takes part in a federation with an app of Flower's, until the federation is finished.
 
     app: a ClientApp, or a NumPyClient
@@ -85,7 +87,8 @@ def join(invite: str | os.PathLike[str] | Invitation, app: Any, model: Any = Non
     if model is None:
         model = announced_model(invited, site.is_numpy, Console(quiet))
     return take_part(invited, model, site, test=test, samples=samples, alone=alone, rounds=rounds,
-                     evaluate=site.evaluate, state=state, quiet=quiet, floor=floor, metric=metric)
+                     evaluate=site.evaluate, state=state, quiet=quiet, floor=floor, metric=metric,
+                     methods=methods)
 
 
 class Site:
@@ -202,6 +205,9 @@ class Site:
             kept = pickle.loads(self._file.read_bytes())
         except FileNotFoundError:
             return {}
+        except (pickle.UnpicklingError, EOFError, ValueError) as problem:
+            raise AnabranchError(f"{self._file} is damaged ({problem}). To continue without the app's "
+                                 "Context.state, delete that file") from None
         # Rounds count on, unless the federation was begun anew.
         return cast(Fields, kept["state"]) if kept["round"] <= round_ else {}
 

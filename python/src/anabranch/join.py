@@ -5,7 +5,7 @@ from __future__ import annotations
 import dataclasses
 import os
 import pathlib
-from typing import Any, Callable, Literal, Sequence
+from typing import Any, Callable, Iterable, Literal, Sequence
 
 from anabranch.alone import Alone
 from anabranch.batches import reusable
@@ -14,6 +14,7 @@ from anabranch.console import Console
 from anabranch.errors import AnabranchError, Away
 from anabranch.inputs import count_rows, possible_rows
 from anabranch.invitation import Invitation, invitation
+from anabranch.methods import BUILT_IN, ClientMethod, by_name
 from anabranch.model import Array, model_of
 from anabranch.notices import Notice
 from anabranch.privacy.floor import PrivacyFloor
@@ -70,7 +71,7 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
          evaluate: Fit | None = None, rounds: int | None = None,
          state: str | os.PathLike[str] | None = None, quiet: bool = False,
          memory: int | str | None = None, floor: PrivacyFloor = PrivacyFloor(), metric: Metric = None,
-         on_notice: Callable[[Notice], None] | None = None) -> Result:
+         on_notice: Callable[[Notice], None] | None = None, methods: Iterable[ClientMethod] = ()) -> Result:
     """Takes part in a federation until it is finished.
 
         result = anabranch.join("hospital-1.invite", Readmission(), fit, test=(x_test, y_test))
@@ -100,6 +101,8 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
         then, since that would be the whole model
     floor: the least protection that this client accepts; without one it does what the federation asks
     on_notice: called with each entry of `Result.notices` when it arises
+    methods: client methods that the federation may ask for with `training.method`, in addition to the
+        built-in ones. The site skips rounds that ask for any other
 
     Ctrl-C leaves the federation in order, and returns. AnabranchError says what somebody has to mend.
     """
@@ -111,6 +114,7 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
     if samples is not None and samples < 1:
         raise AnabranchError(f"samples is {samples}: nobody can take part without any")
     require_metric(metric, test)
+    methods = [method for method in by_name(methods).values() if method not in BUILT_IN]
     console, ours, limit = Console(quiet), model_of(model), bytes_of(memory)
     test, readings = reusable(test), None
     if data is not None:
@@ -140,7 +144,7 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
         kept.samples = samples or count_samples(training, initial, kept, readings)
         kept.save()
         client = Client(invited, Topics(invited, ModelKey(floor.model_key)), kept, training, console, limit,
-                        floor)
+                        floor, methods)
         client.on_notice = on_notice
         try:
             finished = take_part(client, training, console, rounds)

@@ -24,6 +24,7 @@ from anabranch.innovation import is_asked
 from anabranch.local import LocalTensors, renamed
 from anabranch.features import users_extras
 from anabranch.manifest import Layout, some
+from anabranch.method_run import MethodRun
 from anabranch.model import Adjust, Array, Arrays, Model
 from anabranch.randomness import global_random, preserved, secret, set_global_random
 from anabranch.records import Fields
@@ -110,6 +111,11 @@ class Training:
     def train(self, announcement: Fields, manifest: Fields, received: Vectors, encoder: UpdateEncoder
               ) -> Trained:
         """Has the user's loop train as the plan asks."""
+        return self.train_with(None, announcement, manifest, received, encoder)
+
+    def train_with(self, method: MethodRun | None, announcement: Fields, manifest: Fields, received: Vectors,
+                   encoder: UpdateEncoder) -> Trained:
+        """Trains between the hooks of a client method, if there is one."""
         assert self._layout
         layout, plan = self._layout, announcement["plan"]
         blocks = plan["assignment"]["trainBlocks"]
@@ -123,6 +129,8 @@ class Training:
         proximal = np.float32(plan["training"]["proximal"])
 
         def adjust(gradients: dict[str, Array]) -> dict[str, Array]:
+            if method and method.adjusts:
+                gradients = method.adjust(gradients)
             if plan["encoding"]["restricted"]:
                 kept = layout.arrays(encoder.restrict(layout.vectors(gradients, blocks)))
                 gradients = {name: kept.get(name, array) for name, array in gradients.items()}
@@ -132,7 +140,7 @@ class Training:
                              for name, array in gradients.items()}
             return gradients
 
-        adjusts = plan["encoding"]["restricted"] or proximal
+        adjusts = plan["encoding"]["restricted"] or proximal or method and method.adjusts
         self._state.asked = asked_by(plan)
         metrics = {**self.held_out(), **beside}
         local = {name: array for name, array in began.items() if name not in layout.block}
@@ -145,12 +153,20 @@ class Training:
                 self._fit.revert()
 
         try:
+            resumed = has_checkpoint(folder)
+            if method:
+                shared = {name: began[name] for name in began
+                          if name in trained and name in layout.block and name not in layout.buffers}
+                self.model.write(method.before_training(layout, shared, encoder.seed))
             measured = self.fit(plan["round"], encoder.seed, trained, adjust if adjusts else None, folder,
                                 local=local.keys())
             now = self.model.read()
             require_shapes(version, now)
             self._require_values(trained, {**local, **{name: version[name] for name in version
                                                        if name in layout.buffers}}, now)
+            if method:
+                uploaded, reported = method.after_training(now, measured, resumed)
+                now, measured = {**now, **uploaded}, sendable(reported, self.warn)
         except SitOut:
             undo()
             raise
