@@ -65,6 +65,7 @@ final class SampleRecords {
       Map.of(
           "loss", MEASURED,
           "accuracy", MEASURED,
+          "steps", 100.0,
           "seconds", MEASURED,
           "heldOutLoss", MEASURED,
           "heldOutAccuracy", MEASURED,

@@ -326,6 +326,7 @@ public final class TorchTrainer {
         noisy == null
             ? epoch.metrics()
             : new HashMap<>(Map.of(Noise.STEPS, (double) settings.stepsOf(order.length)));
+    metrics.put("steps", (double) settings.stepsOf(order.length));
     metrics.put("seconds", (System.nanoTime() - start) / 1e9);
     return new TrainingResult(blocks, data.size(), metrics);
   }

@@ -216,7 +216,7 @@ class TorchTrainerTest {
         .containsEntry("heldOutSamples", 50.0);
     assertThat(result.samples()).isEqualTo(100);
     TrainingResult without = trainer.train(task, LOCAL);
-    assertThat(without.metrics()).containsOnlyKeys("loss", "accuracy", "seconds");
+    assertThat(without.metrics()).containsOnlyKeys("loss", "accuracy", "steps", "seconds");
     assertSame(result.blocks(), without.blocks());
   }
 

@@ -44,7 +44,7 @@ class TrainingForDependenceTest {
     TrainingResult without = trainer.train(off, LITTLE);
     TrainingResult with = trainer.train(task(NET, 2, 0.5, 0.5, TWO_STEPS), LITTLE);
 
-    assertThat(without.metrics()).containsOnlyKeys("loss", "accuracy", "seconds");
+    assertThat(without.metrics()).containsOnlyKeys("loss", "accuracy", "steps", "seconds");
     assertThat(head(2, without.blocks())).isEqualTo(head(2, off.weights()));
     assertThat(with.metrics()).containsEntry("nhsicBatch", 32.0);
     assertThat(with.metrics().get("nhsicX")).isBetween(0.0, 1.0);
@@ -183,7 +183,7 @@ class TrainingForDependenceTest {
 
     assertThat(result.metrics()).containsEntry("nhsicBatch", 32.0);
     TrainingResult tiny = trainer.train(task(NET, 2, 1, 1, TWO_STEPS), samples(0, 7));
-    assertThat(tiny.metrics()).containsOnlyKeys("loss", "accuracy", "seconds");
+    assertThat(tiny.metrics()).containsOnlyKeys("loss", "accuracy", "steps", "seconds");
   }
 
   /** Of the projection head of a stage, all values. */
