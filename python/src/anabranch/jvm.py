@@ -11,7 +11,7 @@ import shutil
 import subprocess
 import tempfile
 from types import TracebackType
-from typing import Iterator, Mapping, NamedTuple
+from typing import Iterable, Iterator, Mapping, NamedTuple
 
 from anabranch.errors import AnabranchError
 
@@ -33,8 +33,10 @@ class Jvm:
     brokers: where the broker answers; the model has to be published there before `submit`
     """
 
-    def __init__(self, settings: Mapping[str, object]) -> None:
-        """Starts the broker and creates the topics of a federation with these settings."""
+    def __init__(self, settings: Mapping[str, object],
+                 plugins: Iterable[str | os.PathLike[str]] = ()) -> None:
+        """Starts the broker and creates the topics of a federation with these settings and plug-in jars."""
+        options = [f"--plugin={pathlib.Path(jar).expanduser()}" for jar in plugins]
         java, build = find_java(), find_build()
         self._folder = pathlib.Path(tempfile.mkdtemp(prefix="anabranch-"))
         self._log = self._folder / "log"
@@ -42,6 +44,7 @@ class Jvm:
             self._process = subprocess.Popen(
                 [java, f"@{build.options}", f"-Djava.io.tmpdir={self._folder}",
                  *shlex.split(os.environ.get("ANABRANCH_JAVA_OPTS", "")), "-cp", build.class_path, MAIN,
+                 *options,
                  *(f"{key}={str(value).lower() if isinstance(value, bool) else value}"
                    for key, value in settings.items())],
                 stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, encoding="utf-8",

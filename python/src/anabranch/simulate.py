@@ -6,6 +6,7 @@ import concurrent.futures
 import ctypes
 import json
 import numbers
+import os
 import pathlib
 import pickle
 import tempfile
@@ -42,7 +43,8 @@ Sites = Mapping[str, Any]
 
 def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], *, test: Any = None,
              rounds: int = 20, settings: Mapping[str, object] | None = None, quiet: bool = False,
-             metric: Metric = None, samples: Mapping[str, int] | Sequence[int] | None = None
+             metric: Metric = None, samples: Mapping[str, int] | Sequence[int] | None = None,
+             plugins: str | os.PathLike[str] | Iterable[str | os.PathLike[str]] = ()
              ) -> dict[str, Result]:
     """Runs a federation on this computer: the broker, the Flink job and a client for each data set.
 
@@ -60,6 +62,7 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
         named are counted as in `join`
     rounds: completed ones, after which the federation ends
     settings: keys of federation.yaml, such as {"training.epochs": 2, "encoding.preset": "top-k(0.1, f16)"}
+    plugins: paths of jars with server-side methods that `settings` can name; see docs/extending.md
     quiet: prints nothing
 
     Returns what `join` returns, by the sites' names, and prints for each whether it was worth it. The sites
@@ -88,7 +91,8 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
     retry = {} if any(key.startswith("round.retry.") for key in settings or {}) else QUICK_RETRY
     config = {"cohort.size": len(data), "round.limit": rounds, "round.deadline": "30d", **retry,
               **(settings or {}), "federation": NAME, "auth": "open"}
-    with Jvm(config) as jvm, tempfile.TemporaryDirectory(prefix="anabranch-") as folder:
+    jars = [plugins] if isinstance(plugins, (str, os.PathLike)) else plugins
+    with Jvm(config, jars) as jvm, tempfile.TemporaryDirectory(prefix="anabranch-") as folder:
         publish(first, Invitation(NAME, [jvm.brokers]))
         console.now("starting the job")
         console.say(f"{len(data)} sites, {rounds} rounds; Flink's web UI: {jvm.submit()}")
