@@ -28,6 +28,7 @@ public final class PluginSources {
       import anabranch.client.state.*;
       import anabranch.client.train.*;
       import anabranch.protocol.message.*;
+      import anabranch.protocol.model.*;
       import anabranch.udf.aggregation.optimizer.*;
       import anabranch.udf.aggregation.rule.*;
       import anabranch.udf.choice.*;
