@@ -23,6 +23,7 @@ from anabranch.inputs import count_rows, hold_out
 from anabranch.invitation import Invitation
 from anabranch.join import Result, join
 from anabranch.jvm import Jvm
+from anabranch.methods import ClientMethod, by_name
 from anabranch.model import model_of
 from anabranch.notices import Notice
 from anabranch.privacy.update import CLIPPED_AT_SITE
@@ -44,7 +45,8 @@ Sites = Mapping[str, Any]
 def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], *, test: Any = None,
              rounds: int = 20, settings: Mapping[str, object] | None = None, quiet: bool = False,
              metric: Metric = None, samples: Mapping[str, int] | Sequence[int] | None = None,
-             plugins: str | os.PathLike[str] | Iterable[str | os.PathLike[str]] = ()
+             plugins: str | os.PathLike[str] | Iterable[str | os.PathLike[str]] = (),
+             methods: Iterable[ClientMethod] = ()
              ) -> dict[str, Result]:
     """Runs a federation on this computer: the broker, the Flink job and a client for each data set.
 
@@ -63,6 +65,7 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
     rounds: completed ones, after which the federation ends
     settings: keys of federation.yaml, such as {"training.epochs": 2, "encoding.preset": "top-k(0.1, f16)"}
     plugins: paths of jars with server-side methods that `settings` can name; see docs/extending.md
+    methods: client methods of your own, as in `join`
     quiet: prints nothing
 
     Returns what `join` returns, by the sites' names, and prints for each whether it was worth it. The sites
@@ -78,6 +81,8 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
     for name, own in data.items():
         if count_rows(own) == 0:
             raise AnabranchError(f"{name} has no rows: remove it from the data sets")
+    methods = tuple(methods) if isinstance(methods, Iterable) else methods
+    by_name(methods)  # rejects duplicates before the JVM starts
     counts = site_samples(samples, data)
     tests: Sites = dict.fromkeys(data, reusable(test))
     if test is None:
@@ -99,7 +104,7 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
         turn = threading.Lock()
         sites = {name: Site(Invitation(NAME, [jvm.brokers], name), models[name], in_turn(turn, fit),
                             own, tests[name], pathlib.Path(folder, name), metric, counts.get(name),
-                            lambda notice: say_if_local(notice, console))
+                            lambda notice: say_if_local(notice, console), methods)
                  for name, own in data.items()}
         results = run(sites, jvm, rounds, console)
     if not quiet:
@@ -146,7 +151,9 @@ class Site:
 
     def __init__(self, invitation: Invitation, model: Any, fit: Any, data: Any, test: Any,
                  state: pathlib.Path, metric: Metric = None, samples: int | None = None,
-                 on_notice: Callable[[Notice], None] | None = None) -> None:
+                 on_notice: Callable[[Notice], None] | None = None,
+                 methods: Iterable[ClientMethod] = ()) -> None:
+        self._methods = methods
         self._invitation, self._model, self._fit = invitation, model, fit
         self._data, self._test, self._state = data, test, state
         self._metric, self._samples, self._on_notice = metric, samples, on_notice
@@ -158,7 +165,7 @@ class Site:
         try:
             return join(self._invitation, self._model, self._fit, data=self._data, test=self._test,
                         state=self._state, quiet=True, metric=self._metric, samples=self._samples,
-                        on_notice=self._on_notice)
+                        on_notice=self._on_notice, methods=self._methods)
         except AnabranchError as problem:
             raise AnabranchError(f"{self._invitation.client}: {problem}") from None
         finally:
