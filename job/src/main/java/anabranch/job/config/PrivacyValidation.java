@@ -1,29 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.job.config;
 
-import anabranch.protocol.codec.EncodingSettings;
-import anabranch.protocol.codec.F32;
-import anabranch.protocol.codec.Reference;
-import anabranch.protocol.codec.Sparsification;
-import anabranch.protocol.codec.Transformation;
-import anabranch.protocol.message.Noise;
+import static anabranch.job.config.FederationKeys.MODEL_MAX_EXPONENT_PARAMETERS;
+import static anabranch.job.config.PrivacyKeys.ADAPTIVE;
+import static anabranch.job.config.PrivacyKeys.BITS;
+import static anabranch.job.config.PrivacyKeys.CLIP;
+import static anabranch.job.config.PrivacyKeys.DELTA;
+import static anabranch.job.config.PrivacyKeys.EPSILON;
+import static anabranch.job.config.PrivacyKeys.HONEST;
+import static anabranch.job.config.PrivacyKeys.KIND;
+import static anabranch.job.config.PrivacyKeys.MULTIPLIER;
+import static anabranch.job.config.PrivacyKeys.NOISE_BY;
+import static anabranch.job.config.PrivacyKeys.OPENERS;
+
+import anabranch.protocol.message.Noise.By;
 import anabranch.protocol.message.Openers;
 import anabranch.protocol.message.Protection.Kind;
 import anabranch.protocol.privacy.Masks;
 import anabranch.protocol.privacy.PrivacyLoss;
-import anabranch.udf.aggregation.optimizer.Sgd;
-import anabranch.udf.aggregation.rule.WeightedMean;
+import anabranch.udf.choice.Capability;
 import anabranch.udf.privacy.PrivacyPolicy;
-import anabranch.udf.round.clipping.ByNorm;
 import anabranch.udf.round.clipping.Clipping;
-import anabranch.udf.round.staleness.Constant;
-import anabranch.udf.round.trigger.RoundTrigger;
-import anabranch.udf.stage.StageSchedule;
 import java.util.List;
 import java.util.Optional;
-import java.util.function.BiConsumer;
+import java.util.function.BooleanSupplier;
 
-/** Finds what would undo a protection or noise, or cannot work under them. */
+/** Checks the keys and numeric parameters of a protection and of differential privacy. */
 final class PrivacyValidation {
 
   /** Standard deviations that noise stays within. */
@@ -31,263 +33,171 @@ final class PrivacyValidation {
 
   private static final long FINE_BITS = 28;
 
-  private final ConfigValues values;
-  private final BiConsumer<ConfigKey<?>, String> report;
-  private final Kind kind;
-  private final Noise noise;
-  private final EncodingSettings encoding;
-  private final RoundTrigger trigger;
+  private final Checks checks;
 
-  /** The setting whose demands are looked at. */
-  private ConfigKey<?> cause = PrivacyKeys.KIND;
-
-  private PrivacyValidation(ConfigValues values, BiConsumer<ConfigKey<?>, String> report) {
-    this.values = values;
-    this.report = report;
-    this.kind = values.get(PrivacyKeys.KIND);
-    this.noise = PrivacyKeys.noise(values);
-    this.encoding = EncodingChoice.of(values);
-    this.trigger = values.get(RoundKeys.ROUND_TRIGGER);
+  private PrivacyValidation(Checks checks) {
+    this.checks = checks;
   }
 
-  /** Reports contradictions, once every key is sound for itself: they concern most of them. */
-  static void find(ConfigValues values, BiConsumer<ConfigKey<?>, String> report) {
-    if (values.has(ConfigKeys.all().toArray(ConfigKey<?>[]::new)) && hasEncoding(values)) {
-      PrivacyValidation validation = new PrivacyValidation(values, report);
-      validation.keys();
-      validation.protection();
-      validation.noise();
-    }
-  }
-
-  /** Axes that contradict each other are told of elsewhere. */
-  private static boolean hasEncoding(ConfigValues values) {
-    try {
-      EncodingChoice.of(values);
-      return true;
-    } catch (IllegalArgumentException e) {
-      return false;
-    }
-  }
-
-  private void require(boolean sound, ConfigKey<?> key, String reason) {
-    if (!sound) {
-      report.accept(
-          key, "does not go with %s %s: %s".formatted(cause.path(), values.text(cause), reason));
-    }
+  static void find(Checks checks) {
+    PrivacyValidation validation = new PrivacyValidation(checks);
+    validation.keys();
+    validation.protection();
+    validation.noiseParameters();
+    validation.noiseByJob();
+    validation.noiseSize();
   }
 
   private void keys() {
     for (ConfigKey<Optional<String>> key : List.of(PrivacyKeys.JOB_KEY, PrivacyKeys.KEY_FILE)) {
-      require(
-          values.get(key).isPresent() == kind.seals(),
-          key,
-          kind.seals() ? "'./anabranch keys new' makes the job's key" : "nothing is sealed");
+      keyMaterial(key, () -> kind().seals(), "keys new");
     }
-    require(
-        values.get(PrivacyKeys.OPENERS).isPresent() == (kind == Kind.MASKED),
-        PrivacyKeys.OPENERS,
-        kind == Kind.MASKED ? "'./anabranch keys openers' makes their keys" : "nothing is masked");
+    keyMaterial(OPENERS, () -> kind() == Kind.MASKED, "keys openers");
     try {
-      values.get(PrivacyKeys.OPENERS).ifPresent(Openers::parse);
+      checks.ifKnown(() -> checks.get(OPENERS).map(Openers::parse));
     } catch (IllegalArgumentException e) {
-      report.accept(
-          PrivacyKeys.OPENERS, "is not what './anabranch keys openers' prints: " + e.getMessage());
-    }
-    int most =
-        PrivacyPolicy.mostContributors(Math.toIntExact(values.get(PrivacyKeys.BITS).orElse(0L)));
-    if (values.get(RoundKeys.COHORT_SIZE) > most) {
-      report.accept(
-          RoundKeys.COHORT_SIZE,
-          "is more than the %d updates that a sum of protection.bits %s takes"
-              .formatted(most, values.text(PrivacyKeys.BITS)));
+      checks.report(OPENERS, "is not what './anabranch keys openers' prints: " + e.getMessage());
     }
   }
 
-  /** What holds wherever only the sum of a round may count. */
-  private void sumAlone() {
-    Sparsification.Index index = encoding.sparsification().index();
-    requireOfEncoding(
-        index == Sparsification.Index.DENSE || index == Sparsification.Index.SEEDED,
-        EncodingKeys.ENCODING_INDEX,
-        "positions that a client chooses tell of its data; subsample(p) has the same for all");
-    requireOfEncoding(
-        !encoding.errorFeedback(),
-        EncodingKeys.ENCODING_ERROR_FEEDBACK,
-        "error feedback carries one client's update into later sums");
-    requireOfEncoding(
-        encoding.reference() == Reference.DELTA,
-        EncodingKeys.ENCODING_REFERENCE,
-        "only changes are bounded and added up");
-    require(
-        values.get(RoundKeys.AGGREGATION_RULE) instanceof WeightedMean,
-        RoundKeys.AGGREGATION_RULE,
-        "it needs more than the sum of the updates");
-    require(
-        !values.get(RoundKeys.AGGREGATION_SELECTION).isOn(),
-        RoundKeys.AGGREGATION_SELECTION,
-        "it looks at single updates");
-    require(
-        !values.get(OperationKeys.REPORT_SIMILARITY),
-        OperationKeys.REPORT_SIMILARITY,
-        "it looks at single updates");
-    require(
-        values.get(RoundKeys.COHORT_SAMPLING).firstInnovation() == null,
-        RoundKeys.COHORT_SAMPLING,
-        "whether a client sends tells of its data");
-    require(
-        trigger.mostStaleness() == 0 || index == Sparsification.Index.DENSE,
-        RoundKeys.ROUND_TRIGGER,
-        "updates for earlier plans have other positions");
-  }
-
-  private void requireOfEncoding(boolean sound, ConfigKey<?> axis, String reason) {
-    require(sound, values.isGiven(axis) ? axis : EncodingKeys.ENCODING_PRESET, reason);
+  private void keyMaterial(
+      ConfigKey<Optional<String>> key, BooleanSupplier needed, String command) {
+    refuse(
+        key,
+        KIND,
+        () -> needed.getAsBoolean() && checks.get(key).isEmpty(),
+        "a key is required. Create one with './anabranch %s'".formatted(command));
+    refuse(
+        key,
+        KIND,
+        () -> !needed.getAsBoolean() && checks.get(key).isPresent(),
+        "this key would not be used. Remove it, or change protection.kind");
   }
 
   private void protection() {
-    if (!kind.hides()) {
-      return;
-    }
-    sumAlone();
-    requireOfEncoding(
-        encoding.quantization().code() instanceof F32,
-        EncodingKeys.ENCODING_VALUE,
-        "values travel as whole numbers");
-    Clipping clipping = values.get(RoundKeys.AGGREGATION_CLIPPING);
-    require(
-        !clipping.isOn() || clipping.isFixed(),
-        RoundKeys.AGGREGATION_CLIPPING,
-        "the job cannot measure updates; clients apply a fixed norm(…) themselves");
-    if (kind == Kind.MASKED) {
-      require(
-          values.get(PrivacyKeys.BITS).isPresent(), PrivacyKeys.BITS, "a masked value has 8 to 31");
-      require(
-          trigger.mostStaleness() == 0, RoundKeys.ROUND_TRIGGER, "openers unmask one sum a plan");
-      require(
-          RoundKeys.quorum(values) >= Masks.FEWEST_CONTRIBUTORS,
-          RoundKeys.ROUND_QUORUM,
-          "in a sum of fewer than 3 a client finds another's update");
-    } else {
-      encrypted();
-    }
-  }
-
-  private void encrypted() {
-    String blind = "the job cannot read the model, and only adds to it";
-    requireOfEncoding(
-        encoding.sparsification().index() != Sparsification.Index.SEEDED,
-        EncodingKeys.ENCODING_INDEX,
-        "ciphertext is dense");
-    requireOfEncoding(
-        encoding.transformation().equals(Transformation.NONE),
-        EncodingKeys.ENCODING_TRANSFORM,
-        blind);
-    require(
-        values.get(RoundKeys.AGGREGATION_OPTIMIZER).equals(new Sgd(1)),
-        RoundKeys.AGGREGATION_OPTIMIZER,
-        blind);
-    require(
-        values.get(DownlinkKeys.DOWNLINK_PRESET).isEmpty(), DownlinkKeys.DOWNLINK_PRESET, blind);
-    require(
-        values.get(ScheduleKeys.SCHEDULE_BLOCKS) != StageSchedule.Order.FREEZE,
-        ScheduleKeys.SCHEDULE_BLOCKS,
-        blind);
-    require(values.get(RoundKeys.AVERAGE_DECAY) == 0, RoundKeys.AVERAGE_DECAY, blind);
-    require(noise == null || noise.by() != Noise.By.JOB, PrivacyKeys.NOISE_BY, blind);
-    require(trigger.mixing() == 0, RoundKeys.ROUND_TRIGGER, blind);
-    require(
-        trigger.mostStaleness() == 0
-            || values.get(RoundKeys.ROUND_STALENESS_DISCOUNT) instanceof Constant,
-        RoundKeys.ROUND_STALENESS_DISCOUNT,
-        blind);
-    require(values.get(PrivacyKeys.BITS).isEmpty(), PrivacyKeys.BITS, "the cipher has its own");
-    require(
-        RoundKeys.quorum(values) >= 2,
+    checks.refuse(
+        RoundKeys.COHORT_SIZE,
+        () -> checks.get(RoundKeys.COHORT_SIZE) > mostContributors(),
+        () ->
+            "is more than the %d updates that a sum of %s can hold. Lower it, or raise protection.bits"
+                .formatted(mostContributors(), checks.named(BITS)));
+    refuse(
+        BITS,
+        KIND,
+        () -> kind() == Kind.MASKED && checks.get(BITS).isEmpty(),
+        "masked values have a fixed width. Set protection.bits to a number from 8 to 31");
+    refuse(
+        BITS,
+        KIND,
+        () -> kind() == Kind.ENCRYPTED && checks.get(BITS).isPresent(),
+        "the cipher determines the precision. Remove protection.bits");
+    refuse(
         RoundKeys.ROUND_QUORUM,
-        "a version of one update shows it to all clients");
+        KIND,
+        () -> kind() == Kind.MASKED && checks.quorum() < Masks.FEWEST_CONTRIBUTORS,
+        "in a sum of fewer than 3 updates, one client can compute another's."
+            + " Set round.quorum to at least 3");
+    refuse(
+        RoundKeys.ROUND_QUORUM,
+        KIND,
+        () -> kind() == Kind.ENCRYPTED && checks.quorum() < 2,
+        "a version of one update reveals it to all clients. Set round.quorum to at least 2");
   }
 
-  private void noise() {
-    cause = PrivacyKeys.NOISE_BY;
-    if (noise == null) {
-      for (ConfigKey<?> key :
-          List.of(
-              PrivacyKeys.MULTIPLIER,
-              PrivacyKeys.CLIP,
-              PrivacyKeys.ADAPTIVE,
-              PrivacyKeys.HONEST,
-              PrivacyKeys.EPSILON,
-              PrivacyKeys.DELTA)) {
-        require(values.differing(key).isEmpty(), key, "nobody adds any");
-      }
-      return;
+  private void noiseParameters() {
+    for (ConfigKey<?> key : List.of(MULTIPLIER, CLIP, ADAPTIVE, HONEST, EPSILON, DELTA)) {
+      checks.refuse(
+          key,
+          () -> checks.get(NOISE_BY).isEmpty() && checks.differs(key),
+          "requires differential privacy. Set noise.by to job, clients or training, or remove this key");
     }
-    require(
-        values.get(RoundKeys.EVALUATION_EVERY) == 0,
-        RoundKeys.EVALUATION_EVERY,
-        "no noise covers what clients measure");
-    require(
-        !values.get(PrivacyKeys.ADAPTIVE) || noise.by() == Noise.By.JOB && !kind.hides(),
-        PrivacyKeys.ADAPTIVE,
-        "it takes a job that sees the norms and adds the noise");
-    require(
-        noise.honest() == 1
-            || noise.by() == Noise.By.CLIENTS
-                && kind == Kind.MASKED
-                && noise.honest() <= RoundKeys.quorum(values),
-        PrivacyKeys.HONEST,
-        "clients share noise only in a masked sum, and at most round.quorum of them");
-    if (!noise.protectsClients()) {
-      require(
-          !values.get(ClientKeys.TRAINING_MASK_ABSENT_LABELS),
-          ClientKeys.TRAINING_MASK_ABSENT_LABELS,
-          "one record would change the gradients of all others");
-      for (ConfigKey<Double> weight : ConfigValidation.OF_THE_WEIGHTS) {
-        require(values.get(weight) == 0, weight, "in nHSIC the samples of a batch meet");
-      }
-      return;
-    }
-    if (!kind.hides()) {
-      sumAlone();
-    }
+    refuse(
+        ADAPTIVE,
+        NOISE_BY,
+        () -> checks.get(ADAPTIVE) && (noiseBy(By.CLIENTS) || noiseBy(By.TRAINING)),
+        "only the job can adapt the clip. Set noise.by to job, or noise.adaptive to false");
+    refuse(
+        HONEST,
+        NOISE_BY,
+        () ->
+            checks.get(HONEST) > 1
+                && checks.get(NOISE_BY).isPresent()
+                && (!noiseBy(By.CLIENTS)
+                    || kind() != Kind.MASKED
+                    || checks.get(HONEST) > checks.quorum()),
+        "clients share noise only in a masked sum, and at most round.quorum of them."
+            + " Lower noise.honest, or use noise.by clients with protection.kind masked");
+  }
 
-    require(
-        PrivacyLoss.ofRelease(noise.multiplier()).isWithin(noise.epsilon(), noise.delta()),
-        PrivacyKeys.EPSILON,
-        "one round costs more at this noise.multiplier");
-    double greatest =
-        noise.clip() * (1 + DEVIATIONS * noise.multiplier() / Math.sqrt(noise.honest()));
-    if (noise.by() == Noise.By.JOB) {
-      requireOfEncoding(
-          encoding.transformation().transform() != Transformation.Transform.LOW_RANK,
-          EncodingKeys.ENCODING_TRANSFORM,
-          "a norm of elements does not bound the factor that gets the noise");
-      require(
-          values.get(RoundKeys.AGGREGATION_CLIPPING).equals(new ByNorm(noise.clip())),
-          RoundKeys.AGGREGATION_CLIPPING,
-          "noise.clip takes its place");
-      require(
-          kind.hides() || values.get(PrivacyKeys.BITS).isEmpty(),
-          PrivacyKeys.BITS,
-          "rounding would lengthen what was clipped");
-      require(
-          values.get(PrivacyKeys.BITS).orElse(FINE_BITS) >= FINE_BITS,
-          PrivacyKeys.BITS,
-          "values are cut towards 0, and little is left of them with fewer than " + FINE_BITS);
-      // Under masks it is added to the open sum, which has all 64 bits.
-      greatest = kind.hides() ? 0 : greatest;
-    } else {
-      requireOfEncoding(
-          kind.hides() || encoding.quantization().code() instanceof F32,
-          EncodingKeys.ENCODING_VALUE,
-          "noised values travel as float32");
-    }
-    require(
-        greatest
-            <= Math.scalb(
-                1.0, Math.toIntExact(values.get(FederationKeys.MODEL_MAX_EXPONENT_PARAMETERS))),
-        FederationKeys.MODEL_MAX_EXPONENT_PARAMETERS,
-        "values with their noise need %d".formatted(Math.getExponent(greatest) + 1));
+  private void noiseByJob() {
+    refuse(
+        RoundKeys.AGGREGATION_CLIPPING,
+        NOISE_BY,
+        () -> noiseBy(By.JOB) && !clipsAt(checks.get(CLIP)),
+        "updates are clipped at noise.clip. Remove aggregation.clipping");
+    refuse(
+        BITS,
+        NOISE_BY,
+        () -> noiseBy(By.JOB) && checks.get(BITS).isPresent() && !kind().hides(),
+        "rounding could lengthen a clipped update. Remove protection.bits");
+    refuse(
+        BITS,
+        NOISE_BY,
+        () -> noiseBy(By.JOB) && checks.get(BITS).orElse(FINE_BITS) < FINE_BITS && kind().hides(),
+        "values are cut towards 0, which leaves little of them. Set protection.bits to at least "
+            + FINE_BITS);
+  }
+
+  private void noiseSize() {
+    refuse(
+        EPSILON,
+        NOISE_BY,
+        () ->
+            (noiseBy(By.JOB) || noiseBy(By.CLIENTS))
+                && !PrivacyLoss.ofRelease(checks.get(MULTIPLIER))
+                    .isWithin(checks.get(EPSILON), checks.get(DELTA)),
+        "one round costs more than this budget. Raise noise.epsilon or noise.multiplier");
+    checks.refuse(
+        MODEL_MAX_EXPONENT_PARAMETERS,
+        // Under masks the job adds its noise to the unmasked sum, which has all 64 bits.
+        () ->
+            (noiseBy(By.CLIENTS) || noiseBy(By.JOB) && !kind().hides())
+                && largestNoisyValue()
+                    > Math.scalb(1.0, Math.toIntExact(checks.get(MODEL_MAX_EXPONENT_PARAMETERS))),
+        () ->
+            "is too small for values with the noise of %s. Set it to at least %d"
+                .formatted(checks.named(NOISE_BY), Math.getExponent(largestNoisyValue()) + 1));
+  }
+
+  private double largestNoisyValue() {
+    return checks.get(CLIP)
+        * (1 + DEVIATIONS * checks.get(MULTIPLIER) / Math.sqrt(checks.get(HONEST)));
+  }
+
+  private boolean clipsAt(double norm) {
+    Clipping clipping = checks.get(RoundKeys.AGGREGATION_CLIPPING);
+    return clipping.isOn()
+        && !Clipping.declarationOf(clipping).rulesOut().contains(Capability.FIXED_NORM_LIMIT)
+        && clipping.limit(1, Double.POSITIVE_INFINITY) == norm;
+  }
+
+  private int mostContributors() {
+    return PrivacyPolicy.mostContributors(Math.toIntExact(checks.get(BITS).orElse(0L)));
+  }
+
+  private Kind kind() {
+    return checks.get(KIND);
+  }
+
+  private boolean noiseBy(By by) {
+    return checks.get(NOISE_BY).equals(Optional.of(by));
+  }
+
+  private void refuse(
+      ConfigKey<?> key, ConfigKey<?> cause, BooleanSupplier condition, String explanation) {
+    checks.refuse(
+        key,
+        condition,
+        "cannot be combined with %s: %s".formatted(checks.named(cause), explanation));
   }
 }

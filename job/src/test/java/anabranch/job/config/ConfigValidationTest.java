@@ -76,19 +76,19 @@ class ConfigValidationTest {
   @CsvSource(
       delimiter = '|',
       value = {
-        "aggregation.clipping=norm(1) | encoding.reference=weights | does not combine with",
-        "aggregation.rule=median | encoding.preset=top-k(0.1) | an encoding that sends every element",
-        "aggregation.selection=krum | aggregation.rule=coordinate-count-mean | other parts of a model",
+        "aggregation.clipping=norm(1) | encoding.reference=weights | deltas, not weights",
+        "aggregation.rule=median | encoding.preset=top-k(0.1) | contain every element",
+        "aggregation.selection=krum | aggregation.rule=coordinate-count-mean | counts as 0",
         "aggregation.selection=krum(4) | cohort.size=10 | needs 11 updates a round",
         "aggregation.selection=geometric-median | cohort.size=401 | compares at most 400 updates",
-        "round.trigger=semi-synchronous | aggregation.selection=krum | cannot be compared",
-        "round.trigger=semi-synchronous | encoding.reference=weights | needs encoding.reference delta",
-        "round.trigger=semi-synchronous | encoding.transform=low-rank | a transform of its own",
+        "round.trigger=semi-synchronous | aggregation.selection=krum | synchronous rounds",
+        "round.trigger=semi-synchronous | encoding.reference=weights | set encoding.reference to delta",
+        "round.trigger=semi-synchronous | encoding.transform=low-rank | synchronous rounds",
         "round.trigger=fedbuff(11) | cohort.size=10 | waits for more updates than the 10 clients",
-        "training.adaptation=by-drift | report.similarity=false | needs report.similarity",
-        "cohort.sampling=ornstein-uhlenbeck | encoding.preset=stc(1/100) | needs encoding.error-feedback false",
+        "training.adaptation=by-drift | report.similarity=false | set report.similarity to true",
+        "cohort.sampling=ornstein-uhlenbeck | encoding.preset=stc(1/100) | set encoding.error-feedback to false",
         "round.staleness.discount=hinge | round.trigger=synchronous | has no effect",
-        "aggregation.rule=coordinate-count-mean | round.trigger=fedasync | mixes each in by itself",
+        "round.trigger=fedasync | aggregation.rule=coordinate-count-mean | exactly the weighted mean",
       })
   void methodsThatNeedWholeUpdatesOrManyGetThem(String method, String other, String problem) {
     assertThat(Configurations.error(method, other))

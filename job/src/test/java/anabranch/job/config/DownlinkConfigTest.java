@@ -41,9 +41,9 @@ class DownlinkConfigTest {
   void presetWithATransformIsRefused(String preset) {
     assertThat(Configurations.error("downlink.preset=" + preset))
         .isEqualTo(
-            "--set: downlink.preset: %s has a transform: the changes of versions are values of"
+            "--set: downlink.preset: %s has a transform, but clients add the changes of versions"
                     .formatted(preset)
-                + " elements, so that clients only add them");
+                + " element by element. Choose a preset without one");
   }
 
   @ParameterizedTest
@@ -58,7 +58,7 @@ class DownlinkConfigTest {
     assertThat(
             Configurations.error("encoding.reference=weights", "downlink.preset=top-k(0.1, f16)"))
         .startsWith(
-            "--set: downlink.preset: top-k(0.1, f16) does not combine with encoding.reference"
+            "--set: downlink.preset: top-k(0.1, f16) cannot be combined with encoding.reference"
                 + " weights");
   }
 

@@ -80,7 +80,9 @@ class EncodingConfigTest {
   @Test
   void presetAndAxesExcludeEachOther() {
     assertThat(Configurations.error("encoding.preset=dense-f32", "encoding.value=f16"))
-        .isEqualTo("--set: encoding.value: f16 is settled by encoding.preset; give one of the two");
+        .isEqualTo(
+            "--set: encoding.value: f16 cannot be combined with encoding.preset dense-f32, which"
+                + " sets every axis. Remove one of the two");
   }
 
   @ParameterizedTest
@@ -141,7 +143,7 @@ class EncodingConfigTest {
       "encoding.reference=weights", "encoding.index=smallest", "encoding.fraction=0.1", ""
     };
     sparseWeights[3] = "aggregation.rule=weighted-mean";
-    assertThat(Configurations.wrongPaths(sparseWeights)).containsExactly("encoding.reference");
+    assertThat(Configurations.wrongPaths(sparseWeights)).containsExactly("aggregation.rule");
 
     sparseWeights[3] = "aggregation.rule=coordinate-count-mean";
     assertThat(Configurations.with(sparseWeights).encoding().reference())

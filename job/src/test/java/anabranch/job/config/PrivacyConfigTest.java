@@ -39,29 +39,29 @@ class PrivacyConfigTest {
       delimiter = '|',
       textBlock =
           """
-          masked encrypted job clients | encoding.preset=top-k(0.1)      | tell of its data
-          masked encrypted job clients | encoding.reference=weights      | only changes
-          masked encrypted job clients | aggregation.rule=median         | more than the sum
-          masked encrypted job clients | report.similarity=true          | single updates
-          masked encrypted job clients | encoding.error-feedback=true    | later sums
-          masked job | aggregation.rule=coordinate-count-mean            | more than the sum
-          masked job | cohort.sampling=ornstein-uhlenbeck(0.3)           | whether a client sends
-          masked encrypted | encoding.value=f16                          | whole numbers
-          masked    | round.trigger=fedbuff(3)                           | one sum a plan
+          masked encrypted job clients | encoding.preset=top-k(0.1)      | reveals its data
+          masked encrypted job clients | encoding.reference=weights      | deltas, not weights
+          masked encrypted job clients | aggregation.rule=median         | weighted sum
+          masked encrypted job clients | report.similarity=true          | individual updates
+          masked encrypted job clients | encoding.error-feedback=true    | earlier rounds
+          masked job | aggregation.rule=coordinate-count-mean            | weighted sum
+          masked job | cohort.sampling=ornstein-uhlenbeck(0.3)           | reveals its data
+          masked encrypted | encoding.value=f16                          | does not quantize
+          masked    | round.trigger=fedbuff(3)                           | synchronous rounds
           masked    | round.quorum=2                                     | fewer than 3
           masked    | protection.bits=12 noise.by=job                    | cut towards 0
           masked    | cohort.size=20 protection.bits=8                   | updates that a sum
           encrypted | round.quorum=1                                     | version of one update
-          encrypted | encoding.preset=subsample(0.1)                     | ciphertext is dense
-          encrypted | encoding.preset=low-rank(4)                        | cannot read the model
-          encrypted | aggregation.optimizer=sgd(0.5)                     | cannot read the model
-          encrypted | downlink.preset=stc(1/20)                          | cannot read the model
-          encrypted | schedule.blocks=freeze                             | cannot read the model
-          encrypted | noise.by=job                                       | cannot read the model
+          encrypted | encoding.preset=subsample(0.1)                     | every element
+          encrypted | encoding.preset=low-rank(4)                        | can read the model
+          encrypted | aggregation.optimizer=sgd(0.5)                     | an optimizer step
+          encrypted | downlink.preset=stc(1/20)                          | can read the model
+          encrypted | schedule.blocks=freeze                             | can read the model
+          encrypted | noise.by=job                                       | can read the model
           encrypted | noise.honest=3 noise.by=clients                    | only in a masked sum
           job       | noise.epsilon=0.1                                  | one round costs more
-          training  | training.mask-absent-labels=true                   | one record
-          plain     | noise.epsilon=8                                    | nobody adds any
+          training  | training.mask-absent-labels=true                   | gradient of another
+          plain     | noise.epsilon=8                                    | requires differential privacy
           """)
   void whatWouldUndoItIsRefusedWithKeyAndReason(String modes, String settings, String reason) {
     for (String mode : modes.split(" ")) {

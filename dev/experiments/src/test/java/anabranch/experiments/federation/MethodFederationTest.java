@@ -150,7 +150,7 @@ class MethodFederationTest {
   @Test
   void keyThatWouldUndoAMethodIsRefused() {
     assertThatThrownBy(() -> run("laq", 1, "cohort.over-selection=1.3"))
-        .hasMessageFindingMatch("cohort.over-selection.*training.method laq: it takes 1");
+        .hasMessageFindingMatch("cohort.over-selection.*training.method laq, which requires");
   }
 
   /** Gradient descent on steepness/2·(w − bottom)², as its task asks. */
