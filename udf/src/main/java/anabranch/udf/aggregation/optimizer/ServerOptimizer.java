@@ -10,8 +10,8 @@ import java.io.Serializable;
  * How the mean of a round moves the model. It works element by element, so it knows nothing of
  * segments, and with operations in a fixed order, so that every machine gets the same bits.
  *
- * <p>A new one is a record with an {@link anabranch.udf.choice.Choice} on it and a line in {@link
- * ServerOptimizers}.
+ * <p>A new one is a record with an {@link anabranch.udf.choice.Choice} on it, registered by a
+ * {@link anabranch.udf.choice.ChoiceProvider}.
  */
 public interface ServerOptimizer extends Serializable, DeclaresCapabilities {
 

@@ -11,7 +11,8 @@ import java.io.Serializable;
  * are and on their weights, never on the order in which they came.
  *
  * <p>A new rule is a record with an {@link anabranch.udf.choice.Choice} on it that is a {@link
- * SummingRule} or a {@link GatheringRule}, and a line in {@link AggregationRules}.
+ * SummingRule} or a {@link GatheringRule}, registered by a {@link
+ * anabranch.udf.choice.ChoiceProvider}.
  */
 public sealed interface AggregationRule extends Serializable, DeclaresCapabilities
     permits SummingRule, GatheringRule {

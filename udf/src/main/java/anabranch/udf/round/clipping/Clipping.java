@@ -11,8 +11,8 @@ import java.io.Serializable;
  * moves the model by at most the limit times its share of the samples, which {@code
  * round.max-samples} and {@code round.max-weight-ratio} bound.
  *
- * <p>A new way is a record with an {@link anabranch.udf.choice.Choice} on it and a line in {@link
- * Clippings}.
+ * <p>A new way is a record with an {@link anabranch.udf.choice.Choice} on it, registered by a
+ * {@link anabranch.udf.choice.ChoiceProvider}.
  */
 public interface Clipping extends Serializable, DeclaresCapabilities {
 

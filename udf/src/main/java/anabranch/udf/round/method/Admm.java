@@ -13,8 +13,8 @@ import java.util.List;
 @Choice(
     name = "admm",
     purpose =
-        "The pruning of ESMFL: for some rounds all but the greatest weights are drawn to 0, and "
-            + "from then on only those are trained and sent.",
+        "The pruning of ESMFL. For `rounds` rounds a penalty drives all but the largest"
+            + " weights to 0. After that only the largest are trained and uploaded.",
     source = "Lin et al., arXiv 2009.01867")
 public record Admm(
     @Parameter(fallback = 0.1, above = true, to = 1) double keep,

@@ -10,7 +10,7 @@ import anabranch.udf.choice.Parameter;
 @Choice(
     name = "ditto",
     purpose =
-        "FedAvg, and beside it each client trains a model of its own that is drawn to the common "
-            + "one: twice the computing.",
+        "FedAvg, and each client also trains a personal model that is regularized towards the"
+            + " global one. This doubles the training time.",
     source = "Li et al., arXiv 2012.04221")
 public record Ditto(@Parameter(fallback = 0.5) double pull) implements TrainingMethod {}

@@ -8,8 +8,7 @@ import java.util.Set;
 /** Plain training; plans say nothing of it. */
 @Choice(
     name = "fedavg",
-    purpose =
-        "Clients train the model that they get, and keep nothing but what their encoding asks for.",
+    purpose = "Plain local training. Clients keep no state except the residual of error feedback.",
     source = "McMahan et al., arXiv 1602.05629")
 public record FedAvg() implements TrainingMethod {
 

@@ -10,7 +10,9 @@ import java.util.List;
  */
 @Choice(
     name = "fedcom",
-    purpose = "Twenty local steps, sent in 8 bits or by any other `encoding.preset`.",
+    purpose =
+        "Twenty local steps, quantized to 8 bits or compressed by any other"
+            + " `encoding.preset`.",
     source = "Haddadpour et al., arXiv 2007.01154")
 public record FedCom(@Parameter(fallback = 1, above = true) double rate) implements TrainingMethod {
 

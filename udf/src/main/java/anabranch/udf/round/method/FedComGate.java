@@ -12,8 +12,9 @@ import java.util.List;
 @Choice(
     name = "fedcomgate",
     purpose =
-        "The same, and each client takes off its gradients what has set its updates apart from "
-            + "their mean. For clients with very different data who are all in every round.",
+        "`fedcom` with gradient tracking: each client corrects its gradients by how its"
+            + " updates differed from the mean. Intended for non-IID clients that take part in every"
+            + " round.",
     source = "Haddadpour et al., arXiv 2007.01154")
 public record FedComGate(@Parameter(fallback = 1, above = true) double rate)
     implements TrainingMethod {

@@ -14,8 +14,8 @@ import java.util.List;
 @Choice(
     name = "laq",
     purpose =
-        "The same with the difference in a few bits. With too few, clients stop sending: reports "
-            + "then say `stalled`.",
+        "Like `lag`, with the difference quantized to a few bits. With too few bits clients"
+            + " stop sending, and reports show `stalled`.",
     source = "Sun et al., arXiv 1909.07588")
 public record Laq(
     @Parameter(fallback = 4, from = 1, to = 16) int bits,

@@ -8,8 +8,8 @@ import java.util.List;
 @Choice(
     name = "local-head",
     purpose =
-        "The last block stays with each client, so the federation's model alone is of no use. In "
-            + "Python it is `publish(…, local=…)`.",
+        "The last block stays with each client (FedPer), so the global model is not usable by"
+            + " itself. In Python, use `publish(…, local=…)`.",
     source = "Arivazhagan et al., arXiv 1912.00818")
 public record LocalHead() implements TrainingMethod {
 

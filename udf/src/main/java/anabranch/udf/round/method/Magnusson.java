@@ -16,9 +16,9 @@ import java.util.List;
 @Choice(
     name = "magnusson",
     purpose =
-        "Differences on a grid that shrinks by a fixed rate, so that a few bits keep the linear "
-            + "convergence of gradient descent. Given the smoothness and convexity of the loss, settings "
-            + "without that guarantee are refused; reports say `saturated` where the grid was too small.",
+        "Quantizes differences on a grid that shrinks at a fixed rate, which preserves the"
+            + " linear convergence of gradient descent. If the smoothness and convexity of the loss"
+            + " are given, settings without that guarantee are refused.",
     source = "Magnússon et al., arXiv 1902.11163")
 public record Magnusson(
     @Parameter(fallback = 4, from = 1, to = 16) int bits,

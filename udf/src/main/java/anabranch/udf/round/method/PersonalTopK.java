@@ -11,8 +11,8 @@ import java.util.List;
 @Choice(
     name = "personal-top-k",
     purpose =
-        "A client's model is the federation's and a part of its own. The largest tenth of what "
-            + "training changes is sent.")
+        "Each client's model is the global model plus a personal offset. It uploads the"
+            + " largest 10% of its deltas.")
 public record PersonalTopK(@Parameter(fallback = 0.25, to = 1) double own)
     implements TrainingMethod {
 

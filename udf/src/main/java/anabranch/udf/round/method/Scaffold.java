@@ -12,9 +12,9 @@ import java.util.List;
 @Choice(
     name = "scaffold",
     purpose =
-        "Control variates against the drift of clients, of whom this share is in a round; all weigh"
-            + " the same. It takes no more bytes than FedAvg. With `memory` below 1 clients that have "
-            + "left are forgotten.",
+        "Control variates against client drift, with equal weights and no more traffic than"
+            + " FedAvg. `share` is the fraction of all clients in a round. With `memory` below 1,"
+            + " the variates of clients that have left decay.",
     source = "Karimireddy et al., arXiv 1910.06378")
 public record Scaffold(
     @Parameter(fallback = 1, above = true, to = 1) double share,

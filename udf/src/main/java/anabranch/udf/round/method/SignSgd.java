@@ -12,8 +12,8 @@ import java.util.List;
 @Choice(
     name = "sign-sgd",
     purpose =
-        "One gradient a round, one bit a weight, and the majority decides. With momentum it is "
-            + "Signum; `encoding.error-feedback` goes with it.",
+        "One gradient per round, one bit per weight, and a majority vote. With `momentum`"
+            + " this is Signum. Supports `encoding.error-feedback`.",
     source = "Bernstein et al., arXiv 1810.05291")
 public record SignSgd(
     @Parameter(fallback = 0.001, above = true) double step,

@@ -13,8 +13,8 @@ import java.util.List;
  * What the job has to know of a method whose work is done by clients: its name and parameters,
  * which plans pass on, and the settings that it takes.
  *
- * <p>A new one is a record with an {@link anabranch.udf.choice.Choice} on it and a line in {@link
- * TrainingMethods}.
+ * <p>A new one is a record with an {@link anabranch.udf.choice.Choice} on it, registered by a
+ * {@link anabranch.udf.choice.ChoiceProvider}.
  */
 public interface TrainingMethod extends Serializable, DeclaresCapabilities {
 

@@ -15,8 +15,8 @@ import java.util.stream.LongStream;
 /**
  * Which of the clients that can train a round are drawn for it.
  *
- * <p>A new way is a record with an {@link anabranch.udf.choice.Choice} on it and a line in {@link
- * ClientSamplings}.
+ * <p>A new way is a record with an {@link anabranch.udf.choice.Choice} on it, registered by a
+ * {@link anabranch.udf.choice.ChoiceProvider}.
  */
 public interface ClientSampling extends Serializable, DeclaresCapabilities {
 

@@ -11,8 +11,8 @@ import java.io.Serializable;
  * by their scalar products alone, from which every distance between updates and means of updates
  * follows.
  *
- * <p>A new way is a record with an {@link anabranch.udf.choice.Choice} on it and a line in {@link
- * Selections}.
+ * <p>A new way is a record with an {@link anabranch.udf.choice.Choice} on it, registered by a
+ * {@link anabranch.udf.choice.ChoiceProvider}.
  */
 public interface Selection extends Serializable, DeclaresCapabilities {
 

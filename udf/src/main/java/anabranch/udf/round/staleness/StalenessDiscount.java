@@ -10,8 +10,8 @@ import java.io.Serializable;
  * What the changes of an update are multiplied with, by how old the model was that they started
  * from.
  *
- * <p>A new one is a record with an {@link anabranch.udf.choice.Choice} on it and a line in {@link
- * StalenessDiscounts}.
+ * <p>A new one is a record with an {@link anabranch.udf.choice.Choice} on it, registered by a
+ * {@link anabranch.udf.choice.ChoiceProvider}.
  */
 public interface StalenessDiscount extends Serializable, DeclaresCapabilities {
 

@@ -10,8 +10,8 @@ import java.io.Serializable;
  * When a round makes its version, and which updates count in it. Whatever it says, a round ends at
  * its deadline, and fails there without a quorum.
  *
- * <p>A new way is a record with an {@link anabranch.udf.choice.Choice} on it and a line in {@link
- * RoundTriggers}.
+ * <p>A new way is a record with an {@link anabranch.udf.choice.Choice} on it, registered by a
+ * {@link anabranch.udf.choice.ChoiceProvider}.
  */
 public interface RoundTrigger extends Serializable, DeclaresCapabilities {
 

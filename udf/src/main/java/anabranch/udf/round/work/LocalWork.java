@@ -10,8 +10,8 @@ import java.io.Serializable;
  * How much clients train between two aggregations, as a share of what {@code training.epochs} or
  * {@code training.steps} says.
  *
- * <p>A new way is a record with an {@link anabranch.udf.choice.Choice} on it and a line in {@link
- * LocalWorks}.
+ * <p>A new way is a record with an {@link anabranch.udf.choice.Choice} on it, registered by a
+ * {@link anabranch.udf.choice.ChoiceProvider}.
  */
 public interface LocalWork extends Serializable, DeclaresCapabilities {
 
