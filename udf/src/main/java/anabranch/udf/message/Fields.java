@@ -9,6 +9,7 @@ import java.io.DataOutput;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
+import java.util.Arrays;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.TreeMap;
@@ -17,6 +18,7 @@ import java.util.TreeMap;
 public final class Fields {
 
   private static final Topic[] TOPICS = Topic.values();
+  private static final int TRUSTED_LENGTH = 4 << 20;
 
   private Fields() {}
 
@@ -49,11 +51,21 @@ public final class Fields {
 
   public static byte[] readArray(DataInput in) throws IOException {
     int length = in.readInt();
-    if (length < 0) {
-      return null;
-    }
-    byte[] bytes = new byte[length];
+    return length < 0 ? null : readFully(in, length);
+  }
+
+  /**
+   * Reads {@code length} bytes. A large array grows as its bytes arrive, so that a damaged length
+   * reaches the end of the input instead of exhausting the heap.
+   */
+  public static byte[] readFully(DataInput in, int length) throws IOException {
+    byte[] bytes = new byte[Math.min(length, TRUSTED_LENGTH)];
     in.readFully(bytes);
+    while (bytes.length < length) {
+      int read = bytes.length;
+      bytes = Arrays.copyOf(bytes, (int) Math.min(length, 2L * read));
+      in.readFully(bytes, read, bytes.length - read);
+    }
     return bytes;
   }
 
@@ -93,10 +105,9 @@ public final class Fields {
   }
 
   public static int[] readInts(DataInput in) throws IOException {
-    int[] values = new int[in.readInt()];
-    for (int i = 0; i < values.length; i++) {
-      values[i] = in.readInt();
-    }
+    byte[] bytes = readFully(in, Math.multiplyExact(in.readInt(), Integer.BYTES));
+    int[] values = new int[bytes.length / Integer.BYTES];
+    ByteBuffer.wrap(bytes).asIntBuffer().get(values);
     return values;
   }
 

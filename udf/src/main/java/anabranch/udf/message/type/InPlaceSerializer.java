@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.message.type;
 
+import anabranch.udf.message.Fields;
+import anabranch.udf.message.NewerStateException;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
@@ -17,6 +19,9 @@ import org.apache.flink.core.memory.DataOutputView;
 abstract class InPlaceSerializer<T> extends TypeSerializerSingleton<T> {
 
   private static final int FORMAT = 0;
+
+  /** Far more than any rule, optimizer or set of magnitude bands keeps. */
+  private static final int MAX_ARRAYS = 4096;
 
   abstract int arrays(T value);
 
@@ -47,13 +52,22 @@ abstract class InPlaceSerializer<T> extends TypeSerializerSingleton<T> {
   public final T deserialize(DataInputView in) throws IOException {
     int format = in.readByte();
     if (format != FORMAT) {
-      throw new IOException(
+      throw new NewerStateException(
           "arrays of format %d: state written by a newer release".formatted(format));
     }
-    T value = zeros(in.readInt(), in.readInt());
-    for (int array = 0; array < arrays(value); array++) {
-      byte[] bytes = new byte[length(value) * elementBytes()];
-      in.readFully(bytes);
+    int arrays = in.readInt();
+    int length = in.readInt();
+    if (arrays < 0 || arrays > MAX_ARRAYS) {
+      throw new IOException("%d arrays in one value".formatted(arrays));
+    }
+    // The first array is read before the value is allocated, because its length may be damaged.
+    int size = Math.multiplyExact(length, elementBytes());
+    byte[] bytes = Fields.readFully(in, size);
+    T value = zeros(arrays, length);
+    for (int array = 0; array < arrays; array++) {
+      if (array > 0) {
+        in.readFully(bytes);
+      }
       get(value, array, ByteBuffer.wrap(bytes).order(ByteOrder.LITTLE_ENDIAN));
     }
     return value;

@@ -2,11 +2,13 @@
 package anabranch.udf.message.type;
 
 import anabranch.udf.message.Layout;
+import anabranch.udf.message.NewerStateException;
 import java.io.IOException;
 import java.util.Objects;
 import org.apache.flink.api.common.typeutils.TypeSerializer;
 import org.apache.flink.api.common.typeutils.TypeSerializerSchemaCompatibility;
 import org.apache.flink.api.common.typeutils.TypeSerializerSnapshot;
+import org.apache.flink.api.common.typeutils.base.array.BytePrimitiveArraySerializer;
 import org.apache.flink.core.memory.DataInputView;
 import org.apache.flink.core.memory.DataOutputView;
 
@@ -133,11 +135,14 @@ public final class MessageSerializer<T> extends TypeSerializer<T> {
     @Override
     @SuppressWarnings("unchecked")
     public void readSnapshot(int version, DataInputView in, ClassLoader loader) throws IOException {
+      if (version > getCurrentVersion()) {
+        throw new NewerStateException("a serializer has version " + version);
+      }
       String name = in.readUTF();
       try {
         type = (Class<T>) Class.forName(name, false, loader);
       } catch (ClassNotFoundException e) {
-        throw new IOException("there is no " + name + ": state written by another release", e);
+        throw new NewerStateException("there is no " + name + ": state written by another release");
       }
     }
 
@@ -149,7 +154,11 @@ public final class MessageSerializer<T> extends TypeSerializer<T> {
     @Override
     public TypeSerializerSchemaCompatibility<T> resolveSchemaCompatibility(
         TypeSerializerSnapshot<T> older) {
-      return older instanceof Snapshot<T> that && type == that.type
+      // Flink's own serializer of byte arrays writes the same bytes.
+      boolean sameBytes =
+          type == byte[].class
+              && BytePrimitiveArraySerializer.INSTANCE.equals(older.restoreSerializer());
+      return sameBytes || older instanceof Snapshot<T> that && type == that.type
           ? TypeSerializerSchemaCompatibility.compatibleAsIs()
           : TypeSerializerSchemaCompatibility.incompatible();
     }
