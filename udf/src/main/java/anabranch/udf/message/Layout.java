@@ -95,12 +95,12 @@ public final class Layout<T> {
           // Methods as the configuration writes them, so that a new one needs nothing here.
           form(
               AggregationRule.class,
-              (rule, out) -> out.writeUTF(AggregationRules.ALL.format(rule)),
-              in -> AggregationRules.ALL.parse(in.readUTF())),
+              (rule, out) -> StoredChoice.write(AggregationRules.ALL, rule, out),
+              in -> StoredChoice.read(AggregationRules.ALL, in)),
           form(
               ServerOptimizer.class,
-              (optimizer, out) -> out.writeUTF(ServerOptimizers.ALL.format(optimizer)),
-              in -> ServerOptimizers.ALL.parse(in.readUTF())));
+              (optimizer, out) -> StoredChoice.write(ServerOptimizers.ALL, optimizer, out),
+              in -> StoredChoice.read(ServerOptimizers.ALL, in)));
 
   /**
    * Made once: it takes as long as to write a thousand records. A {@link ClassValue} would lie with
@@ -209,7 +209,7 @@ public final class Layout<T> {
         in -> {
           int written = in.readByte();
           if (written > forms.length) {
-            throw new IOException(
+            throw new NewerStateException(
                 "%s has %d components, not %d: state written by a newer release"
                     .formatted(type.getSimpleName(), forms.length, written));
           }
@@ -269,7 +269,7 @@ public final class Layout<T> {
   private static <V> V named(Map<Integer, V> named, int hash, Class<?> type) throws IOException {
     V value = named.get(hash);
     if (value == null) {
-      throw new IOException(
+      throw new NewerStateException(
           "a %s of an unknown name: state written by a newer release"
               .formatted(type.getSimpleName()));
     }
