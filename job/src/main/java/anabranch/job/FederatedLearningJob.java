@@ -15,6 +15,7 @@ import anabranch.udf.message.type.MessageType;
 import anabranch.udf.operator.AggregateOperatorFactory;
 import anabranch.udf.operator.CheckpointRequests;
 import anabranch.udf.operator.CoordinateFunction;
+import anabranch.udf.operator.RestoreGuard;
 import anabranch.udf.operator.SealFunction;
 import anabranch.udf.operator.SegmentPlacement;
 import anabranch.udf.operator.ValidateCheckInsFunction;
@@ -137,16 +138,17 @@ public final class FederatedLearningJob {
         updates
             .union(checkIns, model, deltas, control, roster)
             .keyBy(header -> ONE_KEY, Types.INT)
-            .process(
-                new CoordinateFunction(
-                    head.manifest(),
-                    policy,
-                    new GroupLease(config.topics(), client),
-                    rewind ? head.newestSequence() : -1,
-                    allowLostRounds ? head.newestSequence() : -1))
-            .returns(MessageType.ORDER)
+            .transform(
+                "coordinate round windows",
+                MessageType.ORDER,
+                RestoreGuard.of(
+                    new CoordinateFunction(
+                        head.manifest(),
+                        policy,
+                        new GroupLease(config.topics(), client),
+                        rewind ? head.newestSequence() : -1,
+                        allowLostRounds ? head.newestSequence() : -1)))
             .uid("coordinate")
-            .name("coordinate round windows")
             .setParallelism(1)
             .setMaxParallelism(1);
 
@@ -158,14 +160,15 @@ public final class FederatedLearningJob {
             .transform(
                 "aggregate blocks",
                 MessageType.PUBLICATION,
-                new AggregateOperatorFactory(
-                    head.manifest(),
-                    head.modelPartitions(),
-                    head.deltasPartitions(),
-                    ExecutionSettings.foldsAtOnce(env),
-                    policy.parameterBytes(head.manifest()),
-                    placement,
-                    log))
+                RestoreGuard.of(
+                    new AggregateOperatorFactory(
+                        head.manifest(),
+                        head.modelPartitions(),
+                        head.deltasPartitions(),
+                        ExecutionSettings.foldsAtOnce(env),
+                        policy.parameterBytes(head.manifest()),
+                        placement,
+                        log)))
             .uid("aggregate");
 
     SingleOutputStreamOperator<OutputRecord> announcements =
@@ -176,10 +179,11 @@ public final class FederatedLearningJob {
                 versions
                     .getSideOutput(AggregateOperatorFactory.SEALED)
                     .keyBy(segment -> ONE_KEY, Types.INT))
-            .process(new SealFunction(head.manifest(), policy.schedule().freeze()))
-            .returns(MessageType.PUBLICATION)
+            .transform(
+                "seal versions",
+                MessageType.PUBLICATION,
+                RestoreGuard.of(new SealFunction(head.manifest(), policy.schedule().freeze())))
             .uid("seal")
-            .name("seal versions")
             .setParallelism(1)
             .setMaxParallelism(1);
 

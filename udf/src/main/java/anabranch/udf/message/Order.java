@@ -25,7 +25,13 @@ public sealed interface Order {
    *
    * @param terms of the round
    */
-  record Begin(int segment, long number, RoundTerms terms) implements Order {}
+  record Begin(int segment, long number, RoundTerms terms, long round) implements Order {
+
+    /** The same without the round's number, which only error messages use. */
+    public Begin(int segment, long number, RoundTerms terms) {
+      this(segment, number, terms, 0);
+    }
+  }
 
   /**
    * Let the payload take part in the round.

@@ -173,7 +173,8 @@ public final class AggregateOperatorFactory extends AbstractStreamOperatorFactor
       for (int segment = 0; segment < settings.manifest.segments().size(); segment++) {
         if (isOwn(segment)) {
           setCurrentKey(settings.placement.key(segment));
-          aggregator.resume(segment, store, this);
+          int own = segment;
+          guarded(() -> aggregator.resume(own, store, this));
         }
       }
       takeTurns();
@@ -184,7 +185,20 @@ public final class AggregateOperatorFactory extends AbstractStreamOperatorFactor
           turn.isPresent();
           turn = aggregator.nextTurn()) {
         setCurrentKey(settings.placement.key(turn.getAsInt()));
-        aggregator.goOn(turn.getAsInt(), store, this);
+        int segment = turn.getAsInt();
+        guarded(() -> aggregator.goOn(segment, store, this));
+      }
+    }
+
+    private void guarded(Runnable step) {
+      try {
+        step.run();
+      } catch (Exception | Error e) {
+        Order.Begin begin = aggregator.currentRound();
+        boolean known = begin != null && begin.round() > 0;
+        PluginFailures.failIfPlugin(
+            e, known ? "in round " + begin.round() : "in the open round", begin);
+        throw e;
       }
     }
 
@@ -194,7 +208,7 @@ public final class AggregateOperatorFactory extends AbstractStreamOperatorFactor
         resume();
         setCurrentKey(settings.placement.key(element.getValue().segment()));
       }
-      aggregator.receive(element.getValue(), store, this);
+      guarded(() -> aggregator.receive(element.getValue(), store, this));
       takeTurns();
     }
 
@@ -239,7 +253,7 @@ public final class AggregateOperatorFactory extends AbstractStreamOperatorFactor
 
     private void receive(RecordId id, int segment, SegmentPayload payload) {
       setCurrentKey(settings.placement.key(segment));
-      aggregator.receive(id, segment, payload, store, this);
+      guarded(() -> aggregator.receive(id, segment, payload, store, this));
       takeTurns();
     }
 

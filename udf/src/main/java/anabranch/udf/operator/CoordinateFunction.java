@@ -33,11 +33,11 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
+import java.util.function.Supplier;
 import org.apache.flink.api.common.functions.OpenContext;
 import org.apache.flink.api.common.state.CheckpointListener;
 import org.apache.flink.api.common.state.ListState;
 import org.apache.flink.api.common.state.ListStateDescriptor;
-import org.apache.flink.api.common.typeinfo.PrimitiveArrayTypeInfo;
 import org.apache.flink.metrics.Gauge;
 import org.apache.flink.metrics.MetricGroup;
 import org.apache.flink.runtime.execution.SuppressRestartsException;
@@ -46,6 +46,7 @@ import org.apache.flink.runtime.state.FunctionSnapshotContext;
 import org.apache.flink.streaming.api.checkpoint.CheckpointedFunction;
 import org.apache.flink.streaming.api.functions.KeyedProcessFunction;
 import org.apache.flink.util.Collector;
+import org.apache.flink.util.FlinkRuntimeException;
 import org.apache.flink.util.OutputTag;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -93,12 +94,14 @@ public final class CoordinateFunction extends KeyedProcessFunction<Integer, Reco
   private transient Entries<Integer, Bytes> clients;
   private transient Roster roster;
   private transient boolean begun;
+  private transient boolean clientsRead;
 
   /** Whether the restored state takes over topics that were created anew. */
   private transient boolean takesOverTopics;
 
   private transient CoordinatorState restored;
   private transient Coordinator coordinator;
+  private transient Map<String, Supplier<Number>> gauges;
   private transient ContextOutput output;
   private transient long registeredWake;
 
@@ -140,10 +143,13 @@ public final class CoordinateFunction extends KeyedProcessFunction<Integer, Reco
         context
             .getOperatorStateStore()
             .getListState(
-                new ListStateDescriptor<>(
-                    "coordinator", PrimitiveArrayTypeInfo.BYTE_PRIMITIVE_ARRAY_TYPE_INFO));
+                new ListStateDescriptor<>("coordinator", FlinkPlaces.checked(byte[].class)));
     for (byte[] bytes : stored.get()) {
-      restored = CoordinatorState.read(manifest, bytes);
+      try {
+        restored = CoordinatorState.read(manifest, bytes);
+      } catch (IOException | RuntimeException e) {
+        throw StateFailures.refusal(e);
+      }
     }
     if (restored != null && !restored.federation().equals(policy.federation())) {
       // Its sources would read on in the other's topics, and its model be published in these.
@@ -294,8 +300,21 @@ public final class CoordinateFunction extends KeyedProcessFunction<Integer, Reco
     }
     ChangedDefaults.affecting(policy, state).forEach(LOG::warn);
     MetricGroup metrics = getRuntimeContext().getMetricGroup().addGroup("fl");
-    CoordinatorGauges.of(coordinator)
-        .forEach((name, value) -> metrics.gauge(name, (Gauge<Number>) value::get));
+    gauges = CoordinatorGauges.of(coordinator);
+    gauges.forEach((name, value) -> metrics.gauge(name, (Gauge<Number>) value::get));
+  }
+
+  private long gauge(String name) {
+    return gauges == null ? 0 : gauges.get(name).get().longValue();
+  }
+
+  /** Fails the job for good if a plug-in caused {@code failure}. */
+  void failIfPlugin(Throwable failure) {
+    boolean open = gauge("cohort") > 0 || gauge("updatesComplete") > 0;
+    long round = gauge("round");
+    String when =
+        open ? "in round " + round : round == 0 ? "before round 1" : "after round " + round;
+    PluginFailures.failIfPlugin(failure, when, policy);
   }
 
   @Override
@@ -372,8 +391,24 @@ public final class CoordinateFunction extends KeyedProcessFunction<Integer, Reco
         });
   }
 
-  private void continueAfterRestore(long now) throws IOException {
-    restored.readClients(clients);
+  /** Completes a restored state with its clients, once. It needs a key context. */
+  void readClients() {
+    if (restored == null || clientsRead) {
+      return;
+    }
+    try {
+      restored.readClients(clients);
+    } catch (FlinkRuntimeException e) {
+      // The state backend itself has failed, which a restart may cure.
+      throw e;
+    } catch (IOException | RuntimeException e) {
+      throw StateFailures.refusal(e);
+    }
+    clientsRead = true;
+  }
+
+  private void continueAfterRestore(long now) {
+    readClients();
     boolean behind = isBehind(heads);
     // There is nothing to rewind to, so what was announced is to be had again.
     boolean publishesAgain = takesOverTopics || !behind && restored.sequence() <= undone;
@@ -439,7 +474,11 @@ public final class CoordinateFunction extends KeyedProcessFunction<Integer, Reco
 
     @Override
     public void order(Order order) {
-      orders.collect(order);
+      // A round is counted only after its first orders have gone out.
+      orders.collect(
+          order instanceof Order.Begin begin
+              ? new Order.Begin(begin.segment(), begin.number(), begin.terms(), gauge("round") + 1)
+              : order);
     }
 
     @Override

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.operator;
 
+import anabranch.udf.message.type.CheckedSerializer;
 import anabranch.udf.message.type.MessageSerializer;
 import anabranch.udf.message.type.MomentsSerializer;
 import anabranch.udf.message.type.SumsSerializer;
@@ -36,9 +37,14 @@ record FlinkPlaces(RuntimeContext context) implements Places {
     return known == null ? new MessageSerializer<>(type) : (TypeSerializer<T>) known;
   }
 
+  /** The serializer of stored values. Keys have no checksum, as RocksDB cannot migrate them. */
+  static <T> TypeSerializer<T> checked(Class<T> type) {
+    return new CheckedSerializer<>(serializer(type));
+  }
+
   @Override
   public <T> Value<T> value(String name, Class<T> type) {
-    ValueState<T> state = context.getState(new ValueStateDescriptor<>(name, serializer(type)));
+    ValueState<T> state = context.getState(new ValueStateDescriptor<>(name, checked(type)));
     return new Value<>() {
       @Override
       public T get() {
@@ -59,7 +65,7 @@ record FlinkPlaces(RuntimeContext context) implements Places {
   @Override
   public <K, V> Entries<K, V> entries(String name, Class<K> key, Class<V> value) {
     MapState<K, V> state =
-        context.getMapState(new MapStateDescriptor<>(name, serializer(key), serializer(value)));
+        context.getMapState(new MapStateDescriptor<>(name, serializer(key), checked(value)));
     return new Entries<>() {
       @Override
       public V get(K at) {
@@ -87,7 +93,11 @@ record FlinkPlaces(RuntimeContext context) implements Places {
       @Override
       public List<V> values() {
         List<V> values = new ArrayList<>();
-        unchecked(() -> state.values()).forEach(values::add);
+        unchecked(
+            () -> {
+              state.values().forEach(values::add);
+              return null;
+            });
         return values;
       }
     };
@@ -97,9 +107,12 @@ record FlinkPlaces(RuntimeContext context) implements Places {
   private static <R> R unchecked(Callable<R> access) {
     try {
       return access.call();
-    } catch (RuntimeException e) {
-      throw e;
     } catch (Exception e) {
+      // RocksDB decodes a value only when it is used.
+      StateFailures.refuseIfUndecodable(e);
+      if (e instanceof RuntimeException unchecked) {
+        throw unchecked;
+      }
       throw new FlinkRuntimeException("the keyed state cannot be read or written", e);
     }
   }

@@ -55,6 +55,7 @@ public final class ValidateUpdatesFunction extends ProcessFunction<ConsumedRecor
   private transient DecodedSegment decoded;
   private transient RandomFactors factors;
   private transient Variances variances;
+  private transient boolean leavesOutUnlisted;
   private transient PayloadLog.Access payloads;
 
   /**
@@ -91,6 +92,12 @@ public final class ValidateUpdatesFunction extends ProcessFunction<ConsumedRecor
     decoded = new DecodedSegment();
     factors = new RandomFactors();
     variances = new Variances(manifest);
+    try {
+      leavesOutUnlisted = aggregation.rule().leavesOutUnlisted();
+    } catch (Exception | Error e) {
+      PluginFailures.failIfPlugin(e, "as the job started", aggregation.rule());
+      throw e;
+    }
     payloads = log.open();
   }
 
@@ -258,7 +265,7 @@ public final class ValidateUpdatesFunction extends ProcessFunction<ConsumedRecor
   private void requireAllWeights(SegmentUpdate part) throws MalformedUpdateException {
     if (part.reference() == Reference.WEIGHTS
         && !(part.indexCode() instanceof Dense)
-        && !aggregation.rule().leavesOutUnlisted()) {
+        && !leavesOutUnlisted) {
       throw new MalformedUpdateException(
           Reason.REFERENCE,
           "segment %d lists some weights only, which needs the coordinate-count mean"

@@ -30,6 +30,7 @@ import anabranch.udf.aggregation.rule.GatheringRule;
 import anabranch.udf.aggregation.rule.SummingRule;
 import anabranch.udf.message.Order;
 import anabranch.udf.message.OutputRecord;
+import anabranch.udf.message.PluginOrigin;
 import anabranch.udf.message.RoundTerms;
 import anabranch.udf.message.Sealed;
 import anabranch.udf.message.SegmentProgress.Tally;
@@ -245,6 +246,25 @@ final class OpenSegment {
     return InfiniteBuffers.saturated(model.get());
   }
 
+  Order.Begin currentRound() {
+    return begin == null ? null : (Order.Begin) begin.get();
+  }
+
+  /** Built-in methods give finite results. A NaN from a plug-in would never leave the model. */
+  private void requireNumbers(Segment segment) {
+    if (PluginOrigin.of(terms().rule().getClass()).isEmpty()
+        && PluginOrigin.of(terms().optimizer().getClass()).isEmpty()) {
+      return;
+    }
+    float[] values = model.get();
+    for (int i = 0; i < values.length; i++) {
+      if (Float.isNaN(values[i])) {
+        throw new ArithmeticException(
+            "tensor '%s' would become NaN".formatted(manifest.tensorAt(segment, i).name()));
+      }
+    }
+  }
+
   private RoundTerms terms() {
     return ((Order.Begin) begin.get()).terms();
   }
@@ -346,6 +366,7 @@ final class OpenSegment {
           terms(),
           order.mixing(),
           wide == null ? mean(segment, terms(), gathering) : wide);
+      requireNumbers(segment);
     }
     spoiled = lost;
     forgetContributions();

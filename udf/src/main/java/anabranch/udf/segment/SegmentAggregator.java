@@ -99,6 +99,11 @@ public final class SegmentAggregator {
             manifest, new SegmentPublisher(manifest, modelPartitions, deltasPartitions));
   }
 
+  /** The order that began the round of the segment that was worked on last, or null. */
+  public Order.Begin currentRound() {
+    return open.currentRound();
+  }
+
   /** Orders that wait for payloads, or behind others that do. */
   public long ordersWaiting() {
     return ordersWaiting;

@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.udf.operator;
+
+import anabranch.udf.message.Order;
+import anabranch.udf.message.OutputRecord;
+import anabranch.udf.message.PendingAnnouncement;
+import anabranch.udf.message.RecordHeader;
+import anabranch.udf.message.Sealed;
+import anabranch.udf.message.SubmittedJars;
+import java.lang.reflect.InvocationTargetException;
+import java.lang.reflect.Proxy;
+import java.util.Set;
+import java.util.stream.Stream;
+import org.apache.flink.streaming.api.operators.AbstractStreamOperatorFactory;
+import org.apache.flink.streaming.api.operators.KeyContextHandler;
+import org.apache.flink.streaming.api.operators.OneInputStreamOperator;
+import org.apache.flink.streaming.api.operators.OneInputStreamOperatorFactory;
+import org.apache.flink.streaming.api.operators.SimpleOperatorFactory;
+import org.apache.flink.streaming.api.operators.StreamOperator;
+import org.apache.flink.streaming.api.operators.StreamOperatorParameters;
+import org.apache.flink.streaming.api.operators.TwoInputStreamOperator;
+import org.apache.flink.streaming.api.operators.TwoInputStreamOperatorFactory;
+import org.apache.flink.streaming.api.operators.YieldingOperator;
+import org.apache.flink.streaming.api.operators.co.KeyedCoProcessOperator;
+
+/**
+ * Makes an operator fail the job for good if its checkpoint or savepoint can never be read.
+ *
+ * <p>Flink reads the state in a final method, before any code of the operator runs, and retries
+ * every failure there. So the operator is wrapped in a proxy that sees those failures.
+ *
+ * @param <A> the first input
+ * @param <B> the second input, if there is one
+ * @param <O> the output
+ */
+public final class RestoreGuard<A, B, O> extends AbstractStreamOperatorFactory<O>
+    implements OneInputStreamOperatorFactory<A, O>, TwoInputStreamOperatorFactory<A, B, O> {
+
+  private static final long serialVersionUID = 1L;
+
+  /** RocksDB migrates a state when the operator first asks for it, which is in {@code open}. */
+  private static final Set<String> RESTORING = Set.of("initializeState", "open");
+
+  private final AbstractStreamOperatorFactory<O> operators;
+  private final SubmittedJars jars = SubmittedJars.current();
+
+  private RestoreGuard(AbstractStreamOperatorFactory<O> operators) {
+    this.operators = operators;
+  }
+
+  /** The guarded operator that runs the coordinator. */
+  public static OneInputStreamOperatorFactory<RecordHeader, Order> of(CoordinateFunction function) {
+    return new RestoreGuard<>(SimpleOperatorFactory.of(new CoordinateOperator(function)));
+  }
+
+  /** The guarded operator that aggregates. */
+  public static OneInputStreamOperatorFactory<Order, OutputRecord> of(
+      AggregateOperatorFactory factory) {
+    return new RestoreGuard<>(factory);
+  }
+
+  /** The guarded operator that announces versions. */
+  public static TwoInputStreamOperatorFactory<PendingAnnouncement, Sealed, OutputRecord> of(
+      SealFunction function) {
+    return new RestoreGuard<>(SimpleOperatorFactory.of(new KeyedCoProcessOperator<>(function)));
+  }
+
+  @Override
+  @SuppressWarnings("unchecked") // the signature does not name the operator's type
+  public <T extends StreamOperator<O>> T createStreamOperator(
+      StreamOperatorParameters<O> parameters) {
+    jars.register();
+    operators.setProcessingTimeService(parameters.getProcessingTimeService());
+    StreamOperator<O> operator = operators.createStreamOperator(parameters);
+    Class<?>[] interfaces =
+        Stream.of(
+                OneInputStreamOperator.class,
+                TwoInputStreamOperator.class,
+                YieldingOperator.class,
+                KeyContextHandler.class)
+            .filter(type -> type.isInstance(operator))
+            .toArray(Class<?>[]::new);
+    return (T)
+        Proxy.newProxyInstance(
+            RestoreGuard.class.getClassLoader(),
+            interfaces,
+            (proxy, method, arguments) -> {
+              try {
+                return method.invoke(operator, arguments);
+              } catch (InvocationTargetException e) {
+                if (RESTORING.contains(method.getName())
+                    && e.getCause() instanceof Exception failure) {
+                  StateFailures.refuseIfUnrestorable(failure);
+                }
+                throw e.getCause();
+              }
+            });
+  }
+
+  @Override
+  @SuppressWarnings("rawtypes")
+  public Class<? extends StreamOperator> getStreamOperatorClass(ClassLoader classLoader) {
+    return operators.getStreamOperatorClass(classLoader);
+  }
+}
