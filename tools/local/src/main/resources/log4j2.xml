@@ -13,6 +13,8 @@
     <Logger name="org.apache.flink.metrics.MetricGroup" level="ERROR"/>
     <!-- A checkpoint that meets the end of the model source is tried again; failures in a row end the job. -->
     <Logger name="org.apache.flink.runtime.checkpoint.CheckpointFailureManager" level="ERROR"/>
+    <!-- The task that fails logs the same exception. -->
+    <Logger name="org.apache.flink.streaming.api.operators.BackendRestorerProcedure" level="ERROR"/>
     <!-- What is missing here is not wanted: delegation tokens, a log file in the web UI. -->
     <Logger name="org.apache.flink.runtime.security.token" level="ERROR"/>
     <Logger name="org.apache.flink.runtime.webmonitor.WebMonitorUtils" level="ERROR"/>

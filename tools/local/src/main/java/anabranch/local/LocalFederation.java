@@ -36,6 +36,7 @@ import org.apache.flink.configuration.StateBackendOptions;
 import org.apache.flink.core.execution.SavepointFormatType;
 import org.apache.flink.core.fs.Path;
 import org.apache.flink.runtime.client.JobExecutionException;
+import org.apache.flink.runtime.client.JobInitializationException;
 import org.apache.flink.runtime.executiongraph.AccessExecutionGraph;
 import org.apache.flink.runtime.executiongraph.AccessExecutionVertex;
 import org.apache.flink.runtime.jobgraph.SavepointRestoreSettings;
@@ -305,10 +306,15 @@ public final class LocalFederation implements AutoCloseable {
     MiniCluster cluster = flink.cluster();
     JobID submitted = cluster.submitJob(graph).get().getJobID();
     job = submitted;
-    ClientUtils.waitUntilJobInitializationFinished(
-        () -> cluster.getJobStatus(submitted).get(),
-        () -> cluster.requestJobResult(submitted).get(),
-        LocalFederation.class.getClassLoader());
+    try {
+      ClientUtils.waitUntilJobInitializationFinished(
+          () -> cluster.getJobStatus(submitted).get(),
+          () -> cluster.requestJobResult(submitted).get(),
+          LocalFederation.class.getClassLoader());
+    } catch (JobInitializationException e) {
+      JobFailures.refuseIfUnknownOperator(e);
+      throw e;
+    }
   }
 
   /** The configuration, with the broker's address. */
@@ -355,11 +361,8 @@ public final class LocalFederation implements AutoCloseable {
   public void requireHealth() throws InterruptedException {
     Optional<Throwable> failure = failure();
     if (failure.isPresent()) {
-      Throwable root = failure.get();
-      while (root.getCause() != null) {
-        root = root.getCause();
-      }
-      throw new IllegalStateException("the job has failed: " + root.getMessage(), failure.get());
+      throw new IllegalStateException(
+          "the job has failed: " + JobFailures.reason(failure.get()), failure.get());
     }
   }
 

@@ -66,8 +66,10 @@ final class LocalFederationMain {
     Thread input = new Thread(LocalFederationMain::awaitEnd, "await-end-of-input");
     input.setDaemon(true);
     input.start();
+    RestartWatch restarts = new RestartWatch(federation);
     while (input.isAlive()) {
       federation.requireHealth();
+      restarts.requireProgress();
       input.join(LOOK_MILLIS);
     }
   }

@@ -135,6 +135,7 @@ public final class LocalFlink implements AutoCloseable {
       return files
           .filter(file -> file.endsWith("_metadata"))
           .map(Path::getParent)
+          .filter(folder -> folder.getFileName().toString().matches("chk-\\d{1,18}"))
           .max(
               Comparator.comparingLong(
                   folder -> Long.parseLong(folder.getFileName().toString().replace("chk-", ""))))
