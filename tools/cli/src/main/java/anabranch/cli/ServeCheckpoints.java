@@ -1,57 +1,199 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cli;
 
+import anabranch.job.SubmissionException;
+import anabranch.local.JobFailures;
 import anabranch.local.JobStart;
 import anabranch.local.LocalFederation;
 import anabranch.local.LocalFlink;
+import anabranch.local.RestartWatch;
 import anabranch.udf.operator.ForeignStateException;
+import anabranch.udf.operator.UnreadableStateException;
 import java.io.IOException;
 import java.io.PrintWriter;
+import java.net.URI;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.Comparator;
+import java.util.List;
 import java.util.Optional;
+import java.util.stream.Stream;
+import org.apache.flink.runtime.client.JobInitializationException;
 import org.apache.flink.util.ExceptionUtils;
+import org.apache.flink.util.FileUtils;
 
 /**
- * Starts the job of {@code serve} from its newest checkpoint, unless that belongs to an earlier
- * federation whose topics were deleted.
+ * Runs the job of {@code serve} and keeps its checkpoint directory in order.
  *
- * @param flink the directory of the local Flink cluster
- * @param start how to start the job, apart from the checkpoint
+ * <p>The checkpoint with the highest number counts as the newest, and a job counts on from the one
+ * that it starts from. After any other start, the earlier checkpoints could pass for the newest.
+ * They are moved aside, but only once the new job has succeeded, so a refused start changes
+ * nothing.
  */
-record ServeCheckpoints(LocalFederation federation, Path flink, JobStart start, PrintWriter out) {
+final class ServeCheckpoints {
+
+  private final LocalFederation federation;
+  private final Path flink;
+  private final PrintWriter out;
+  private final RestartWatch restarts;
+  private JobStart start;
+
+  /** Whether the earlier checkpoints are still to be moved aside. */
+  private boolean replacing;
+
+  private boolean announced;
+
+  /**
+   * @param flink the directory of the local Flink cluster
+   * @param replacing whether the job does not start from the newest checkpoint in that directory
+   */
+  ServeCheckpoints(
+      LocalFederation federation, Path flink, JobStart start, boolean replacing, PrintWriter out) {
+    this.federation = federation;
+    this.flink = flink;
+    this.start = start;
+    this.replacing = replacing;
+    this.out = out;
+    this.restarts = new RestartWatch(federation);
+  }
+
+  static Optional<Path> newest(Path flink) throws IOException {
+    return Files.isDirectory(flink.resolve("checkpoints"))
+        ? LocalFlink.newestCheckpoint(flink).map(uri -> Path.of(URI.create(uri)))
+        : Optional.empty();
+  }
 
   void submit() throws Exception {
-    federation.submit(start.from(LocalFlink.newestCheckpoint(flink).orElse(null)));
+    try {
+      federation.submit(start);
+    } catch (SubmissionException | UnreadableStateException e) {
+      throw ServeStart.withRemedies(e.getMessage(), startedFrom(), e);
+    } catch (JobInitializationException e) {
+      throw ServeStart.withRemedies(
+          "the job cannot start: " + JobFailures.reason(e), startedFrom(), e);
+    }
+  }
+
+  /** The job has published an announcement of its own. */
+  void announced() {
+    announced = true;
   }
 
   /**
    * Starts the job without state if it has refused its checkpoint as another federation's.
    *
-   * @throws IllegalStateException if the job has failed for another reason
+   * @throws IllegalStateException if the job has failed for another reason, or keeps restarting
    */
   void requireHealth() throws Exception {
-    Optional<Throwable> failure = federation.failure();
-    if (failure.isEmpty()) {
+    boolean foreign =
+        federation
+            .failure()
+            .flatMap(failure -> ExceptionUtils.findThrowable(failure, ForeignStateException.class))
+            .isPresent();
+    if (foreign && !replacing && !start.rewind()) {
+      out.printf(
+          "state    the checkpoints belong to an earlier federation with this name: moved to %s%n",
+          moveAside(otherJobs(), "earlier").orElseThrow());
+      deleteIfUnused();
+      start = start.from(null);
+      submit();
       return;
     }
-    if (ExceptionUtils.findThrowable(failure.get(), ForeignStateException.class).isEmpty()) {
+    try {
       federation.requireHealth();
-      return;
+      restarts.requireProgress();
+    } catch (IllegalStateException e) {
+      Optional<Path> own = replacing ? Optional.empty() : ownCheckpoint();
+      throw ServeStart.withRemedies(e.getMessage(), own.or(this::startedFrom), e);
     }
-    out.printf(
-        "state    the checkpoints belong to an earlier federation with this name: moved to %s%n",
-        moveAside());
-    submit();
+    replaceIfSucceeded();
   }
 
-  /** A new job counts its checkpoints from 1, so the old ones would pass for the newest. */
-  private Path moveAside() throws IOException {
+  /**
+   * A start without state writes checkpoints while it loads the model, and can still be refused.
+   */
+  private void replaceIfSucceeded() throws IOException {
+    if (replacing && (announced || start.savepoint() != null) && hasCheckpoint()) {
+      moveAside(otherJobs(), "earlier")
+          .ifPresent(to -> out.printf("state    the earlier checkpoints were moved to %s%n", to));
+      replacing = false;
+    }
+  }
+
+  /** Call this after the job has ended. */
+  void finish() throws IOException {
+    if (federation.job() == null) {
+      return;
+    }
+    replaceIfSucceeded();
+    Optional<Path> own = ownCheckpoint();
+    if (own.isEmpty()) {
+      deleteIfUnused();
+      return;
+    }
+    new CheckpointFiles(own.get()).writeChecksums();
+    if (replacing && !otherJobs().isEmpty()) {
+      moveAside(List.of(ownDirectory()), "abandoned");
+    }
+  }
+
+  /** Whether the job has completed a checkpoint in the folder. */
+  boolean hasCheckpoint() throws IOException {
+    return ownCheckpoint().isPresent();
+  }
+
+  private Optional<Path> startedFrom() {
+    return Optional.ofNullable(start.savepoint()).map(uri -> Path.of(URI.create(uri)));
+  }
+
+  private Path ownDirectory() {
+    return flink.resolve("checkpoints").resolve(federation.job().toString());
+  }
+
+  private Optional<Path> ownCheckpoint() throws IOException {
+    return list(ownDirectory()).stream()
+        .filter(directory -> Files.exists(directory.resolve(CheckpointFiles.METADATA)))
+        .max(
+            Comparator.comparingLong(
+                directory ->
+                    Long.parseLong(directory.getFileName().toString().replace("chk-", ""))));
+  }
+
+  private List<Path> otherJobs() throws IOException {
+    return list(flink.resolve("checkpoints")).stream()
+        .filter(directory -> !directory.equals(ownDirectory()))
+        .toList();
+  }
+
+  /** Flink creates directories even for a job that never completes a checkpoint. */
+  private void deleteIfUnused() throws IOException {
+    if (!hasCheckpoint()) {
+      FileUtils.deleteDirectory(ownDirectory().toFile());
+    }
+  }
+
+  private Optional<Path> moveAside(List<Path> jobs, String kind) throws IOException {
+    if (jobs.isEmpty()) {
+      return Optional.empty();
+    }
     for (int number = 1; ; number++) {
-      Path target = flink.resolve("checkpoints.earlier-" + number);
+      Path target = flink.resolve("checkpoints.%s-%d".formatted(kind, number));
       if (!Files.exists(target)) {
-        return Files.move(flink.resolve("checkpoints"), target);
+        Files.createDirectory(target);
+        for (Path job : jobs) {
+          Files.move(job, target.resolve(job.getFileName()));
+        }
+        return Optional.of(target);
       }
+    }
+  }
+
+  private static List<Path> list(Path directory) throws IOException {
+    if (!Files.isDirectory(directory)) {
+      return List.of();
+    }
+    try (Stream<Path> entries = Files.list(directory)) {
+      return entries.toList();
     }
   }
 }

@@ -2,7 +2,6 @@
 package anabranch.cli;
 
 import anabranch.client.topic.AnnouncementReader;
-import anabranch.job.Main;
 import anabranch.job.config.FederationConfig;
 import anabranch.kafka.broker.LocalBrokerSettings;
 import anabranch.local.JobStart;
@@ -10,6 +9,7 @@ import anabranch.local.LocalFederation;
 import anabranch.local.LocalFlinkSettings;
 import anabranch.protocol.message.Announcement;
 import anabranch.quickstart.page.FederationPage;
+import java.io.IOException;
 import java.io.PrintWriter;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -46,8 +46,10 @@ final class ServeCommand implements Callable<Integer> {
       description = "of topics and checkpoints (default: runs/ and the federation's name)")
   private Path state;
 
-  @Option(names = "--allow-lost-rounds", description = Main.ALLOW_LOST_ROUNDS)
-  private boolean allowLostRounds;
+  @Mixin private ServeStart how;
+
+  /** Null until the job is submitted. */
+  private ServeCheckpoints job;
 
   @Override
   public Integer call() throws Exception {
@@ -58,21 +60,39 @@ final class ServeCommand implements Callable<Integer> {
           spec.commandLine(),
           "serve brings its own broker: add --set kafka.bootstrap-servers=localhost:9092");
     }
-    Path folder = (state == null ? Path.of("runs", config.federation()) : state).toAbsolutePath();
+    ServeFolder folder =
+        new ServeFolder(
+            (state == null ? Path.of("runs", config.federation()) : state).toAbsolutePath());
+    folder.requireReadable();
+    JobStart start = how.resolve(folder.flink());
+    FatalFailureFilter.install();
     PrintWriter out = spec.commandLine().getOut();
     StopSignal stop = StopSignal.interruptCurrentThread();
     try (LocalFederation federation =
         LocalFederation.of(servers -> config)
             .withoutModel()
             .broker(
-                LocalBrokerSettings.keptIn(folder.resolve("broker"))
+                LocalBrokerSettings.keptIn(folder.broker())
                     .withPort(Integer.parseInt(broker.group(1))))
-            .flink(LocalFlinkSettings.keptIn(folder.resolve("flink")))
+            .flink(LocalFlinkSettings.keptIn(folder.flink()))
             .prepare()) {
-      out.printf("state    %s%nbroker   %s%n", folder, broker.group());
+      out.printf("state    %s%nbroker   %s%n", folder.path(), broker.group());
+      config
+          .checkpoint()
+          .directory()
+          .ifPresent(
+              directory ->
+                  out.printf(
+                      "warning  serve does not resume from checkpoint.directory (%s) by itself:"
+                          + " remove the key, or pass --from-checkpoint%n",
+                      directory));
       FederationPage page = where.open(config, out);
       try (page) {
-        follow(federation, folder.resolve("flink"), out);
+        if (how.withoutJob()) {
+          out.println("job      not started (--without-job)");
+          Thread.sleep(Long.MAX_VALUE);
+        }
+        follow(federation, folder, start, out);
       }
     } catch (Exception e) {
       if (!stop.caught()) {
@@ -80,11 +100,25 @@ final class ServeCommand implements Callable<Integer> {
       }
     } finally {
       Thread.interrupted();
+      finish();
     }
     return stop.exitCode();
   }
 
-  private void follow(LocalFederation federation, Path flink, PrintWriter out) throws Exception {
+  /** A full disk here must not hide why the job has ended. */
+  private void finish() {
+    try {
+      if (job != null) {
+        job.finish();
+      }
+    } catch (IOException e) {
+      spec.commandLine().getErr().println("anabranch: cannot finalize the checkpoints: " + e);
+    }
+  }
+
+  private void follow(
+      LocalFederation federation, ServeFolder folder, JobStart start, PrintWriter out)
+      throws Exception {
     try (AnnouncementReader plans =
         new AnnouncementReader(federation.connection(), federation.config().topics())) {
       List<Announcement> news = plans.poll(Duration.ZERO);
@@ -95,14 +129,20 @@ final class ServeCommand implements Callable<Integer> {
       while (news.isEmpty()) {
         news = next(plans);
       }
-      JobStart start = allowLostRounds ? JobStart.PLAIN.allowingLostRounds() : JobStart.PLAIN;
-      ServeCheckpoints job = new ServeCheckpoints(federation, flink, start, out);
+      int incarnation = news.get(news.size() - 1).incarnation();
+      job = new ServeCheckpoints(federation, folder.flink(), start, how.replacesCheckpoints(), out);
       job.submit();
       out.printf("web UI   %s%nclients  come by './anabranch invite NAME'%n", federation.webUi());
       ServeTerminal terminal = new ServeTerminal(out);
       while (true) {
         terminal.show(news, plans.takeNotices());
+        if (news.stream().anyMatch(each -> each.incarnation() > incarnation)) {
+          job.announced();
+        }
         job.requireHealth();
+        if (job.hasCheckpoint()) {
+          folder.mark();
+        }
         news = next(plans);
       }
     }

@@ -64,7 +64,12 @@ class ServeCheckpointsITCase {
             .prepare()) {
       StringWriter out = new StringWriter();
       ServeCheckpoints job =
-          new ServeCheckpoints(federation, directory, JobStart.PLAIN, new PrintWriter(out));
+          new ServeCheckpoints(
+              federation,
+              directory,
+              JobStart.PLAIN.from(LocalFlink.newestCheckpoint(directory).orElse(null)),
+              false,
+              new PrintWriter(out));
       job.submit();
       while (movedTo != null && !out.toString().contains(movedTo)) {
         Thread.sleep(50);
