@@ -141,6 +141,7 @@ public final class JsonRecords {
     if (bytes == null) {
       throw new UnreadableRecordException("a tombstone, not a " + type.getSimpleName());
     }
+    requireKnownFormat(bytes, type);
     try {
       T value = MAPPER.readValue(bytes, type);
       if (value == null) {
@@ -152,6 +153,24 @@ public final class JsonRecords {
           "no %s in JSON: %s".formatted(type.getSimpleName(), e.getOriginalMessage()));
     } catch (IOException e) {
       throw new UncheckedIOException("an array cannot fail to be read", e);
+    }
+  }
+
+  /** A record without this field has format 1. It rises only if older readers would be misled. */
+  private record Version(int format) {}
+
+  private static void requireKnownFormat(byte[] bytes, Class<?> type) {
+    Version version;
+    try {
+      version = MAPPER.readValue(bytes, Version.class);
+    } catch (IOException e) {
+      // Reading the record itself reports what is wrong with it.
+      return;
+    }
+    if (version != null && version.format() > 1) {
+      throw new UnreadableRecordException(
+          "a %s of a newer release (format %d, this release reads up to 1): use that release"
+              .formatted(type.getSimpleName(), version.format()));
     }
   }
 

@@ -8,6 +8,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.function.Function;
+import java.util.regex.Pattern;
 
 /** A secret in a file: a line that says what kind of key it is, and lines of its own. */
 final class KeyFile {
@@ -27,6 +28,11 @@ final class KeyFile {
       throw new IOException("the %s key %s is not there, or may not be read".formatted(kind, file));
     }
     List<String> lines = Files.readAllLines(file, StandardCharsets.ISO_8859_1);
+    // A title without a format has format 1.
+    if (!lines.isEmpty() && lines.get(0).matches(Pattern.quote(title(kind)) + ", format \\d+")) {
+      throw new IOException(
+          "the %s key %s was written by a newer release: use that release".formatted(kind, file));
+    }
     if (lines.isEmpty() || !lines.get(0).equals(title(kind))) {
       throw new IOException("%s is no %s key: see './anabranch keys --help'".formatted(file, kind));
     }
