@@ -79,10 +79,26 @@ final class YamlEntries {
 
   private void scalar(ConfigEntry entry) {
     String before = origins.putIfAbsent(entry.path(), entry.origin());
-    if (before == null) {
-      entries.accept(entry);
-    } else {
+    if (before != null) {
       errors.add(entry, "given before, on " + before);
+    } else if (entry.path().equals("format")) {
+      requireKnownFormat(entry);
+    } else {
+      entries.accept(entry);
+    }
+  }
+
+  /** The optional version of the file. The keys of a newer one are not worth reporting. */
+  private void requireKnownFormat(ConfigEntry entry) {
+    String format = String.valueOf(entry.text());
+    if (!format.matches("[1-9][0-9]*")) {
+      errors.add(entry, "found '%s', expected the file's version: 1".formatted(format));
+    } else if (!format.equals("1")) {
+      errors.add(
+          "",
+          entry.origin(),
+          "the file is for a newer release (format %s, this release reads up to 1): use that release"
+              .formatted(format));
     }
   }
 
