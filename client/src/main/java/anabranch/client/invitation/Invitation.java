@@ -113,6 +113,15 @@ public record Invitation(
             "%s is of a later release than this one: take the release that its sender has"
                 .formatted(file));
       }
+      for (String name : (Iterable<String>) members.path("kafka")::fieldNames) {
+        // Connecting without a setting could be less secure than the operator intended.
+        if (!KafkaAccess.isKnown(name)) {
+          throw new IOException(
+              ("%s has the Kafka setting %s, which has no meaning in this release. If a newer release"
+                      + " wrote the invitation, use that release")
+                  .formatted(file, name));
+        }
+      }
       return JSON.treeToValue(members, Members.class).invitation();
     } catch (JacksonException e) {
       // Its own message repeats the text where it stumbles, and that may be a password.

@@ -95,6 +95,10 @@ public record KafkaAccess(Map<String, String> settings) {
     }
   }
 
+  static boolean isKnown(String name) {
+    return name.equals(PROTOCOL) || OF_SASL.contains(name) || OF_TLS.contains(name);
+  }
+
   static boolean isSasl(String protocol) {
     return protocol.startsWith("SASL_");
   }

@@ -7,10 +7,17 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
+import java.util.ArrayList;
 import java.util.List;
+import java.util.function.Function;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 
 /** Lines that are on the disk before anything follows from them, and are never taken back. */
 final class Journal {
+
+  /** A journal without this line has format 1. */
+  private static final Pattern FORMAT = Pattern.compile("format ([2-9]|[1-9][0-9]+);");
 
   private final Path file;
 
@@ -21,19 +28,52 @@ final class Journal {
     this.file = file;
   }
 
-  /** What was appended; not a line that a crash cut short, since nothing followed from it. */
-  List<String> read() {
-    try {
-      if (file == null || !Files.exists(file)) {
-        return List.of();
+  /**
+   * Parses the complete lines. Nothing was sent after a line that a crash cut short.
+   *
+   * @param entry throws an unchecked exception if a line is invalid
+   * @throws UncheckedIOException if the file is unreadable, damaged or of a newer release
+   */
+  <T> List<T> read(Function<String, T> entry) {
+    List<String> lines = lines();
+    for (String line : lines) {
+      Matcher marker = FORMAT.matcher(line);
+      if (marker.matches()) {
+        throw refusal(
+            ("%s was written by a newer release (format %s, this release reads up to 1). It has not"
+                    + " been changed. Use that release")
+                .formatted(file, marker.group(1)));
       }
-      return Files.readAllLines(file, StandardCharsets.ISO_8859_1).stream()
-          .filter(line -> line.endsWith(";"))
-          .map(line -> line.substring(0, line.length() - 1))
-          .toList();
+    }
+    List<T> entries = new ArrayList<>();
+    for (int index = 0; index < lines.size(); index++) {
+      String line = lines.get(index);
+      try {
+        if (line.endsWith(";")) {
+          entries.add(entry.apply(line.substring(0, line.length() - 1)));
+        }
+      } catch (IllegalArgumentException | IndexOutOfBoundsException e) {
+        throw refusal(
+            ("line %d of %s is damaged. The file has not been changed, and nothing is sent without"
+                    + " it. Repair the line: deleting it would forget what has been released")
+                .formatted(index + 1, file));
+      }
+    }
+    return entries;
+  }
+
+  private List<String> lines() {
+    try {
+      return file == null || !Files.exists(file)
+          ? List.of()
+          : Files.readAllLines(file, StandardCharsets.ISO_8859_1);
     } catch (IOException e) {
       throw new UncheckedIOException(file + " cannot be read, and nothing is sent without it", e);
     }
+  }
+
+  private static UncheckedIOException refusal(String message) {
+    return new UncheckedIOException(message, new IOException(message));
   }
 
   void append(String line) {

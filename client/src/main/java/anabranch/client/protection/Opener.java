@@ -57,9 +57,12 @@ public final class Opener {
     this.fewest = fewest;
     this.members = members;
     this.journal = new Journal(notes);
-    journal.read().stream()
-        .map(line -> line.split(" "))
-        .forEach(note -> answered.put(Long.valueOf(note[0]), note[1]));
+    journal.read(Opener::parseNote).forEach(note -> answered.put(note.getKey(), note.getValue()));
+  }
+
+  static Map.Entry<Long, String> parseNote(String line) {
+    String[] words = line.split(" ");
+    return Map.entry(Long.valueOf(words[0]), words[1]);
   }
 
   /**

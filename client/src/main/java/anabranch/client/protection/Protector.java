@@ -85,9 +85,7 @@ public final class Protector {
     }
     this.journal = new Journal(state == null ? null : state.resolve("releases"));
     this.spent =
-        journal.read().stream()
-            .map(Release::parse)
-            .map(Release::loss)
+        journal.read(line -> Release.parse(line).loss()).stream()
             .reduce(PrivacyLoss.NONE, PrivacyLoss::plus);
   }
 

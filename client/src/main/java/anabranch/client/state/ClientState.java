@@ -85,9 +85,10 @@ public final class ClientState implements AutoCloseable {
       RunArchive.complete(directory);
       Optional<StoredState> found = files.read();
       if (found.isEmpty()) {
-        StoredState begun = begun(federation, clientId);
-        files.write(begun);
-        return new ClientState(files, begun, false, null);
+        // This reads run.json, which may be refused, before anything is written.
+        ClientState begun = new ClientState(files, begun(federation, clientId), false, null);
+        files.write(begun.stored);
+        return begun;
       }
       StoredState stored = found.get();
       if (!stored.federation().equals(federation) || !stored.clientId().equals(clientId)) {

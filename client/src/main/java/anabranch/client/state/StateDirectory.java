@@ -6,6 +6,7 @@ import com.fasterxml.jackson.databind.DeserializationFeature;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import com.fasterxml.jackson.databind.SerializationFeature;
+import com.fasterxml.jackson.databind.exc.UnrecognizedPropertyException;
 import java.io.BufferedOutputStream;
 import java.io.IOException;
 import java.io.InputStream;
@@ -40,6 +41,10 @@ final class StateDirectory implements VectorStore, AutoCloseable {
 
   private static final String STATE = "state.json";
   private static final String RUN = "run.json";
+
+  /** A {@code run.json} without a format has this one. */
+  private static final int RUN_FORMAT = 1;
+
   private static final String RECORDS = "update-*.records";
   private static final String VECTORS = "*.f32";
   private static final String PROGRESS = "training.progress";
@@ -132,13 +137,15 @@ final class StateDirectory implements VectorStore, AutoCloseable {
       if (!tree.isObject()) {
         throw damaged(file, "it is no JSON object");
       }
-      int format = tree.path("format").asInt();
-      if (format > StoredState.FORMAT) {
+      if (tree.has("client") && !tree.has("clientId")) {
         throw new StateException(
-            "%s has format %d, this program knows %d: use the newer program that wrote it"
-                .formatted(file, format, StoredState.FORMAT));
+            "%s holds the state of a Python client: choose another directory".formatted(directory));
       }
+      requireFormat(file, tree, StoredState.FORMAT);
       return Optional.of(JSON.treeToValue(tree, StoredState.class));
+    } catch (UnrecognizedPropertyException e) {
+      // Saving the state again would drop the field.
+      throw newer(file, "unknown field '%s'".formatted(e.getPropertyName()));
     } catch (IOException e) {
       throw damaged(file, e.getMessage().lines().findFirst().orElse(""));
     }
@@ -156,9 +163,14 @@ final class StateDirectory implements VectorStore, AutoCloseable {
       return StoredRun.NONE;
     }
     try {
+      JsonNode tree = JSON.readTree(file.toFile());
+      if (!tree.isObject()) {
+        throw damaged(file, "it is no JSON object");
+      }
+      requireFormat(file, tree, RUN_FORMAT);
       return JSON.readerFor(StoredRun.class)
           .without(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES)
-          .readValue(file.toFile());
+          .readValue(tree);
     } catch (IOException e) {
       throw damaged(file, e.getMessage().lines().findFirst().orElse(""));
     }
@@ -385,10 +397,25 @@ final class StateDirectory implements VectorStore, AutoCloseable {
   }
 
   private StateException damaged(Path file, String why) {
+    // state.json names the other files, so they are deleted with it.
+    Path expendable = file.endsWith(RUN) ? file : directory.resolve(STATE);
     return new StateException(
-        ("%s is damaged (%s): delete the directory %s, and the client begins anew with a new"
-                + " session")
-            .formatted(file, why, directory));
+        ("%s is damaged (%s). To continue without it, delete %s. Keep the other files: 'releases'"
+                + " records the privacy budget that this site has spent")
+            .formatted(file, why, expendable));
+  }
+
+  private static void requireFormat(Path file, JsonNode content, int newest) {
+    int format = content.path("format").asInt();
+    if (format > newest) {
+      throw newer(file, "format %d, this release reads up to %d".formatted(format, newest));
+    }
+  }
+
+  private static StateException newer(Path file, String detail) {
+    return new StateException(
+        "%s was written by a newer release (%s). It has not been changed. Use that release"
+            .formatted(file, detail));
   }
 
   private StateException unwritable(IOException cause) {

@@ -155,7 +155,7 @@ class ClientStateTest {
       assertThatExceptionOfType(StateException.class)
           .isThrownBy(this::open)
           .withMessageContaining("state.json is damaged")
-          .withMessageContaining("delete the directory " + directory);
+          .withMessageContaining("delete " + directory.resolve("state.json"));
     }
   }
 
@@ -164,7 +164,7 @@ class ClientStateTest {
     Files.writeString(directory.resolve("state.json"), "{\"format\":1,\"error\":[]}");
     assertThatExceptionOfType(StateException.class)
         .isThrownBy(this::open)
-        .withMessageContaining("has format 1, this program knows 0");
+        .withMessageContaining("newer release (format 1, this release reads up to 0)");
   }
 
   @Test

@@ -145,7 +145,7 @@ class ResidualFilesTest {
       assertThatExceptionOfType(StateException.class)
           .isThrownBy(() -> open(killed))
           .withMessageContaining(residual + " is damaged")
-          .withMessageContaining("delete the directory " + killed);
+          .withMessageContaining("delete " + killed.resolve("state.json"));
     }
   }
 

@@ -99,7 +99,8 @@ class ClientCommandTest {
     CommandRun run = client("--id=ann", "--state=" + directory);
 
     assertThat(run.exitCode()).isEqualTo(1);
-    assertThat(run.err()).contains("state.json is damaged", "delete the directory " + directory);
+    assertThat(run.err())
+        .contains("state.json is damaged", "delete " + directory.resolve("state.json"));
   }
 
   @Test
