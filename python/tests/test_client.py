@@ -100,7 +100,7 @@ class ClientTest(TestCase):
         self.answer(3, [1, 1])
         (self.folder / self.state.pending.file).write_bytes(b"other")
         self.state.close()
-        with self.assertRaisesRegex(AnabranchError, "is damaged: delete the folder"):
+        with self.assertRaisesRegex(AnabranchError, "records is damaged. To continue without it, delete"):
             State(self.folder, "f", "anna")
 
     def test_a_client_finds_out_by_itself_whether_it_is_drawn(self):

@@ -16,7 +16,6 @@ from __future__ import annotations
 
 import argparse
 import hashlib
-import json
 import sys
 from collections import defaultdict
 
@@ -27,6 +26,7 @@ from anabranch.codec import PLAIN, Transform, changed, decode_segment
 from anabranch.codec.indices import decode_index
 from anabranch.codec.ranges import saturated, tensors_of
 from anabranch.errors import AnabranchError
+from anabranch.formats import json_record
 from anabranch.invitation import Invitation
 from anabranch.privacy import masks
 from anabranch.privacy.encrypted_buffers import CIPHERS, EncryptedBuffers, bare_key
@@ -52,7 +52,7 @@ class Auditor:
         self.opened = {a["plan"]["planId"]: a for a in announcements if a["plan"]}
         self.closed = {a["receipts"]["planId"]: a for a in reversed(announcements) if a["receipts"]}
         self.manifest = topics.manifest(announcements[-1]["manifest"])
-        self.reports = [json.loads(r.value or b"") for r in topics.read("rounds")]
+        self.reports = [json_record("rounds", r.value) for r in topics.read("rounds")]
         segments = (self.decode(r.value or b"") for r in topics.read("model") if r.key != b"manifest")
         stored = "u1" if self.manifest["encryption"] else "<f4"
         self.model: dict[tuple[int, int], Vector] = {
@@ -79,7 +79,7 @@ class Auditor:
     def complete_updates(self, topics: Topics) -> dict[tuple[int, str], dict[int, Fields]]:
         """By plan and client: the segments of the first update of which every part came."""
         records = list(topics.read("updates"))
-        notes = (json.loads(r.value or b"") for r in topics.read("rejected"))
+        notes = (json_record("rejected", r.value) for r in topics.read("rejected"))
         refused = {(n["recordTopic"], n["recordPartition"], n["recordOffset"]) for n in notes}
         began: defaultdict[tuple[tuple[int, str], int], dict[int, list[Fields]]] = defaultdict(dict)
         complete: dict[tuple[int, str], dict[int, Fields]] = {}

@@ -46,7 +46,8 @@ class Invitation:
                 "A-Z a-z 0-9 . _ -")
         unknown = sorted(set(self.kafka) - KAFKA)
         if unknown:
-            raise AnabranchError(f"settings for Kafka that are not known here: {', '.join(unknown)}")
+            raise AnabranchError(f"settings for Kafka that are not known here: {', '.join(unknown)}. If a "
+                                 "newer release wrote the invitation, run: pip install --upgrade anabranch")
         if self.kafka.get("security.protocol", "PLAINTEXT") not in PROTOCOLS:
             raise AnabranchError(f"security.protocol has to be one of {', '.join(PROTOCOLS)}")
 

@@ -8,6 +8,7 @@ import os
 import pathlib
 import secrets
 import shutil
+import zipfile
 import zlib
 from typing import Any, Iterable, Mapping
 
@@ -16,13 +17,18 @@ import numpy as np
 from anabranch import features
 from anabranch.archive import archive, complete_archiving
 from anabranch.errors import AnabranchError
+from anabranch.formats import require_format, require_known
 from anabranch.innovation import Expected
 from anabranch.model import Array
 from anabranch.records import Fields
 from anabranch.runs import Run, RunStart, has_had_no_round
 from anabranch.topics import Vector
 
-FORMAT = 1
+FORMAT = 1  # of the whole folder, except run.json and the journal, which have their own
+FIELDS: dict[str, type | tuple[type, ...]] = {
+    "format": int, "federation": str, "client": str, "session": int, "samples": int, "rounds": int,
+    "asked": (dict, type(None)), "answered": (int, type(None)), "manifest": str, "residual": dict,
+    "pending": (dict, type(None))}
 
 
 @dataclasses.dataclass
@@ -97,18 +103,27 @@ class State:
         self._manifest: str = stored.get("manifest", "")
         self._residual: dict[str, list[Any]] = stored.get("residual", {})
         self.pending = Pending(**stored["pending"]) if stored.get("pending") else None
-        if self.pending:
-            self._check(self.pending)
         self.save()
 
     def _read(self) -> Fields:
         try:
             stored = json.loads(self._file.read_text(encoding="utf-8"))
-            if stored["format"] == FORMAT:
-                return dict(stored)
+            if "clientId" in stored:
+                raise AnabranchError(f"{self.folder} holds the state of a Java client: choose another folder "
+                                     "with state=")
+            require_format(self._file, stored["format"], FORMAT)
+            require_known(self._file, stored, FIELDS)
+            if not ({"federation", "client"} <= stored.keys()
+                    and all(isinstance(value, FIELDS[name]) for name, value in stored.items())):
+                raise self._damaged(self._file)
+            if stored.get("pending"):
+                require_known(self._file, stored["pending"], (f.name for f in dataclasses.fields(Pending)))
+                self._check(Pending(**stored["pending"]))
+            return dict(stored)
+        except AnabranchError:
+            raise
         except (ValueError, KeyError, TypeError):
             raise self._damaged(self._file) from None
-        raise AnabranchError(f"{self._file} was written by another release of anabranch: use that one")
 
     def _read_run(self) -> Run:
         file = self.folder / "run.json"
@@ -116,8 +131,11 @@ class State:
             return Run()
         try:
             stored = json.loads(file.read_text(encoding="utf-8"))
+            require_format(file, dict(stored).get("format", 1))
             return Run(int(stored["started"]), str(stored["manifest"]), int(stored["sequence"]),
                        int(stored["rollbacks"]))
+        except AnabranchError:
+            raise
         except (ValueError, KeyError, TypeError):
             raise self._damaged(file) from None
 
@@ -173,8 +191,10 @@ class State:
         return rolled_back
 
     def _damaged(self, file: pathlib.Path) -> AnabranchError:
-        return AnabranchError(f"{file} is damaged: delete the folder {self.folder}, and the client begins "
-                              "anew")
+        # state.json names the other files, so they are deleted with it.
+        expendable = file if file.name in ("run.json", "local.npz") else self._file
+        return AnabranchError(f"{file} is damaged. To continue without it, delete {expendable}. Keep the "
+                              "other files: 'releases' records the privacy budget that this site has spent")
 
     def _check(self, pending: Pending) -> None:
         file = self.folder / pending.file
@@ -358,10 +378,12 @@ class State:
     def local(self) -> dict[str, Array]:
         """Those that were kept last."""
         try:
-            with np.load(self.folder / "local.npz") as arrays:
+            with open(self.folder / "local.npz", "rb") as file, np.load(file) as arrays:
                 return {name: arrays[name] for name in arrays.files}
         except FileNotFoundError:
             return {}
+        except (zipfile.BadZipFile, zlib.error, ValueError, EOFError, NotImplementedError):
+            raise self._damaged(self.folder / "local.npz") from None
 
     def keep_blocks(self, blocks: Mapping[int, Fields]) -> None:
         """Keeps versions of blocks, each with its "vector"; a damaged one is only fetched again."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import hmac
 import os
 import pathlib
+import re
 import struct
 from typing import Any, Callable, TypeVar
 
@@ -13,6 +14,7 @@ import numpy.typing as npt
 from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 
 from anabranch.errors import AnabranchError
+from anabranch.formats import newer
 
 KEY_BYTES = 32
 Key = TypeVar("Key")
@@ -50,4 +52,7 @@ def read_key(file: str | os.PathLike[str], kind: str, key: Callable[[list[str]],
         raise AnabranchError(f"the {kind} key {file} cannot be read: {problem.strerror}") from None
     except (ValueError, LookupError):
         raise AnabranchError(f"the {kind} key {file} is damaged: copy it again") from None
+    later = re.fullmatch(rf"anabranch {kind} key, format ([0-9]+)", title)
+    if later:
+        raise newer(f"the {kind} key {file}", f"format {later[1]}, this release reads up to 1")
     raise AnabranchError(f"{file} is no {kind} key: see './anabranch keys --help'")

@@ -12,6 +12,7 @@ import numpy as np
 from anabranch.codec.update import has_common_positions
 from anabranch.errors import SitOut
 from anabranch.features import PREFIX
+from anabranch.formats import read_journal
 from anabranch.innovation import is_asked
 from anabranch.privacy.floor import BASES, NOISES, PrivacyFloor, kind_of
 from anabranch.privacy.loss import Release, is_within
@@ -27,9 +28,7 @@ class Protector:
 
     def __init__(self, floor: PrivacyFloor, folder: pathlib.Path) -> None:
         self._floor, self._file = floor, folder / "releases"
-        lines = self._file.read_text(encoding="latin-1").splitlines() if self._file.exists() else []
-        # Nothing has followed from a line that a crash cut short.
-        self._spent = [Release(*map(float, line[:-1].split())) for line in lines if line.endswith(";")]
+        self._spent = read_journal(self._file, lambda line: Release(*map(float, line.split())))
         self._warned: set[str] = set()
 
     def admit(self, plan: Fields, samples: int) -> None:
