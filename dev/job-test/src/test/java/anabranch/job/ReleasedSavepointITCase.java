@@ -14,15 +14,20 @@ import anabranch.protocol.codec.Reference;
 import anabranch.protocol.codec.SegmentEncoder;
 import anabranch.protocol.codec.SegmentUpdate;
 import anabranch.protocol.message.Announcement;
+import anabranch.protocol.message.BlockGrid;
 import anabranch.protocol.message.ClientUpdate;
 import anabranch.protocol.message.Plan;
+import anabranch.protocol.message.PlanExtras;
+import anabranch.protocol.message.TrainingSettings;
 import anabranch.protocol.model.Role;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.SplittableRandom;
 import java.util.function.Predicate;
 import org.apache.kafka.clients.producer.KafkaProducer;
@@ -56,7 +61,14 @@ class ReleasedSavepointITCase {
   /** Of the segments, which have eight elements each. */
   private static final List<Role> ROLES = List.of(Role.PARAMETER, Role.BUFFER, Role.PARAMETER);
 
+  /** Marks the plans of the adaptive grid. */
+  private static final Set<String> ADAPTIVE =
+      PlanExtras.withAdaptiveGrid(new TrainingSettings(1, 1, 1, 0, 0, Map.of()), 1)
+          .extra()
+          .keySet();
+
   private Announcement newest;
+  private String savepoint;
 
   @Test
   void openRoundAndOptimizerContinueToTheModelOfAnUninterruptedRun() throws Exception {
@@ -89,6 +101,35 @@ class ReleasedSavepointITCase {
       assertThat(digests(newest)).isEqualTo(Files.readAllLines(FIXTURES.resolve("digests.txt")));
       assertThat(newest.incarnation()).isEqualTo(1);
       assertThat(federation.restarts()).isZero();
+      savepoint = federation.stopWithSavepoint();
+    }
+
+    // This release wrote these savepoints, so only their state tells which grid the run began with.
+    Plan kept = nextRound(5, "round.max-samples=1000000", "model.max-exponent.parameters=16");
+    assertThat(kept.training().extra().keySet()).doesNotContainAnyElementsOf(ADAPTIVE);
+    assertThat(kept.maxSamples()).isEqualTo(1_000_000);
+    assertThat(kept.grids()).extracting(BlockGrid::maxExponent).contains(16);
+    assertThat(nextRound(6, "aggregation.grid=adaptive").training().extra().keySet())
+        .containsAll(ADAPTIVE);
+  }
+
+  /** Restores the newest savepoint with further settings, runs one round and saves again. */
+  private Plan nextRound(long round, String... more) throws Exception {
+    List<String> settings = new ArrayList<>(List.of(SETTINGS));
+    settings.addAll(List.of(more));
+    settings.add("round.limit=" + round);
+    try (LocalFederation federation =
+            LocalFederation.of(settings.toArray(String[]::new)).shared().prepare();
+        AnnouncementReader plans =
+            new AnnouncementReader(federation.connection(), federation.config().topics())) {
+      federation.submit(JobStart.PLAIN.from(savepoint));
+      Plan plan = await(federation, plans, news -> news.plan() != null).plan();
+      for (int client = 0; client < SAMPLES.size(); client++) {
+        send(federation, plan, client, 0, 1, 2);
+      }
+      await(federation, plans, news -> news.state() == Announcement.State.FINISHED);
+      savepoint = federation.stopWithSavepoint();
+      return plan;
     }
   }
 
