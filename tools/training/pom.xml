@@ -52,12 +52,6 @@
       <artifactId>pytorch-jni</artifactId>
     </dependency>
     <dependency>
-      <groupId>ai.djl.pytorch</groupId>
-      <artifactId>pytorch-native-cpu</artifactId>
-      <classifier>${pytorch.classifier}</classifier>
-      <scope>runtime</scope>
-    </dependency>
-    <dependency>
       <groupId>anabranch</groupId>
       <artifactId>client</artifactId>
       <type>test-jar</type>
@@ -100,4 +94,69 @@
       </plugin>
     </plugins>
   </build>
+
+  <!-- PyTorch's native library for the build machine. The dependency is inside the profiles because
+       Maven resolves dependencies before the enforcer can explain that a platform has none. -->
+  <profiles>
+    <profile>
+      <id>natives-linux-x86_64</id>
+      <activation><os><name>linux</name><arch>amd64</arch></os></activation>
+      <properties>
+        <pytorch.classifier>linux-x86_64</pytorch.classifier>
+      </properties>
+      <dependencies>
+        <dependency>
+          <groupId>ai.djl.pytorch</groupId>
+          <artifactId>pytorch-native-cpu</artifactId>
+          <classifier>${pytorch.classifier}</classifier>
+          <scope>runtime</scope>
+        </dependency>
+      </dependencies>
+    </profile>
+    <profile>
+      <id>natives-linux-aarch64</id>
+      <activation><os><name>linux</name><arch>aarch64</arch></os></activation>
+      <properties>
+        <pytorch.classifier>linux-aarch64</pytorch.classifier>
+      </properties>
+      <dependencies>
+        <dependency>
+          <groupId>ai.djl.pytorch</groupId>
+          <artifactId>pytorch-native-cpu</artifactId>
+          <classifier>${pytorch.classifier}</classifier>
+          <scope>runtime</scope>
+        </dependency>
+      </dependencies>
+    </profile>
+    <profile>
+      <id>natives-osx-aarch64</id>
+      <activation><os><family>mac</family><arch>aarch64</arch></os></activation>
+      <properties>
+        <pytorch.classifier>osx-aarch64</pytorch.classifier>
+      </properties>
+      <dependencies>
+        <dependency>
+          <groupId>ai.djl.pytorch</groupId>
+          <artifactId>pytorch-native-cpu</artifactId>
+          <classifier>${pytorch.classifier}</classifier>
+          <scope>runtime</scope>
+        </dependency>
+      </dependencies>
+    </profile>
+    <profile>
+      <id>natives-win-x86_64</id>
+      <activation><os><family>windows</family></os></activation>
+      <properties>
+        <pytorch.classifier>win-x86_64</pytorch.classifier>
+      </properties>
+      <dependencies>
+        <dependency>
+          <groupId>ai.djl.pytorch</groupId>
+          <artifactId>pytorch-native-cpu</artifactId>
+          <classifier>${pytorch.classifier}</classifier>
+          <scope>runtime</scope>
+        </dependency>
+      </dependencies>
+    </profile>
+  </profiles>
 </project>

@@ -33,7 +33,7 @@ class LauncherBuildTest {
       while [ "$1" != -pl ]; do shift; done
       echo "$2" >>builds
       if [ -e no-natives ] && [ "$2" != tools/cli ]; then
-        echo '[ERROR] Failed to execute goal enforce (require-pytorch-natives) on project training'
+        printf '\\e[0m[ERROR] Failed to execute goal enforce (require-pytorch-natives) on training'
         exit 1
       fi
       if [ "$2" = deploy ]; then
