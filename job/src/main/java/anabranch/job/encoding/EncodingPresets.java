@@ -40,27 +40,27 @@ public final class EncodingPresets {
               "dense-f32",
               List.of(),
               "dense-f32",
-              "every element as float32",
+              "All elements as float32",
               "32",
-              "as the reference, or where traffic costs nothing",
+              "Baseline",
               "McMahan et al., arXiv 1602.05629",
               given -> dense(given)),
           new EncodingPreset(
               "dense-f16",
               List.of(),
               "dense-f16",
-              "every element as float16: 11 significant bits",
+              "All elements as float16",
               "16",
-              "half the traffic; steps below about 1e-5 lose precision",
+              "Halves traffic; deltas below about 1e-5 lose precision",
               "IEEE 754",
               given -> dense(given).with(Quantization.F16)),
           new EncodingPreset(
               "low-rank",
               List.of(RANK),
               "low-rank(8)",
-              "factors B of B·Aᵀ with a random A of each round; clients train in its row space",
-              "32·rank/c for a matrix of c columns, 32 for vectors",
-              "with wide layers, where one round's direction matters little",
+              "B of B·Aᵀ, with a random A per round; training is restricted to its row space",
+              "32·rank/columns; 32 for vectors",
+              "Wide layers",
               KONECNY + ", section 3.1",
               given ->
                   dense(given).with(Transformation.lowRank(given.whole())).withRestriction(true)),
@@ -68,38 +68,37 @@ public final class EncodingPresets {
               "low-rank-projected",
               List.of(RANK),
               "low-rank-projected(8)",
-              "the same factors of a change that was trained freely, by the left inverse of Aᵀ",
-              "as low-rank",
-              "to compare: what lies outside the row space is lost",
-              "the left inverse of A in W = A·B",
+              "B of an unrestricted delta, projected onto the row space",
+              "As `low-rank`",
+              "Comparison; drops the rest of the delta",
+              "–",
               given -> dense(given).with(Transformation.lowRank(given.whole()))),
           new EncodingPreset(
               "random-mask",
               List.of(SHARE),
               "random-mask(0.1)",
-              "elements that a seed draws for each client and round; clients train only these",
+              "A random subset per client and round; only it is trained",
               "32·p",
-              "with `aggregation.rule: coordinate-count-mean`, on clients that train a part only",
+              "Partial training, with `coordinate-count-mean`",
               KONECNY + ", section 3.1",
               given -> drawn(given, false).withRestriction(true)),
           new EncodingPreset(
               "subsample",
               List.of(SHARE),
               "subsample(0.1)",
-              "elements that a seed draws, divided by p: unbiased",
+              "A random subset, scaled by 1/p; unbiased",
               "32·p",
-              "where clients cannot keep state",
+              "Stateless clients",
               KONECNY + ", section 3.2",
               given -> drawn(given, true)),
           new EncodingPreset(
               "probabilistic",
               List.of(new PresetParameter.Whole("bits", 1, 16), ROTATED),
               "probabilistic(2, rotated)",
-              "codes between the least and the greatest value, rounded at random: unbiased;"
-                  + " after a randomized Hadamard transform unless `plain`",
+              "Stochastic min-max quantization, after a randomized Hadamard transform unless"
+                  + " `plain`; unbiased",
               "bits",
-              "where clients cannot keep state; `plain` with many bits, for which the transform"
-                  + " gains little",
+              "Stateless clients; `plain` suffices with many bits",
               KONECNY + ", section 3.2; Suresh et al., arXiv 1611.00429",
               given ->
                   dense(given)
@@ -112,28 +111,28 @@ public final class EncodingPresets {
               "random-k",
               List.of(SHARE),
               "random-k(0.1)",
-              "elements that a seed draws, as they are; error feedback brings the others later",
+              "A random subset, unscaled",
               "32·p",
-              "to compare with top-k at equal bytes",
+              "Comparison with `top-k`",
               "Stich et al., arXiv 1809.07599",
               given -> drawn(given, false).withErrorFeedback(true)),
           new EncodingPreset(
               "top-k",
               List.of(SHARE, VALUES),
               "top-k(0.1, f16)",
-              "the elements of greatest magnitude, with error feedback",
-              "p·(H(p)/p + 32, 16 or 8), H(p)/p the bits of a Rice coded gap",
-              "the safe choice: accuracy of dense updates at a fifteenth of the bytes",
+              "The elements of largest magnitude",
+              "H(p) + p·(32, 16 or 8)",
+              "**The safe choice**; matches dense accuracy",
               "Aji and Heafield, arXiv 1704.05021; Stich et al., arXiv 1809.07599",
               EncodingPresets::topK),
           new EncodingPreset(
               "sca",
               List.of(SHARE),
               "sca(0.01)",
-              "the positions of the greatest or the least elements, whichever are larger in the"
-                  + " mean, and that mean, with error feedback",
+              "Positions and mean of the largest positive or negative elements, whichever"
+                  + " dominate",
               "H(p)",
-              "to compare with `stc`",
+              "Comparison with `stc`",
               "Asad et al., doi 10.3390/app10082864; Sattler et al., arXiv 1805.08768",
               given ->
                   dense(given)
@@ -151,11 +150,10 @@ public final class EncodingPresets {
               "qsgd",
               List.of(new PresetParameter.Whole("bits", 2, 16)),
               "qsgd(4)",
-              "codes evenly on both sides of 0 to the greatest magnitude, rounded at random:"
-                  + " unbiased; zeros are left out where that takes fewer bytes",
-              "bits, or less",
-              "where clients cannot keep state and most elements are small",
-              "Alistarh et al., arXiv 1610.02132, scaled by the greatest magnitude",
+              "Stochastic symmetric quantization; unbiased; omits zeros if that is shorter",
+              "At most bits",
+              "Stateless clients with mostly small values",
+              "Alistarh et al., arXiv 1610.02132, with max-norm scaling",
               given ->
                   dense(given)
                       .with(new Sparsification(Index.SMALLEST, 1))
@@ -165,22 +163,20 @@ public final class EncodingPresets {
               "stc",
               List.of(SHARE),
               "stc(1/100)",
-              "positions and signs of the elements of greatest magnitude, and their mean"
-                  + " magnitude, with error feedback",
+              "Sparse ternary compression: positions, signs and mean magnitude of the largest"
+                  + " elements",
               "H(p) + p",
-              "for the least traffic, in both directions with `downlink.preset`",
+              "Very low traffic",
               "Sattler et al., arXiv 1903.02891",
               EncodingPresets::ternary),
           new EncodingPreset(
               "group-stc",
               List.of(SHARE),
               "group-stc(1/25)",
-              "as `stc`, but positions of groups of 4 neighbours and the signs of all four; a small"
-                  + " block has a larger share, in proportion to the square root of its size",
+              "`stc` on groups of 4 adjacent elements, with a larger share for small blocks",
               "H(p)/4 + p",
-              "recommended for the least traffic, in both directions with `downlink.preset`; see"
-                  + " [the results](results/compression.md)",
-              "here",
+              "**Recommended** for [the least traffic](results/compression.md)",
+              "This project",
               given ->
                   ternary(given)
                       .with(
@@ -195,9 +191,9 @@ public final class EncodingPresets {
               "top-binary",
               List.of(SHARE),
               "top-binary(1/100)",
-              "the coding of SAFER, which is that of `stc`: its secret sharing is no part of it",
+              "SAFER's encoding, without its secret sharing; the same as `stc`",
               "H(p) + p",
-              "to compare",
+              "Comparison",
               "Beguier and Tramel, arXiv 2007.14861",
               EncodingPresets::ternary));
 

@@ -5,9 +5,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import anabranch.job.config.ConfigException;
 import anabranch.job.config.FederationConfigLoader;
-import anabranch.protocol.codec.EncodingSettings;
-import anabranch.protocol.codec.Quantization.Value;
-import anabranch.protocol.codec.Sparsification.Index;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -27,8 +24,7 @@ class PresetsPageTest {
       "<!-- presets: begin; written by PresetsPageTest, do not edit -->\n";
   private static final String END = "<!-- presets: end -->\n";
 
-  private static final String NOTHING = "nothing";
-  private static final String RESIDUAL = "residual, 32 bits a parameter";
+  private static final String NOTHING = "–";
   private static final List<String> BESIDE =
       List.of("encoding.error-feedback=true", "aggregation.rule=coordinate-count-mean");
 
@@ -58,24 +54,23 @@ class PresetsPageTest {
 
   private static String table() {
     String header =
-        "| preset | sends | bits a parameter | client keeps | job keeps | does not combine with"
-            + " | choose it | source |\n|---|---|---|---|---|---|---|---|\n";
+        "| Preset | Sends | Bits per parameter | Use | Source | Error feedback | Incompatible with |\n"
+            + "|---|---|---|---|---|---|---|\n";
     return EncodingPresets.all().stream()
         .map(PresetsPageTest::row)
         .collect(Collectors.joining("", header, ""));
   }
 
   private static String row(EncodingPreset preset) {
-    return "| `%s` | %s | %s | %s | %s | %s | %s | %s |\n"
+    return "| `%s` | %s | %s | %s | %s | %s | %s |\n"
         .formatted(
             preset.signature().replace("|", "\\|"),
             preset.does(),
             preset.bits(),
-            clientState(preset),
-            serverState(preset),
-            excludes(preset),
             preset.choose(),
-            preset.source());
+            preset.source(),
+            EncodingPresets.parse(preset.example()).errorFeedback() ? "yes" : "no",
+            excludes(preset));
   }
 
   /** What the loader refuses beside the example. */
@@ -89,22 +84,6 @@ class PresetsPageTest {
       refused += (refused.isEmpty() ? "" : ", ") + "`downlink.preset`";
     }
     return refused.isEmpty() ? NOTHING : refused;
-  }
-
-  private static String clientState(EncodingPreset preset) {
-    return EncodingPresets.parse(preset.example()).errorFeedback() ? RESIDUAL : NOTHING;
-  }
-
-  private static String serverState(EncodingPreset preset) {
-    EncodingSettings settings = EncodingPresets.parse(preset.example());
-    boolean lossless =
-        settings.sparsification().index() == Index.DENSE
-            && settings.quantization().value() == Value.F32;
-    boolean owes =
-        isSound("downlink.preset=" + preset.example())
-            && !settings.sparsification().unbiased()
-            && !lossless;
-    return owes ? RESIDUAL + ", as `downlink.preset`" : NOTHING;
   }
 
   private static boolean isSound(String... keys) {
