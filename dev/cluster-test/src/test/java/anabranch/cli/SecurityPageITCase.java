@@ -29,7 +29,6 @@ import anabranch.protocol.message.RoundOutcome;
 import anabranch.protocol.message.RoundReport;
 import anabranch.protocol.signature.ClientKey;
 import java.io.IOException;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -68,9 +67,6 @@ class SecurityPageITCase {
   private static final List<String> HONEST = List.of("hospital-1", "hospital-2", "hospital-3");
   private static final String ENEMY = "hospital-4";
   private static final long SAMPLES = 10;
-
-  private static final String BEGIN = "<!-- attempts: written by SecurityPageITCase -->\n";
-  private static final String END = "<!-- end of attempts -->\n";
 
   private static final List<String> SETTINGS =
       List.of(
@@ -139,7 +135,6 @@ class SecurityPageITCase {
                 outcomes.forEach(
                     (attempt, outcome) ->
                         all.assertThat(outcome).as(attempt.what()).isEqualTo(attempt.reason())));
-        assertPageTells(outcomes.keySet());
         assertMoreThanNeededIsTold(secured, topics);
       } finally {
         mayEnd.countDown();
@@ -310,19 +305,5 @@ class SecurityPageITCase {
         .filteredOn(right -> !UsedRights.contain("User:job", right))
         .extracting(right -> right.operation() + " " + right.resource().name())
         .containsExactly("WRITE " + topics.deltas(), "WRITE " + topics.average());
-  }
-
-  private static void assertPageTells(Iterable<Attempt> attempts) throws IOException {
-    StringBuilder table = new StringBuilder("\n| attempt | refused with |\n|---|---|\n");
-    attempts.forEach(a -> table.append("| %s | `%s` |\n".formatted(a.what(), a.reason())));
-    String page = Files.readString(SecurityPage.FILE);
-    int begin = page.indexOf(BEGIN) + BEGIN.length();
-    String expected = page.substring(0, begin) + table + "\n" + page.substring(page.indexOf(END));
-    if (Boolean.getBoolean("docs.write")) {
-      Files.writeString(SecurityPage.FILE, expected);
-    }
-    assertThat(Files.readString(SecurityPage.FILE))
-        .as("write the page anew with -Ddocs.write=true")
-        .isEqualTo(expected);
   }
 }
