@@ -68,7 +68,7 @@ public final class FleetDivision {
       if (memory < spans.leastMemoryBytes()) {
         rows.add(new Row(memory, clients, List.of(), 0, 1));
         warnings.add(
-            "clients with %s are not drawn: the least training takes %s"
+            "clients with %s are not selected: training needs at least %s"
                 .formatted(size(memory), size(spans.leastMemoryBytes())));
         continue;
       }
@@ -100,13 +100,13 @@ public final class FleetDivision {
             .sum();
     if (trainers == 0) {
       warnings.add(
-          "nobody trains %s, which stays as it begins: it takes %s"
+          "no client trains %s, so it keeps its initial weights; it needs %s"
               .formatted(block, size(leastBytes)));
     } else if (trainers < LEAST_SHARE * clients) {
       warnings.add(
           String.format(
               Locale.ROOT,
-              "%s has %.1f trainers among %d clients, and learns from their data alone: it takes %s",
+              "%s is trained by %.1f of %d clients and learns only from their data; it needs %s",
               block,
               trainers,
               clients,
@@ -142,7 +142,7 @@ public final class FleetDivision {
   public List<String> lines() {
     String form = "%11s  %7s  %6s  %15s  %s";
     List<String> lines = new ArrayList<>();
-    lines.add(form.formatted("memory", "clients", "rounds", "samples at once", "train"));
+    lines.add(form.formatted("memory", "clients", "rounds", "micro-batch", "trained blocks"));
     for (Row row : rows) {
       lines.add(
           form.formatted(

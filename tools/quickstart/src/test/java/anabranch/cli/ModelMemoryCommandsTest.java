@@ -156,7 +156,7 @@ class ModelMemoryCommandsTest {
     assertThat(run.exitCode()).isZero();
     assertThat(run.out())
         .containsPattern("80.0 MiB +1 +100 % +\\d+  output")
-        .contains("clients with 50.0 MiB are not drawn", "nobody trains body1");
+        .contains("clients with 50.0 MiB are not selected", "no client trains body1");
   }
 
   @Test
