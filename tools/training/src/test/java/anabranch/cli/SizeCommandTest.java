@@ -132,8 +132,8 @@ class SizeCommandTest {
     CommandRun run = run("--parameters 200000 --round-time 1 --slot-rate 100kb");
 
     assertThat(run.out())
-        .containsPattern("slots of the job +2 ")
-        .contains("the updates of a round take longer than a round");
+        .containsPattern("task slots +2 ")
+        .contains("aggregation takes longer than a round");
   }
 
   static Stream<Arguments> impossible() {

@@ -80,19 +80,26 @@ public final class FederationSize {
     double in = up() + published();
     double out = up() + downToAll() + (copies - 1) * in;
     return List.of(
-        count("parameters", "parameters of the model", workload.manifest().size(), ""),
-        count("drawnClients", "clients that a round draws", workload.drawn(), ""),
-        bytes("upBytes", "up, a client and round", update, "its update"),
-        bytes("downBytes", "down, a client and round", down(), "what is new to it, and the plan"),
-        bytes("upToAllBytes", "up, all clients", up(), "a round"),
-        bytes("downToAllBytes", "down, all clients", downToAll(), "a round; plans go to everybody"),
-        bytesPerSecond("brokerInBytesPerSecond", "brokers take", in / roundSeconds, "on average"),
+        count("parameters", "model parameters", workload.manifest().size(), ""),
+        count("drawnClients", "clients per round", workload.drawn(), ""),
+        bytes("upBytes", "upload per client", update, "per round"),
+        bytes("downBytes", "download per client", down(), "per round, including the plan"),
+        bytes("upToAllBytes", "total upload", up(), "per round"),
+        bytes(
+            "downToAllBytes",
+            "total download",
+            downToAll(),
+            "per round; all clients read the plan"),
+        bytesPerSecond("brokerInBytesPerSecond", "broker ingress", in / roundSeconds, "on average"),
         bytesPerSecond(
-            "brokerOutBytesPerSecond", "brokers give", out / roundSeconds, "job, clients, copies"),
-        bytes("brokerDiskBytes", "disk of all brokers", copies * logs(), copies + " copies"),
-        count("slots", "slots of the job", slots(), "its parallelism"),
-        bytes("heapBytes", "heap of all TaskManagers", heap(), "together"),
-        bytes("checkpointBytes", "a checkpoint, at most", checkpoint(), "in mid-round"));
+            "brokerOutBytesPerSecond",
+            "broker egress",
+            out / roundSeconds,
+            "to the job, clients and replicas"),
+        bytes("brokerDiskBytes", "total broker disk", copies * logs(), copies + " replicas"),
+        count("slots", "task slots", slots(), "the job's parallelism"),
+        bytes("heapBytes", "TaskManager heap", heap(), "in total"),
+        bytes("checkpointBytes", "peak checkpoint size", checkpoint(), "during a round"));
   }
 
   /** What is to be said of them. */
@@ -100,12 +107,13 @@ public final class FederationSize {
     List<String> notes = new ArrayList<>();
     if (workload.stages() > 1) {
       notes.add(
-          "one stage a round: the figures are for the largest of %d".formatted(workload.stages()));
+          "each round trains one stage; the figures are for the largest of %d"
+              .formatted(workload.stages()));
     }
     int wanted = workload.config().cohort().drawn(workload.clients());
     if (workload.drawn() < wanted) {
       notes.add(
-          "the cohort is clamped from %d to %d by the size of a plan"
+          "the size limit of a plan reduces the cohort from %d to %d"
               .formatted(wanted, workload.drawn()));
     }
     int partitions = workload.config().kafka().partitions().updates();
@@ -117,8 +125,8 @@ public final class FederationSize {
     }
     if (slots() * (double) workload.slotBytesPerSecond() < up() / roundSeconds) {
       notes.add(
-          "the updates of a round take longer than a round: a segment is folded by one slot, so"
-              + " more than %d slots do not help; longer rounds, or a smaller codec, do"
+          "aggregation takes longer than a round; use longer rounds or stronger compression"
+              + " (one slot aggregates each segment, so more than %d slots do not help)"
                   .formatted(slots()));
     }
     return notes;
