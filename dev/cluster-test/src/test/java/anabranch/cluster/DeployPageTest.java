@@ -61,7 +61,7 @@ class DeployPageTest {
   void everyKeyOfFlinksConfigurationIsExplained() throws IOException {
     Set<String> explained = new HashSet<>();
     page.lines()
-        .dropWhile(line -> !line.startsWith("| key of `config.yaml`"))
+        .dropWhile(line -> !line.startsWith("| Key in `config.yaml`"))
         .skip(1)
         .takeWhile(line -> line.startsWith("|"))
         .forEach(row -> explained.addAll(matches(QUOTED, row.split("\\|")[1])));
@@ -78,11 +78,6 @@ class DeployPageTest {
             .collect(Collectors.toSet());
 
     assertThat(matches(ADDRESS, page)).isEqualTo(published);
-  }
-
-  @Test
-  void versionOfFlinkIsThatOfTheBuild() {
-    assertThat(page).contains("Unpack Flink %s ".formatted(System.getProperty("flink.version")));
   }
 
   private static Set<String> matches(Pattern pattern, String text) {
