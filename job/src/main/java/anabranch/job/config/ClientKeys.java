@@ -25,72 +25,71 @@ final class ClientKeys {
           new WholeNumber(1, 1_000_000),
           "1",
           "passes",
-          "Over a client's samples in a round. More means fewer rounds and more drift.");
+          "Local epochs per round.");
   static final ConfigKey<Long> TRAINING_STEPS =
       TABLE.key(
           "training.steps",
           new WholeNumber(0, 1_000_000),
           "0",
           "steps",
-          "Of every client in a round, whatever its samples, in place of whole epochs; 0 leaves it at"
-              + " `training.epochs`.");
+          "Local steps per round, instead of epochs; 0 uses `training.epochs`.");
   static final ConfigKey<LocalWork> TRAINING_ADAPTATION =
       TABLE.key(
           "training.adaptation",
           new Method<>(LocalWorks.ALL),
           "fixed",
-          "Whether clients train less between two aggregations while they drift apart; see"
-              + " [triggers.md](triggers.md#how-much-clients-train).");
+          "Adapts the amount of [local work](triggers.md#local-work) to client drift.");
   static final ConfigKey<Long> TRAINING_BATCH_SIZE =
       TABLE.key(
-          "training.batch-size", new WholeNumber(1, 1_000_000), "20", "samples", "Of a step.");
+          "training.batch-size",
+          new WholeNumber(1, 1_000_000),
+          "20",
+          "samples",
+          "Local batch size.");
   static final ConfigKey<Double> TRAINING_LEARNING_RATE =
       TABLE.key(
           "training.learning-rate",
           Decimal.above(0),
           "0.05",
-          "Step size of the clients' optimizer.");
+          "Learning rate of the clients' optimizer.");
   static final ConfigKey<Double> TRAINING_MOMENTUM =
       TABLE.key(
           "training.momentum",
           Decimal.fromToBelow(0, 1),
           "0.0",
-          "Of the clients' optimizer; it begins anew in every round.");
+          "Momentum of the clients' optimizer; reset in every round.");
   static final ConfigKey<Double> TRAINING_PROXIMAL =
       TABLE.key(
           "training.proximal",
           Decimal.atLeast(0),
           "0.0",
-          "μ of FedProx (arXiv 1812.06127), which holds clients near the global model. Block-wise"
-              + " training has the term too; the weight that its paper used is not published.");
+          "μ of FedProx (arXiv 1812.06127), which keeps clients near the global model.");
   static final ConfigKey<Boolean> TRAINING_MASK_ABSENT_LABELS =
       TABLE.key(
           "training.mask-absent-labels",
           new Toggle(),
           "false",
-          "Whether logits of labels that a client does not have count 0 in its loss, so that it does"
-              + " not push away what others know of them (arXiv 2010.01264).");
+          "Set the logits of labels that a client lacks to 0 in its loss (arXiv" + " 2010.01264).");
   static final ConfigKey<MemoryUse> TRAINING_MEMORY =
       TABLE.key(
           "training.memory",
           new Choice<>(MemoryUse.class),
           "auto",
-          "Where rounds train the whole model: with `auto` every client trains as much of it as its"
-              + " memory admits, with `whole` only those are drawn who can train all, with `manual`"
-              + " `cohort.required-memory` alone decides; see [memory.md](memory.md).");
+          "How [low-memory clients](memory.md#settings) take part when rounds train the"
+              + " whole model.");
   static final ConfigKey<TrainingMethod> TRAINING_METHOD =
       TABLE.key(
           "training.method",
           new Method<>(TrainingMethods.ALL),
           "fedavg",
-          "What clients keep from round to round, with the keys that this takes; see [methods.md](methods.md).");
+          "[Client algorithm](methods.md). It also sets the keys that it depends on.");
 
   static final ConfigKey<Map<String, String>> TRAINING_EXTRA =
       TABLE.key(
           "training.extra",
           new TextMap(),
           "{}",
-          "Travels in every plan, for trainers of your own.");
+          "Custom settings, passed to trainers in every plan.");
 
   private ClientKeys() {}
 }

@@ -26,107 +26,102 @@ final class EncodingKeys {
           "encoding.preset",
           new Preset(),
           "dense-f32",
-          "How clients encode updates, by name; share is written as 0.01 or 1/100. Instead of it,"
-              + " any of the axes below can be given.");
+          "[Compression preset](presets.md) for updates. Cannot be combined with the"
+              + " individual encoding keys.");
   static final ConfigKey<Optional<Boolean>> ENCODING_ERROR_FEEDBACK =
       TABLE.key(
           "encoding.error-feedback",
           new OrWord<>("auto", new Toggle()),
           "auto",
-          "Whether a client adds what an encoding left out to its next update. `auto` is what the"
-              + " preset says, and false without one.");
+          "Add each update's compression error to the next. `auto` follows the preset, and"
+              + " is off without one.");
   static final ConfigKey<Reference> ENCODING_REFERENCE =
       TABLE.key(
           "encoding.reference",
           new Choice<>(Reference.class),
           "delta",
-          "Whether values are changes or the trained values themselves.");
+          "Whether clients send deltas or trained weights.");
   static final ConfigKey<Transformation.Transform> ENCODING_TRANSFORM =
       TABLE.key(
           "encoding.transform",
           new Choice<>(Transformation.Transform.class),
           "none",
-          "What is encoded instead of the elements: `rotation` spreads large ones over all,"
-              + " `low-rank` takes factors of `encoding.rank` columns.");
+          "Transform before encoding: a randomized Hadamard `rotation`, or `low-rank`"
+              + " factors.");
   static final ConfigKey<Long> ENCODING_RANK =
       TABLE.key(
           "encoding.rank",
           new WholeNumber(1, 100_000),
           "8",
           "columns",
-          "Of the factors of `encoding.transform: low-rank`.");
+          "Rank of the `low-rank` transform.");
   static final ConfigKey<Sparsification.Index> ENCODING_INDEX =
       TABLE.key(
           "encoding.index",
           new Choice<>(Sparsification.Index.class),
           "dense",
-          "How an update says which elements it carries. `seeded` carries a random share, the other"
-              + " sparse codes the elements of `encoding.selection`; `smallest` takes whichever of"
-              + " them needs the fewest bytes.");
+          "How positions are encoded. `seeded` sends a random subset; the other sparse"
+              + " codes send `encoding.selection`. `smallest` picks the shortest code.");
   static final ConfigKey<Sparsification.Selection> ENCODING_SELECTION =
       TABLE.key(
           "encoding.selection",
           new Choice<>(Sparsification.Selection.class),
           "largest",
-          "Which elements a sparse index code other than `seeded` lists: those of greatest"
-              + " magnitude, or of one sign only.");
+          "Which elements a sparse update contains, unless the index is `seeded`.");
   static final ConfigKey<Double> ENCODING_FRACTION =
       TABLE.key(
           "encoding.fraction",
           Decimal.aboveTo(0, 1),
           "1.0",
-          "Share of the elements that a sparse update carries.");
+          "Fraction of the elements in a sparse update.");
   static final ConfigKey<Long> ENCODING_GROUP =
       TABLE.key(
           "encoding.group",
           new WholeNumber(1, 131_072),
           "1",
           "elements",
-          "That are chosen and listed together, by the sum of their magnitudes.");
+          "Select adjacent elements in groups of this size, by the sum of their magnitudes.");
   static final ConfigKey<Sparsification.Allocation> ENCODING_ALLOCATION =
       TABLE.key(
           "encoding.allocation",
           new Choice<>(Sparsification.Allocation.class),
           "uniform",
-          "Whether every block sends the same share, or small ones a larger one, in proportion to"
-              + " the square root of their size.");
+          "`square-root` gives each block a budget proportional to the square root of its"
+              + " size; `uniform` gives all the same fraction.");
   static final ConfigKey<Boolean> ENCODING_UNBIASED =
       TABLE.key(
           "encoding.unbiased",
           new Toggle(),
           "false",
-          "Whether the values of a `seeded` subset are divided by `encoding.fraction`, so that"
-              + " their mean over draws is the whole.");
+          "Divide the values of a `seeded` subset by `encoding.fraction`.");
   static final ConfigKey<Boolean> ENCODING_RESTRICTED =
       TABLE.key(
           "encoding.restricted",
           new Toggle(),
           "false",
-          "Whether clients train only what can be sent: the elements of a `seeded` index, or the"
-              + " row space of `low-rank`.");
+          "Train only what can be sent: the `seeded` elements, or the `low-rank` row space.");
   static final ConfigKey<Quantization.Value> ENCODING_VALUE =
       TABLE.key(
           "encoding.value",
           new Choice<>(Quantization.Value.class),
           "f32",
-          "How values are written: 32 or 16 bits, or `affine` codes of `encoding.bits`.");
+          "Value format: floating point, or `affine` quantization.");
   static final ConfigKey<Long> ENCODING_BITS =
-      TABLE.key("encoding.bits", new WholeNumber(0, 16), "8", "bits", "Of an affine code.");
+      TABLE.key(
+          "encoding.bits", new WholeNumber(0, 16), "8", "bits", "Bits per value with `affine`.");
   static final ConfigKey<Quantization.Fit> ENCODING_FIT =
       TABLE.key(
           "encoding.fit",
           new Choice<>(Quantization.Fit.class),
           "min-max",
-          "Where affine codes lie: from the least to the greatest value, at plus and minus the mean"
-              + " magnitude (1 bit, or 0 for the mean alone), or evenly on both sides of 0 (from 2"
-              + " bits).");
+          "Quantization levels: from minimum to maximum, at ± the mean magnitude (0 or 1"
+              + " bit), or symmetric around 0 (2 bits or more).");
   static final ConfigKey<Quantization.Rounding> ENCODING_ROUNDING =
       TABLE.key(
           "encoding.rounding",
           new Choice<>(Quantization.Rounding.class),
           "nearest",
-          "Which of two affine codes stands for a value between them; `stochastic` makes the mean"
-              + " over draws the value.");
+          "Rounding of `affine` values; `stochastic` is unbiased.");
 
   /**
    * An axis that a preset settles.

@@ -30,91 +30,84 @@ final class FederationKeys {
       TABLE.required(
           "federation",
           Text.of("[A-Za-z0-9_-]{1,100}", "1 to 100 characters of A-Z a-z 0-9 _ -"),
-          "Name of the federation, out of which the names of its topics and transactional ids are made.");
+          "Name of the federation; the prefix of its topics and transactional ids.");
   static final ConfigKey<Long> SEED =
       TABLE.key(
           "seed",
           new WholeNumber(Long.MIN_VALUE, Long.MAX_VALUE),
           "42",
-          "Everything that is drawn follows from it, cohorts first: same seed, same draws.");
+          "Random seed for client sampling and all other non-secret randomness.");
 
   static final ConfigKey<Auth> AUTH =
       TABLE.key(
           "auth",
           new Choice<>(Auth.class),
           "open",
-          "Who is taken for a client: `open` takes whoever may write to its topics, under any name;"
-              + " `signed` takes what is signed with the key that `./anabranch clients enrol` gave the"
-              + " name to.");
+          "Client authentication. `open` accepts any client name; `signed` requires a key"
+              + " registered with `invite` or `clients enrol`.");
 
   static final ConfigKey<String> KAFKA_BOOTSTRAP_SERVERS =
       TABLE.required(
           "kafka.bootstrap-servers",
           Text.of("[^\\s,]+:\\d{1,5}(,[^\\s,]+:\\d{1,5})*", "host:port, several with commas"),
-          "Where Kafka clients connect first.");
+          "Brokers for the initial connection.");
   static final ConfigKey<Map<String, String>> KAFKA_PROPERTIES =
       TABLE.key(
           "kafka.properties",
           new TextMap(),
           "{}",
-          "Passed to every Kafka client as they are: security above all, such as"
-              + " `security.protocol: SASL_SSL`.");
+          "Passed unchanged to every Kafka client, for example `security.protocol:"
+              + " SASL_SSL`.");
   static final ConfigKey<Optional<List<String>>> KAFKA_USERS_CLIENTS =
       TABLE.key(
           "kafka.users.clients",
           USERS,
           "none",
-          "Who trains, as the brokers know them: `./anabranch topics create --acls` allows them to send"
-              + " check-ins and updates and to read plans and model, and nothing else. `User:*` is"
-              + " everybody who can log in; see [security.md](security.md).");
+          "Kafka principals of the clients, for `topics create --acls`. `User:*` is every"
+              + " authenticated user. See [security](security.md).");
   static final ConfigKey<Optional<List<String>>> KAFKA_USERS_JOB =
-      TABLE.key(
-          "kafka.users.job",
-          USERS,
-          "none",
-          "The user of the Flink job, who alone reads every update and publishes.");
+      TABLE.key("kafka.users.job", USERS, "none", "Kafka principal of the Flink job.");
   static final ConfigKey<Optional<List<String>>> KAFKA_USERS_OPERATORS =
       TABLE.key(
           "kafka.users.operators",
           USERS,
           "none",
-          "Who initialises the model, exports it and looks at reports.");
+          "Kafka principals that may initialize and export the model and read reports.");
   static final ConfigKey<Long> KAFKA_REPLICATION_FACTOR =
       TABLE.key(
           "kafka.replication-factor",
           new WholeNumber(1, 100),
           "1",
           "copies",
-          "Of every topic. 1 fits a single broker; use 3 where data must survive one.");
+          "Replicas of every topic. Use 3 to survive the loss of a broker.");
   static final ConfigKey<Long> KAFKA_PARTITIONS_UPDATES =
       TABLE.key(
           "kafka.partitions.updates",
           new WholeNumber(1, 10_000),
           "4",
           "partitions",
-          "Of the topic of client updates: the most subtasks that can read and decode it.");
+          "Partitions of `<f>.updates`; limits how many subtasks read updates.");
   static final ConfigKey<Long> KAFKA_PARTITIONS_MODEL =
       TABLE.key(
           "kafka.partitions.model",
           new WholeNumber(1, 10_000),
           "4",
           "partitions",
-          "Of the topic of model segments, which every client reads.");
+          "Partitions of `<f>.model`.");
   static final ConfigKey<Long> KAFKA_PARTITIONS_DELTAS =
       TABLE.key(
           "kafka.partitions.deltas",
           new WholeNumber(1, 10_000),
           "1",
           "partitions",
-          "Of the topic of changes between versions, which every client reads; each partition adds"
-              + " some 140 bytes to a version.");
+          "Partitions of `<f>.deltas`. Each adds about 140 bytes to a version.");
   static final ConfigKey<Long> KAFKA_PARTITIONS_CLIENTS =
       TABLE.key(
           "kafka.partitions.clients",
           new WholeNumber(1, 10_000),
           "1",
           "partitions",
-          "Of the topic of check-ins, which are small.");
+          "Partitions of `<f>.clients`.");
 
   static final ConfigKey<Long> MODEL_RING =
       TABLE.key(
@@ -122,14 +115,15 @@ final class FederationKeys {
           new WholeNumber(2, 1_000),
           "4",
           "versions",
-          "Versions of a segment that have keys of their own on the model topic: one can be read until as many newer ones are out.");
+          "Number of recent versions of a segment that compaction keeps on `<f>.model`.");
   static final ConfigKey<Long> MODEL_MAX_EXPONENT_PARAMETERS =
       TABLE.key(
           "model.max-exponent.parameters",
           new WholeNumber(-64, 64),
           Integer.toString(MagnitudeBounds.DEFAULT_PARAMETERS),
           "E of 2^E",
-          "An update with a parameter value beyond ±2^E is rejected. Masked and encrypted rounds imply a smaller range, where each step down gains one bit of precision.");
+          "Updates with a parameter value beyond ±2^E are rejected. Masked and encrypted"
+              + " rounds imply a [smaller range](secure-aggregation.md).");
   static final ConfigKey<Long> MODEL_MAX_EXPONENT_BUFFERS =
       TABLE.key(
           "model.max-exponent.buffers",

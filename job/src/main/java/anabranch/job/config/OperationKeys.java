@@ -19,24 +19,22 @@ final class OperationKeys {
           // The longest leaves a third of a transaction's time for an outage.
           new OrWord<>("auto", new DurationRange(Duration.ofMillis(100), Duration.ofMinutes(10))),
           "auto",
-          "Longest time between checkpoints. A plan asks for one of its own, so rounds do not wait for"
-              + " it; notes on refused records do, and a restart reads again what came since. `auto`"
-              + " follows the size of the model, from 10s to 1min.");
+          "Longest time between checkpoints. Rounds do not wait for it, but rejection"
+              + " records do. `auto` is 10s to 1min, by model size.");
   static final ConfigKey<Optional<String>> CHECKPOINT_DIR =
       TABLE.key(
           "checkpoint.dir",
           new OrWord<>("none", Text.of("\\S.*", "a URI or a path")),
           "none",
-          "Where checkpoints go; all nodes of the cluster must reach it. `none` leaves it to the"
-              + " cluster's own configuration.");
+          "Checkpoint directory, shared by all Flink processes. `none` uses the cluster's"
+              + " setting.");
 
   static final ConfigKey<Boolean> REPORT_SIMILARITY =
       TABLE.key(
           "report.similarity",
           new Toggle(),
           "false",
-          "Whether reports tell how similar the updates of a round were. It needs ND4J in the"
-              + " cluster's `lib/`.");
+          "Report the similarity of each round's updates. Requires ND4J.");
 
   private OperationKeys() {}
 }

@@ -30,90 +30,92 @@ final class PrivacyKeys {
           "privacy.preset",
           new OrWord<>("none", new Choice<>(ImpliedKeys.Preset.class)),
           "none",
-          "A published system: it sets the keys that you do not; see [privacy.md](privacy.md#published-systems).");
+          "Defaults that follow a [published system](privacy.md#published-systems).");
   static final ConfigKey<Protection.Kind> KIND =
       TABLE.key(
           "protection.kind",
           new Choice<>(Protection.Kind.class),
           "plain",
-          "Who may see an update; see [privacy.md](privacy.md).");
+          "Who can read updates: `masked` is secure aggregation, and `encrypted` is"
+              + " homomorphic encryption. See [privacy](privacy.md).");
   static final ConfigKey<Optional<String>> JOB_KEY =
       TABLE.key(
           "protection.job-key",
           new OrWord<>("none", Text.of("[0-9a-f]{64}", "64 hexadecimal digits")),
           "none",
-          "Where updates are sealed or masked: the public key that `./anabranch keys new` prints.");
+          "The job's public key from `keys new`, for `sealed` and `masked`.");
   static final ConfigKey<Optional<String>> KEY_FILE =
       TABLE.key(
           "protection.key-file",
           new OrWord<>("none", Text.of("\\S.*", "a path")),
           "none",
-          "The file with its private key, on every TaskManager.");
+          "The job's private key file, on every TaskManager.");
   static final ConfigKey<Optional<String>> OPENERS =
       TABLE.key(
           "protection.openers",
           new OrWord<>("none", Text.of("\\S+", "public keys")),
           "none",
-          "Where updates are masked: what `./anabranch keys openers` prints.");
+          "The unmasking servers' public keys from `keys openers`, for `masked`.");
   static final ConfigKey<Optional<Long>> BITS =
       TABLE.key(
           "protection.bits",
           new OrWord<>("none", new WholeNumber(8, 31)),
           "none",
           "bits",
-          "Of a masked value, 28 unless it is given. Without masks sums then have the same grid, and"
-              + " versions the same bits.");
+          "Bits per masked value; 28 if not set. Without masking, it rounds sums in the"
+              + " same way.");
   static final ConfigKey<Duration> OPENING_DEADLINE =
       TABLE.key(
           "protection.opening-deadline",
           new DurationRange(Duration.ofSeconds(1), Duration.ofDays(30)),
           "1min",
-          "Time that openers have, from the moment they can see that they are asked.");
+          "Time that unmasking servers have to answer, from when the request is readable.");
   static final ConfigKey<Optional<Noise.By>> NOISE_BY =
       TABLE.key(
           "noise.by",
           new OrWord<>("none", new Choice<>(Noise.By.class)),
           "none",
-          "Who adds noise for differential privacy; see [privacy.md](privacy.md#noise).");
+          "Who adds noise for [differential privacy](privacy.md#noise).");
   static final ConfigKey<Double> MULTIPLIER =
       TABLE.key(
           "noise.multiplier",
           MODERATE,
           "1.0",
-          "z: the noise's standard deviation is z times `noise.clip`.");
+          "Standard deviation of the noise, as a multiple of `noise.clip`.");
   static final ConfigKey<Double> CLIP =
       TABLE.key(
           "noise.clip",
           MODERATE,
           "1.0",
-          "L2 norm to which an update is scaled down, or inside training a sample's gradient.");
+          "L2 clipping norm of an update, or of a per-sample gradient with `noise.by:"
+              + " training`.");
   static final ConfigKey<Boolean> ADAPTIVE =
       TABLE.key(
           "noise.adaptive",
           new Toggle(),
           "false",
-          "Whether the job lets the clip follow the median of the norms, from `noise.clip` down"
-              + " (arXiv 1905.03871).");
+          "Let the clipping norm follow the median update norm, up to `noise.clip` (arXiv"
+              + " 1905.03871).");
   static final ConfigKey<Long> HONEST =
       TABLE.key(
           "noise.honest",
           new WholeNumber(1, 1_000_000),
           "1",
           "clients",
-          "So many of a hidden sum are trusted to add their share of the noise. With 1 every single"
-              + " update is safe to show.");
+          "Number of clients in a hidden sum that are trusted to add their share of the"
+              + " noise. 1 is local DP.");
   static final ConfigKey<Double> EPSILON =
       TABLE.key(
           "noise.epsilon",
           Decimal.atLeast(0),
           "0.0",
-          "What one client may spend before it is drawn no more; 0 is no limit.");
+          "Privacy budget per client; 0 means no limit.");
   static final ConfigKey<Double> DELTA =
       TABLE.key(
           "noise.delta",
           new Decimal(delta -> delta > 0 && delta < 1, "a number between 0 and 1"),
           "0.00001",
-          "δ that goes with every ε.");
+          "δ of the (ε, δ) guarantee.");
 
   private PrivacyKeys() {}
 

@@ -48,57 +48,54 @@ final class RoundKeys {
           "round.trigger",
           new Method<>(RoundTriggers.ALL),
           "synchronous",
-          "When a round makes its version; see [triggers.md](triggers.md).");
+          "When a round ends. See [triggers](triggers.md#triggers).");
   static final ConfigKey<StalenessDiscount> ROUND_STALENESS_DISCOUNT =
       TABLE.key(
           "round.staleness.discount",
           new Method<>(StalenessDiscounts.ALL),
           "polynomial",
-          "What the changes of an update are multiplied with that answers an earlier plan; see"
-              + " [triggers.md](triggers.md).");
+          "Factor applied to [stale updates](triggers.md#stale-updates).");
   static final ConfigKey<Boolean> ROUND_STALENESS_NORMALIZED =
       TABLE.key(
           "round.staleness.normalized",
           new Toggle(),
           "false",
-          "Whether the sum of changes is divided by the sum of their discounts, and not by the number"
-              + " of updates: old updates then count less beside new ones, and the model moves as far"
-              + " as ever.");
+          "Divide by the sum of the discounts, so that stale updates do not shorten the"
+              + " step.");
   static final ConfigKey<Duration> ROUND_DEADLINE =
       TABLE.key(
           "round.deadline",
           new DurationRange(Duration.ofSeconds(1), Duration.ofDays(30)),
           "2min",
-          "Time that clients have, from the moment they can see the plan.");
+          "Time that clients have to answer, from when the plan is readable.");
   static final ConfigKey<Long> COHORT_SIZE =
       TABLE.key(
           "cohort.size",
           new WholeNumber(1, BILLION),
           "10",
           "updates",
-          "Complete updates that a round wants.");
+          "Updates that a round waits for.");
   static final ConfigKey<Long> ROUND_QUORUM =
       TABLE.sameAs(
           COHORT_SIZE,
           "round.quorum",
           "updates",
-          "Complete updates without which a round fails at its deadline and leaves the model as it"
-              + " is. At most `cohort.size`. Where clients train without a break, 1 unless it is"
-              + " given.");
+          "Updates needed by the deadline, or the round fails. At most `cohort.size`."
+              + " Defaults to 1 with `fedbuff` and `fedasync`.");
   static final ConfigKey<Long> ROUND_LIMIT =
       TABLE.key(
           "round.limit",
           new WholeNumber(0, Long.MAX_VALUE),
           "0",
           "rounds",
-          "Completed rounds after which the federation is finished; 0 is no limit.");
+          "Finish after this many completed rounds; 0 means no limit.");
   static final ConfigKey<Optional<Duration>> STOP_AFTER =
       TABLE.key(
           "stop.after",
           new ValueType.OrWord<>(
               "never", new DurationRange(Duration.ofSeconds(1), Duration.ofDays(3650))),
           "never",
-          "No round begins later than this after the first, pauses included.");
+          "Start no round later than this after the first, including pauses.");
 
   static final ConfigKey<Optional<String>> STOP_METRIC =
       TABLE.key(
@@ -106,15 +103,15 @@ final class RoundKeys {
           new ValueType.OrWord<>(
               "none", new ValueType.Text(Pattern.compile("\\S{1,64}"), "the name of a metric")),
           "none",
-          "What clients measure of the version that they get, such as `heldOutAuc`: the best version is"
-              + " kept by it. Less is better where its name has `loss`.");
+          "Client metric that selects the best version, such as `heldOutAuc`. Lower is"
+              + " better if the name contains `loss`.");
 
   static final ConfigKey<Optional<Double>> STOP_TARGET =
       TABLE.key(
           "stop.target",
           new ValueType.OrWord<>("none", Decimal.between(-1_000_000, 1_000_000)),
           "none",
-          "The run ends when `stop.metric` has reached this.");
+          "Finish when `stop.metric` reaches this value.");
 
   static final ConfigKey<Long> STOP_PATIENCE =
       TABLE.key(
@@ -122,7 +119,7 @@ final class RoundKeys {
           new WholeNumber(0, BILLION),
           "0",
           "rounds",
-          "It ends when so many measured versions were no better than the best; 0 is never.");
+          "Finish after this many measured versions without improvement; 0 turns this off.");
 
   static final ConfigKey<Long> EVALUATION_EVERY =
       TABLE.key(
@@ -130,8 +127,8 @@ final class RoundKeys {
           new WholeNumber(0, BILLION),
           "0",
           "rounds",
-          "After so many completed rounds, and after the last, clients [measure the model](operations.md#evaluate)"
-              + " without training it. 0 is never.");
+          "Run an [evaluation round](operations.md#evaluate) at this interval and after the"
+              + " last round; 0 turns this off.");
 
   static final ConfigKey<Long> EVALUATION_SIZE =
       TABLE.key(
@@ -139,14 +136,14 @@ final class RoundKeys {
           new WholeNumber(1, EvaluationPolicy.MOST_CLIENTS),
           "100",
           "clients",
-          "An evaluation round asks so many, or all if there are fewer.");
+          "Maximum number of clients in an evaluation round.");
 
   static final ConfigKey<Duration> EVALUATION_DEADLINE =
       TABLE.sameAs(
           ROUND_DEADLINE,
           "evaluation.deadline",
           "",
-          "Time that they have: so long can one of them hold up the training.");
+          "Deadline of an evaluation round. Training waits meanwhile.");
 
   static final ConfigKey<Long> ROUND_MAX_SAMPLES =
       TABLE.key(
@@ -163,107 +160,104 @@ final class RoundKeys {
           "factor",
           "Caps the weight of an update at this multiple of the 75th percentile of the sample counts in its cohort. Set it, for example to 20, if clients are not trusted.");
   static final ConfigKey<DiscardReporting> ROUND_LATE =
-      unused("round.late", "a record whose round was closed by its deadline");
+      unused("round.late", "records that miss the deadline");
   static final ConfigKey<DiscardReporting> ROUND_SURPLUS =
-      unused("round.surplus", "a record whose round had enough updates");
+      unused("round.surplus", "records that a round did not need");
   static final ConfigKey<DiscardReporting> ROUND_DUPLICATE =
-      unused("round.duplicate", "a record that had come before");
+      unused("round.duplicate", "duplicate records");
   static final ConfigKey<Duration> ROUND_RETRY_BACKOFF =
       TABLE.key(
           "round.retry.backoff",
           new DurationRange(Duration.ofMillis(100), Duration.ofDays(1)),
           "5s",
-          "Wait after a failed round. It doubles with each failure in a row.");
+          "Wait after a failed round; doubles with each consecutive failure.");
   static final ConfigKey<Duration> ROUND_RETRY_MAX_BACKOFF =
       TABLE.key(
           "round.retry.max-backoff",
           new DurationRange(Duration.ofMillis(100), Duration.ofDays(1)),
           "5min",
-          "Longest wait, and that of a paused federation. At least `round.retry.backoff`.");
+          "Longest wait between rounds. At least `round.retry.backoff`.");
   static final ConfigKey<Long> ROUND_RETRY_PAUSE_AFTER =
       TABLE.key(
           "round.retry.pause-after",
           new WholeNumber(1, BILLION),
           "5",
           "rounds",
-          "Failures in a row after which the federation pauses: it begins another round only after"
-              + " `round.retry.max-backoff`, or at once when a client comes with a new session or comes"
-              + " back.");
+          "Pause after this many consecutive failures. A paused federation retries after"
+              + " `round.retry.max-backoff`, or when a client returns or starts a new session.");
 
   static final ConfigKey<ClientSampling> COHORT_SAMPLING =
       TABLE.key(
           "cohort.sampling",
           new Method<>(ClientSamplings.ALL),
           "uniform",
-          "Who is drawn of those that are eligible; see [triggers.md](triggers.md).");
+          "How eligible clients are selected. See [sampling](triggers.md#sampling).");
   static final ConfigKey<Double> COHORT_OVER_SELECTION =
       TABLE.key(
           "cohort.over-selection",
           Decimal.between(1, 1_000),
           "1.0",
           "factor",
-          "Clients drawn for each update that is wanted. Above 1 hides stragglers and wastes the"
-              + " work of those that come last. While rounds fail for want of answers, twice as many"
-              + " are drawn each time, or four times.");
+          "Clients selected per expected update. Values above 1 hide stragglers but waste"
+              + " their work. Failed rounds raise it temporarily.");
   static final ConfigKey<Long> COHORT_MIN_AVAILABLE =
       TABLE.sameAs(
           COHORT_SIZE,
           "cohort.min-available",
           "clients",
-          "Clients that must have checked in before a round opens, each eligible for one stage at"
-              + " least. At least `round.quorum`.");
+          "Eligible clients needed to open a round. At least `round.quorum`.");
   static final ConfigKey<Long> COHORT_MIN_SAMPLES =
       TABLE.key(
           "cohort.min-samples",
           new WholeNumber(1, Long.MAX_VALUE),
           "1",
           "samples",
-          "Declared samples that make a client eligible.");
+          "Samples that a client must declare to be eligible.");
   static final ConfigKey<Long> COHORT_RESERVE =
       TABLE.key(
           "cohort.reserve",
           new WholeNumber(0, 1_000_000),
           "0",
           "clients",
-          "For each update that a round wants, so many are to be there; if there are more, those that"
-              + " are not drawn are told how long they may be away. 0 lets nobody go. For devices that"
-              + " come and go (`./anabranch client --rest`).");
+          "Connected clients wanted per update; the others [may"
+              + " disconnect](triggers.md#idle-clients). 0 keeps all connected.");
   static final ConfigKey<List<Long>> COHORT_REQUIRED_MEMORY =
       TABLE.key(
           "cohort.required-memory",
           new Listed<>(new SizeRange(0, TEBIBYTE)),
           "0b",
-          "Declared memory that makes a client eligible: one size for all stages, or one for each"
-              + " in their order. Who declares none counts as having enough.");
+          "Memory that a client must declare to be eligible: one size, or one per stage."
+              + " Clients that declare none are eligible.");
 
   static final ConfigKey<AggregationRule> AGGREGATION_RULE =
       TABLE.key(
           "aggregation.rule",
           new Method<>(AggregationRules.ALL),
           "weighted-mean",
-          "How the updates of a round combine; see [aggregation.md](aggregation.md).");
+          "How updates are combined. See [rules](aggregation.md#rules).");
 
   static final ConfigKey<ServerOptimizer> AGGREGATION_OPTIMIZER =
       TABLE.key(
           "aggregation.optimizer",
           new Method<>(ServerOptimizers.ALL),
           "sgd",
-          "How the result moves the model; `sgd(1)` is plain averaging.");
+          "[Server optimizer](aggregation.md#server-optimizers). `sgd(1)` is plain"
+              + " averaging.");
 
   static final ConfigKey<Clipping> AGGREGATION_CLIPPING =
       TABLE.key(
           "aggregation.clipping",
           new Method<>(Clippings.ALL),
           "none",
-          "Limits how much one update can change the model; see [aggregation.md](aggregation.md#clipping).");
+          "Limits the influence of one update. See [clipping](aggregation.md#clipping).");
 
   static final ConfigKey<Selection> AGGREGATION_SELECTION =
       TABLE.key(
           "aggregation.selection",
           new Method<>(Selections.ALL),
           "all",
-          "Which updates of a round count; see [aggregation.md](aggregation.md). Any but `all` needs"
-              + " ND4J in the cluster's `lib/`.");
+          "Byzantine-robust [selection](aggregation.md#selection) of updates. Any value"
+              + " except `all` requires ND4J.");
 
   static final ConfigKey<UpdateWeighting> AGGREGATION_WEIGHTING =
       TABLE.key(
@@ -285,30 +279,31 @@ final class RoundKeys {
           "aggregation.damping",
           new Toggle(),
           "false",
-          "Whether a block that only some of a round have trained moves by their mean times the root of their"
-              + " share of its weight; see [memory.md](memory.md#damping).");
+          "Scale down the step of blocks that few clients trained. See"
+              + " [damping](memory.md#damping).");
 
   static final ConfigKey<GridMode> AGGREGATION_GRID =
       TABLE.key(
           "aggregation.grid",
           new Choice<>(GridMode.class),
           "auto",
-          "How finely updates are rounded before they are summed; see [aggregation.md](aggregation.md#precision). `auto` is `adaptive`, except in a federation restored from a release that had only `fixed`.");
+          "[Fixed-point precision](aggregation.md#precision) of sums. `auto` is `adaptive`,"
+              + " except in a federation restored from a release that had only `fixed`.");
 
   static final ConfigKey<Double> AVERAGE_DECAY =
       TABLE.key(
           "average.decay",
           Decimal.fromToBelow(0, 1),
           "0.0",
-          "What a version counts beside the next in the [averaged version](aggregation.md#the-averaged-version),"
-              + " such as 0.85. With 0 the job keeps none.");
+          "Decay of the [averaged version](aggregation.md#the-averaged-version), such as"
+              + " 0.85; 0 turns it off.");
   static final ConfigKey<Long> AVERAGE_EVERY =
       TABLE.key(
           "average.every",
           new WholeNumber(1, BILLION),
           "10",
           "rounds",
-          "Completed rounds after which the averaged version is published; after the last it is too.");
+          "Publish the averaged version at this interval and after the last round.");
 
   private RoundKeys() {}
 
@@ -317,8 +312,8 @@ final class RoundKeys {
         path,
         new Choice<>(DiscardReporting.class),
         "count",
-        "What becomes of %s: `count`ed in the ledger, or also told in a `record` on the rejected topic."
-            .formatted(which));
+        "`count` only counts %s in the ledger; `record` also reports each on"
+            + " `<f>.rejected`.".formatted(which));
   }
 
   /**

@@ -7,6 +7,8 @@ import anabranch.job.config.ConfigKey.Fallback;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.LinkedHashMap;
+import java.util.Map;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.Test;
 
@@ -37,15 +39,32 @@ class ConfigurationPageTest {
   }
 
   private static String tables() {
-    String header = "| key | allowed | default | unit | what for |\n|---|---|---|---|---|\n";
-    return ConfigKeys.all().stream()
-        .map(ConfigurationPageTest::row)
-        .collect(Collectors.joining("", header, ""));
+    Map<String, String> sections =
+        ConfigKeys.all().stream()
+            .collect(
+                Collectors.groupingBy(
+                    ConfigurationPageTest::section,
+                    LinkedHashMap::new,
+                    Collectors.mapping(ConfigurationPageTest::row, Collectors.joining())));
+    String header = "| Key | Values | Default | Unit | Description |\n|---|---|---|---|---|\n";
+    return sections.entrySet().stream()
+        .map(section -> "\n### %s\n\n%s%s".formatted(section.getKey(), header, section.getValue()))
+        .collect(Collectors.joining("", "", "\n"));
+  }
+
+  private static String section(ConfigKey<?> key) {
+    int dot = key.path().indexOf('.');
+    return dot < 0 ? "General" : "`" + key.path().substring(0, dot) + "`";
   }
 
   private static String row(ConfigKey<?> key) {
     return "| `%s` | %s | %s | %s | %s |\n"
-        .formatted(key.path(), key.type().allowed(), fallback(key), key.unit(), key.reason());
+        .formatted(
+            key.path(),
+            key.type().allowed().replace("|", " or "),
+            fallback(key),
+            key.unit(),
+            key.reason());
   }
 
   private static String fallback(ConfigKey<?> key) {
