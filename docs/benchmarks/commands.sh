@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 #
-# Everything behind the tables of encoders.md, peers.md, round.md, fleet.md and pipeline.md, to be run on a
-# machine that does nothing else: two hours on two cores. Each output goes into a file of its own; its last line is JSON.
-# What is there already is not measured again, so it can go on after a break.
+# Runs the benchmarks of encoders.md, peers.md, round.md, fleet.md and pipeline.md. Use an idle machine; it takes
+# two hours on two cores. Each benchmark writes its own file, whose last line is JSON. Existing results are kept, so
+# an interrupted run can be resumed.
 #
 #   docs/benchmarks/commands.sh [DIRECTORY]
 set -euo pipefail
@@ -27,7 +27,7 @@ run() {
 # Clients in Java and in Python.
 run encoders encoders
 
-# Beside other systems.
+# Comparison with other systems.
 run peers peers --parallelism 2
 
 # Rounds.
@@ -56,7 +56,7 @@ for codec in dense-f32 dense-f16 top-k stc; do
 done
 run pipeline-dense-f32-random pipeline --codec dense-f32 --clients 10 --order random
 
-# Memory: as many bytes through a heap of 1 GiB, from more and more clients.
+# Memory: the same number of bytes through a 1 GiB heap, from a growing number of clients.
 for order in contiguous random; do
   run "memory-$order" pipeline --measure memory --memory-clients 10,100,1000 --order "$order" \
     --heap 1024 --warm-up 0 --rounds 1
@@ -67,7 +67,7 @@ run pipeline-dense-f32-rocksdb \
   pipeline --codec dense-f32 --clients 10 --state-backend rocksdb --warm-up 3
 run pipeline-stc-rocksdb pipeline --codec stc --clients 10 --state-backend rocksdb --warm-up 3
 
-# Settings of the cluster, each beside pipeline-dense-f32-p2.
+# Cluster settings, to compare with pipeline-dense-f32-p2.
 run try-parallel-gc pipeline --parallelism 2 --jvm-option=-XX:+UseParallelGC
 run try-g1-regions pipeline --parallelism 2 --jvm-option=-XX:G1HeapRegionSize=8m
 run try-huge-pages pipeline --parallelism 2 --jvm-option=-XX:+UseTransparentHugePages
