@@ -57,9 +57,10 @@ public record OutagePage(Path output, Path runs) {
 
         Each site's link goes down once, at a random time, and silently drops all packets. Processes are killed at
         random times and restarted after three seconds. A round waits for all sites. **The updates are synthetic:
-        no network is trained.**
+        no network is trained.** In the commands below, `--cut` is the outage and `--training` the training time
+        per round, both in seconds.
 
-        | | model | rounds | killed | every update counted once | epochs trained twice | a site sent | time |
+        | System | Model | Rounds | Kills | Exactly once | Repeated epochs | Highest upload, in updates per round | Time |
         |---|---|---|---|---|---|---|---|
         """);
     results.forEach(result -> page.append(row(result)));
@@ -97,9 +98,7 @@ public record OutagePage(Path output, Path runs) {
         result.kills(),
         result.modelSha256() == null ? "–" : result.isAsUndisturbed() ? "yes" : "no",
         result.repeatedEpochs(),
-        result.completedRounds() == 0
-            ? "–"
-            : format("%.2f updates a round at most", most / MEGABYTE / needed),
+        result.completedRounds() == 0 ? "–" : format("%.2f", most / MEGABYTE / needed),
         result.seconds() / MINUTE);
   }
 
@@ -116,29 +115,19 @@ public record OutagePage(Path output, Path runs) {
             .filter(peak -> !peak.getKey().startsWith("site"))
             .mapToLong(peak -> peak.getValue())
             .sum();
-    String ended = result.failure() == null ? "" : "It ended early: " + result.failure() + ". ";
+    String ended =
+        result.failure() == null ? "" : "The run ended early: " + result.failure() + ". ";
     String text =
         format(
-            "%s%d sites, lines dead for %d s each, %d s of training a round, seed %d. At most %.1f GB of"
-                + " memory for a site, %.1f GB for the server's processes, %.1f GB of disk for"
-                + " everything.",
-            ended,
-            settings.sites(),
-            settings.cutSeconds(),
-            settings.trainingSeconds(),
-            settings.seed(),
-            site / GIGABYTE,
-            server / GIGABYTE,
-            result.peakDiskBytes() / GIGABYTE);
+            "%sPeak memory: %.1f GB per site and %.1f GB for the server. Peak disk use: %.1f"
+                + " GB in total.",
+            ended, site / GIGABYTE, server / GIGABYTE, result.peakDiskBytes() / GIGABYTE);
     return "```%n%s%n```%n%n".formatted(settings.command())
         + text
         + (settings.system() == OutageSystem.ANABRANCH
-            ? format(
-                " State in %s; SHA-256 of the last model: `%s`.%n%n",
-                settings.stateBackend(), result.modelSha256())
+            ? format(" Final SHA-256: `%s`.%n%n", result.modelSha256())
             : format(
-                " Provisioned and started as its documentation says, with the settings that come with it,"
-                    + " TLS included; nobody was killed here.%n%n"));
+                " FLARE ran with its documented default setup, including TLS. No process was killed.%n%n"));
   }
 
   private static String format(String form, Object... values) {

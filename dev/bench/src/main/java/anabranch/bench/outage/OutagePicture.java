@@ -167,7 +167,7 @@ final class OutagePicture {
   private void legend(int y) {
     add(
         "<rect x=\"%d\" y=\"%d\" width=\"24\" height=\"12\" fill=\"%s\"/>"
-            + "<text x=\"%d\" y=\"%d\">line dead</text>",
+            + "<text x=\"%d\" y=\"%d\">link down</text>",
         LEFT, y - 10, CUT, LEFT + 30, y);
     cross(LEFT + 116, y - 4);
     add("<text x=\"%d\" y=\"%d\">process killed</text>", LEFT + 128, y);
