@@ -2,32 +2,48 @@
 package anabranch.experiments;
 
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 
 /**
- * The tables on top of an experiment's page: what to choose, and what publications claim beside
- * what is found here.
+ * The tables at the top of an experiment's page: recommended settings, and published claims
+ * compared with the results. A row is omitted until all its {@link Figures} have been measured.
  */
 public final class Advice {
 
   private final List<List<String>> choices = new ArrayList<>();
   private final List<List<String>> claims = new ArrayList<>();
 
-  /** Adds what to take in a situation, and what that costs. */
-  public Advice choose(String situation, String choice, String price) {
-    choices.add(List.of(situation, choice, price));
-    return this;
+  /**
+   * Recommends a setting.
+   *
+   * @param cost plain text, or a format string if there are figures
+   */
+  public Advice choose(String situation, String choice, String cost, double... figures) {
+    return add(choices, situation, choice, cost, figures);
   }
 
-  /** Adds a publication's claim. */
-  public Advice claim(String source, String claim, String found) {
-    claims.add(List.of(source, claim, found));
+  /**
+   * Compares a publication's claim with the results.
+   *
+   * @param found plain text, or a format string if there are figures
+   */
+  public Advice claim(String source, String claim, String found, double... figures) {
+    return add(claims, source, claim, found, figures);
+  }
+
+  private Advice add(
+      List<List<String>> rows, String first, String second, String text, double[] figures) {
+    if (Arrays.stream(figures).allMatch(Double::isFinite)) {
+      Object[] values = Arrays.stream(figures).boxed().toArray();
+      rows.add(List.of(first, second, values.length == 0 ? text : Page.format(text, values)));
+    }
     return this;
   }
 
   void write(Page page) {
-    table(page, choices, "if", "choose", "at this price, in the published runs");
-    table(page, claims, "source", "its claim", "in the published runs");
+    table(page, choices, "Situation", "Setting", "Effect");
+    table(page, claims, "Source", "Claim", "Measured here");
   }
 
   private static void table(Page page, List<List<String>> rows, String... titles) {

@@ -26,6 +26,20 @@ public record Claim(String text, String method, String than, Kind kind, double p
     STATED
   }
 
+  /** Writes a table of claims with their verdicts. */
+  public static void write(Page page, List<Claim> claims, Runs<?> runs, String scenario) {
+    page.line("## Hypotheses\n");
+    page.header("Hypothesis", "Comparison", "Difference in points (one-sided 95% bounds)");
+    for (Claim claim : claims) {
+      page.line(
+          "| %s | `%s` − `%s` | %s |",
+          claim.text,
+          claim.method,
+          claim.than,
+          claim.verdict(runs.differences(claim.method, claim.than, scenario)));
+    }
+  }
+
   /** Whether the pairs show it, in words. */
   public String verdict(List<Double> differences) {
     int seeds = Cell.CLAIM_SEEDS.size();
@@ -42,7 +56,7 @@ public record Claim(String text, String method, String than, Kind kind, double p
         };
     return (kind == Kind.STATED ? "" : shown ? "**shown**: " : "**not shown**: ")
         + Page.format(
-            "%+.2f ± %.2f, with 95 %% confidence above %+.2f and below %+.2f, least %+.2f",
+            "%+.2f ± %.2f (%+.2f to %+.2f), minimum %+.2f",
             comparison.mean(),
             comparison.deviation(),
             comparison.lowerBound(),

@@ -14,42 +14,42 @@ import org.apache.commons.math3.analysis.polynomials.PolynomialSplineFunction;
  * both spend when they are compared.
  */
 public enum Cost {
-  ROUNDS("rounds", "rounds", "Accuracy over rounds", "round", Point::round),
+  ROUNDS("rounds", "rounds", "Accuracy by round", "round", Point::round),
   UPLINK(
       "uplink",
-      "uploaded bytes",
-      "Accuracy over uplink of all clients",
-      "MB sent",
+      "upload",
+      "Accuracy by total upload",
+      "MB uploaded",
       point -> point.uplinkBytes() / Page.MEGABYTE),
   DOWNLINK(
       "downlink",
-      "bytes read",
-      "Accuracy over downlink of all clients",
-      "MB read",
+      "download",
+      "Accuracy by total download",
+      "MB downloaded",
       point -> point.downlinkBytes() / Page.MEGABYTE),
   TRAFFIC(
       "traffic",
-      "bytes both ways",
-      "Accuracy over uplink and downlink of all clients",
-      "MB sent and read",
+      "total traffic",
+      "Accuracy by total traffic",
+      "MB uploaded and downloaded",
       point -> (point.uplinkBytes() + point.downlinkBytes()) / Page.MEGABYTE),
   COMPUTE(
       "compute",
       "client compute",
-      "Accuracy over computation of all clients",
+      "Accuracy by total client compute",
       "TFLOP",
       point -> point.clientComputeFlops() / Page.TERA),
-  TIME("time", "simulated time", "Accuracy over simulated time", "seconds", Point::seconds),
+  TIME("time", "simulated time", "Accuracy by simulated time", "seconds", Point::seconds),
   TIME_1(
       "time-1mbit",
       "time at 1 Mbit/s",
-      "Accuracy over time, uplink 1 Mbit/s",
+      "Accuracy by time, 1 Mbit/s uplink",
       "seconds",
       point -> seconds(point, 1)),
   TIME_10(
       "time-10mbit",
       "time at 10 Mbit/s",
-      "Accuracy over time, uplink 10 Mbit/s",
+      "Accuracy by time, 10 Mbit/s uplink",
       "seconds",
       point -> seconds(point, 10));
 

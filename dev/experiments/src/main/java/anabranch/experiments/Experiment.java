@@ -132,9 +132,14 @@ public abstract class Experiment<S extends Settings> {
   /** One sentence: what a reader may conclude; empty while too little has run. */
   public abstract Optional<String> conclusion(Runs<S> runs);
 
-  /** What follows from the published runs; nothing by default. */
+  /** Recommendations that quote no measurements; none by default. */
   public Advice advice() {
     return new Advice();
+  }
+
+  /** Recommendations with {@link Figures} from the runs; by default {@link #advice()}. */
+  public Advice advice(Runs<S> runs) {
+    return advice();
   }
 
   /**

@@ -110,14 +110,14 @@ public final class ExperimentRunner<S extends Settings> {
   public void tune(List<String> chosen, Optional<Path> dataFolder) throws Exception {
     if (experiment.grid().learningRates().isEmpty()) {
       throw new IllegalArgumentException(
-          "nothing is tuned in '%s': all methods have the same settings"
+          "experiment '%s' has nothing to tune: all methods use the same settings"
               .formatted(experiment.name()));
     }
     List<String> methods = chosen.isEmpty() ? experiment.tunedMethods() : chosen;
     for (String method : methods) {
       if (!experiment.tunedAs(method).equals(method)) {
         throw new IllegalArgumentException(
-            "method '%s' is a variant and has what is chosen for '%s', tune that"
+            "method '%s' is a variant that uses the settings of '%s'; tune that method"
                 .formatted(method, experiment.tunedAs(method)));
       }
     }
@@ -155,7 +155,7 @@ public final class ExperimentRunner<S extends Settings> {
     do {
       settings = next;
       if (!folder.fill(settings, chosen -> run(chosen, data))) {
-        out.println("there, or under way: " + settings.describe());
+        out.println("already done or running: " + settings.describe());
       } else if (folder.hasDiverged(settings)) {
         out.println("diverged: " + settings.describe());
       }
@@ -164,7 +164,7 @@ public final class ExperimentRunner<S extends Settings> {
   }
 
   private Run<S> run(S settings, FederatedDataset data) throws Exception {
-    out.println("begins: " + settings.describe());
+    out.println("starting: " + settings.describe());
     Run<S> run = Measurement.of(settings, experiment.workload(settings, data));
     out.println(
         Page.format(
@@ -184,7 +184,7 @@ public final class ExperimentRunner<S extends Settings> {
     folder.publish();
     Runs<S> runs = runs();
     if (runs.all().isEmpty()) {
-      out.printf("no run of %d rounds that counts lies in %s%n", scale.rounds(), output);
+      out.printf("no matching run of %d rounds in %s%n", scale.rounds(), output);
       return;
     }
     Map<String, CurvePlot> plots = new LinkedHashMap<>();
@@ -207,9 +207,9 @@ public final class ExperimentRunner<S extends Settings> {
     Page page = new Page();
     page.line("# %s", experiment.title());
     page.space();
-    page.line("%s", experiment.conclusion(runs).orElse("Nothing can be concluded yet."));
+    page.line("%s", experiment.conclusion(runs).orElse("There are too few runs for a conclusion."));
     page.space();
-    experiment.advice().write(page);
+    experiment.advice(runs).write(page);
     experiment.write(page, runs, plots);
     return page.toString();
   }

@@ -61,7 +61,8 @@ public final class Page {
    * @param form of the mean
    */
   private static String plusMinus(String form, double mean, long count, double deviation) {
-    return format(form, mean) + (count > 1 ? format(" ± %.2f", deviation) : "");
+    return format(form, mean)
+        + (count > 1 ? " ± " + format(form.equals("%.0f") ? form : "%.2f", deviation) : "");
   }
 
   /**

@@ -15,6 +15,7 @@ import java.util.Optional;
 import java.util.OptionalDouble;
 import java.util.Set;
 import java.util.TreeMap;
+import java.util.TreeSet;
 import java.util.function.ToDoubleFunction;
 
 /**
@@ -168,7 +169,7 @@ public final class Runs<S extends Settings> {
   /** Accuracy over what it costs, mean over the seeds of each method. */
   public CurvePlot plot(Cost cost, List<String> methods, String scenario) {
     CurvePlot plot =
-        new CurvePlot(cost.title(), cost.unit(), "test accuracy, %; bands span the seeds");
+        new CurvePlot(cost.title(), cost.unit(), "test accuracy (%); bands: range over seeds");
     // Methods differ by orders of magnitude in what they cost.
     plot.logarithmic(cost != Cost.ROUNDS);
     for (String method : methods) {
@@ -226,23 +227,26 @@ public final class Runs<S extends Settings> {
                         byCell.get(run.settings().cell()).modelSha256(), run.modelSha256()))
             .count();
     page.line(
-        "%d of the %d runs went through a broker and a Flink cluster, the others through the same",
+        "%d of the %d runs used a [cluster](README.md#driver-and-cluster).",
         throughCluster, all().size());
-    page.line(
-        "functions in one thread. %d went through both, and %d of these made the same model twice, bit",
-        twins.size(), equal);
-    page.line("for bit.");
+    if (!twins.isEmpty()) {
+      page.line(
+          "%d also ran in the driver, and %d of those gave bit-identical models.",
+          twins.size(), equal);
+    }
   }
 
   /** Says which runs diverged. */
   public void tellDivergences(Page page) {
+    Map<String, Set<Long>> seeds = new TreeMap<>();
     for (Divergence<S> divergence : divergences) {
-      page.line(
-          "`%s` diverged at the learning rate %s with seed %d (%s), which is no choice then.",
-          divergence.settings().method(),
-          divergence.settings().learningRate(),
-          divergence.settings().seed(),
-          divergence.reason());
+      S settings = divergence.settings();
+      String key = Page.format("`%s` at %s", settings.method(), settings.learningRate());
+      seeds.computeIfAbsent(key, absent -> new TreeSet<>()).add(settings.seed());
+    }
+    if (!seeds.isEmpty()) {
+      page.line("These learning rates diverged and were excluded:\n");
+      seeds.forEach((key, each) -> page.line("- %s (seed %s)", key, Page.join(each)));
       page.space();
     }
   }

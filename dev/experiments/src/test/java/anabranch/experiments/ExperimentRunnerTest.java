@@ -63,7 +63,7 @@ class ExperimentRunnerTest {
 
     // Differences −1 and 0: mean −0.5, sd 0.71, t with 1 degree of freedom 6.3138, bound −3.66.
     assertThat(Files.readString(output.resolve("compression.md")))
-        .startsWith("# Compression of updates\n\nNothing can be concluded yet.\n")
+        .startsWith("# Compression of updates\n\nThere are too few runs for a conclusion.\n")
         .contains("| `fedavg` | 2 | 81.00 ± 1.41 | – | – | 300.00 | 1.0 | 20.00 | 1.0 |")
         .contains("| `top-k(0.1, f16)` | 2 | 80.50 ± 2.12 | -0.50 ± 0.71 | -3.66 | 20.00 | 15.0 |")
         .contains("**1,000 parameters**")
@@ -88,7 +88,7 @@ class ExperimentRunnerTest {
     runner(EXPERIMENT)
         .fill(List.of(made.settings().cell()), ExecutionMode.DRIVER, Optional.empty());
 
-    assertThat(told.toString(StandardCharsets.UTF_8)).contains("there, or under way: fedavg");
+    assertThat(told.toString(StandardCharsets.UTF_8)).contains("already done or running: fedavg");
     assertThat(folder().all()).containsExactly(made);
     assertThat(output.resolve("runs/compression/" + made.settings().hash() + ".json")).exists();
   }

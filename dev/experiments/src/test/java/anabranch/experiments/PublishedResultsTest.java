@@ -78,7 +78,19 @@ class PublishedResultsTest {
     new ExperimentRunner<>(experiment, pages, experiment.scale(), nowhere).report();
 
     String page = experiment.name() + ".md";
-    assertThat(pages.resolve(page)).hasSameTextualContentAs(RESULTS.resolve(page));
+    try (Stream<Path> files = Files.list(pages)) {
+      for (Path file : files.filter(found -> found.toString().matches(".*\\.(md|svg)")).toList()) {
+        Path published = RESULTS.resolve(file.getFileName());
+        if (Boolean.getBoolean("docs.write")) {
+          Files.writeString(published, Files.readString(file));
+        }
+        assertThat(Files.readString(published))
+            .as("%s is outdated; run this test with -Ddocs.write=true", published)
+            .isEqualTo(Files.readString(file));
+        assertThat(Files.size(file)).as("bytes of %s", published).isLessThan(50_000);
+      }
+    }
+    assertThat(pages.resolve(page)).exists();
   }
 
   @Test

@@ -63,7 +63,7 @@ class RunsTest {
   void methodsWhoseClientsTakeAPartOfWhatTheyReadAreNotComparedByWhatTheyRead() {
     assertThat(page(runs(List.of(run("heterofl", USUAL, 2, 0), CHEAP))))
         .contains("| `heterofl`, not tuned | 1 | -3.00 | +1.38 | – | -3.00 |")
-        .contains("Clients of `heterofl` read whole blocks here");
+        .contains("Clients of `heterofl` download whole blocks");
   }
 
   @Test
@@ -75,8 +75,8 @@ class RunsTest {
 
     assertThat(runs.all()).containsExactly(CHEAP);
     assertThat(page(runs))
-        .contains("1 of the 1 runs went through a broker")
-        .contains("1 went through both, and 1 of these made the same model twice");
+        .contains("1 of the 1 runs used a [cluster]")
+        .contains("1 also ran in the driver, and 1 of those gave bit-identical models");
   }
 
   @Test

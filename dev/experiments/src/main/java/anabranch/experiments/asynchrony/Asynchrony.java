@@ -13,6 +13,7 @@ import anabranch.experiments.Cost;
 import anabranch.experiments.CurvePlot;
 import anabranch.experiments.ExecutionMode;
 import anabranch.experiments.Experiment;
+import anabranch.experiments.Figures;
 import anabranch.experiments.Hyperparameters;
 import anabranch.experiments.Measurement;
 import anabranch.experiments.Page;
@@ -91,28 +92,23 @@ public final class Asynchrony extends Experiment<AsynchronySettings> {
 
   private static final List<Claim> CLAIMS =
       List.of(
+          new Claim("Discounting helps FedBuff", FEDBUFF, FEDBUFF_CONSTANT, Kind.AT_MOST_WORSE, 0),
           new Claim(
-              "FedBuff is better if old updates count less",
-              FEDBUFF,
-              FEDBUFF_CONSTANT,
-              Kind.AT_MOST_WORSE,
-              0),
+              "Discounting helps FedAsync", FEDASYNC, FEDASYNC_CONSTANT, Kind.AT_MOST_WORSE, 0),
           new Claim(
-              "FedAsync is better if old updates count less",
-              FEDASYNC,
-              FEDASYNC_CONSTANT,
-              Kind.AT_MOST_WORSE,
-              0),
-          new Claim(
-              "the same of FedBuff where all 100 clients train at any time",
+              "It helps FedBuff with 100 concurrent clients",
               FEDBUFF_ALL,
               FEDBUFF_ALL_CONSTANT,
               Kind.AT_MOST_WORSE,
               0),
-          new Claim("and of FedAsync", FEDASYNC_ALL, FEDASYNC_ALL_CONSTANT, Kind.AT_MOST_WORSE, 0),
-          new Claim("FedBuff after as many updates", FEDBUFF, SYNCHRONOUS, Kind.STATED, 0),
           new Claim(
-              "over-selection after as many updates", OVER_SELECTION, SYNCHRONOUS, Kind.STATED, 0));
+              "It helps FedAsync with 100 concurrent clients",
+              FEDASYNC_ALL,
+              FEDASYNC_ALL_CONSTANT,
+              Kind.AT_MOST_WORSE,
+              0),
+          new Claim("None", FEDBUFF, SYNCHRONOUS, Kind.STATED, 0),
+          new Claim("None", OVER_SELECTION, SYNCHRONOUS, Kind.STATED, 0));
 
   public Asynchrony() {
     super(
@@ -226,9 +222,9 @@ public final class Asynchrony extends Experiment<AsynchronySettings> {
     }
     return Optional.of(
         Page.format(
-            "Where the slowest tenth of the devices take 20 times as long as the median, `fedbuff`"
-                + " reaches 80 %% %.1f times as fast as synchronous rounds, and %.1f times as fast as"
-                + " rounds that draw 30 %% more clients and drop the slowest.",
+            "When the slowest tenth of the devices take 20 times as long as the median,"
+                + " `fedbuff` reaches 80%% accuracy %.1f times as fast as synchronous rounds, and"
+                + " %.1f times as fast as 30%% over-selection.",
             synchronous.getAsDouble() / fedbuff.getAsDouble(),
             spare.getAsDouble() / fedbuff.getAsDouble()));
   }
@@ -255,9 +251,9 @@ public final class Asynchrony extends Experiment<AsynchronySettings> {
 
         ## In real time
 
-        Through a Kafka broker and a Flink cluster, with clients that really take as long:
+        The same runs through Kafka and Flink, with clients that actually wait:
         """);
-    page.header("method", "seed", "seconds to 80 %", "simulated", "accuracy", "simulated");
+    page.header("Method", "Seed", "Seconds to 80%", "Simulated", "Accuracy", "Simulated");
     for (Run<AsynchronySettings> run : real) {
       Cell cell = run.settings().cell();
       Run<AsynchronySettings> simulated = runs.of(cell).orElseThrow();
@@ -278,30 +274,45 @@ public final class Asynchrony extends Experiment<AsynchronySettings> {
   }
 
   @Override
-  public Advice advice() {
+  public Advice advice(Runs<AsynchronySettings> runs) {
+    var figures = new Figures<>(runs, PARTITION);
+    double fedbuff = figures.mean(FEDBUFF, SECONDS_TO_80);
+    double overSelection = figures.mean(OVER_SELECTION, SECONDS_TO_80);
     return new Advice()
         .choose(
-            "some devices are very slow",
+            "Stragglers",
             "`round.trigger: fedbuff`",
-            "0.7 points after as many updates")
+            "%+.1f points after equally many updates",
+            figures.difference(FEDBUFF, SYNCHRONOUS))
         .choose(
-            "updates are masked", "`cohort.over-selection: 1.3`", "3.4 times the time of `fedbuff`")
-        .choose("time is all that counts", "`fedbuff` with every client at work", "2.6 points")
+            "Stragglers with secure aggregation",
+            "`cohort.over-selection: 1.3`",
+            "%.1f times the time of `fedbuff`",
+            overSelection / fedbuff)
+        .choose(
+            "Only time matters",
+            "`fedbuff` with all clients training",
+            "%+.1f points",
+            figures.difference(FEDBUFF_ALL, SYNCHRONOUS))
         .claim(
             "Nguyen et al. 2022",
             "FedBuff is 3.3 times as efficient as synchronous rounds",
-            "in time: 3.4 times with over-selection, 25.9 without")
+            "%.1f times as fast as rounds with over-selection",
+            overSelection / fedbuff)
         .claim(
-            "the same",
-            "and up to 2.5 times as FedAsync",
-            "not found: 256 s beside 192 s, though 0.5 points better in the end");
+            "Nguyen et al. 2022",
+            "FedBuff is up to 2.5 times as efficient as FedAsync",
+            "FedBuff takes %.0f s and FedAsync %.0f s; FedBuff's final accuracy differs by %+.1f points",
+            fedbuff,
+            figures.mean(FEDASYNC, SECONDS_TO_80),
+            figures.difference(FEDBUFF, FEDASYNC));
   }
 
   @Override
   public void write(Page page, Runs<AsynchronySettings> runs, Map<String, CurvePlot> plots) {
     AsynchronySettings settings = runs.all().get(0).settings();
-    page.header(
-        "method", "seconds to 80 %", "accuracy", "slow clients' accuracy", "`federation.yaml`");
+    page.line("## Results\n");
+    page.header("Method", "Seconds to 80%", "Accuracy", "Stragglers' accuracy", "Settings");
     for (String method : runs.methods(PARTITION)) {
       var row = runs.of(method, PARTITION);
       List<Double> seconds =
@@ -317,50 +328,38 @@ public final class Asynchrony extends Experiment<AsynchronySettings> {
               Page.plusMinus(
                   "%.1f",
                   row.values().stream().map(run -> run.figure(SLOW_CLIENTS_ACCURACY)).toList()),
-              ConfiguredMethods.cell(row.firstEntry().getValue().settings().configuration())));
+              ConfiguredMethods.cell(
+                  row.firstEntry().getValue().settings().configuration().stream()
+                      .filter(key -> !key.equals("aggregation.optimizer=sgd(1.0)"))
+                      .toList())));
     }
     page.line(
         """
 
-        Mean and standard deviation over the seeds %s. Every run trains on %d updates. Seconds are
-        simulated: those at which the mean of three measurements in a row reaches 80 %%; a dash stands
-        where a seed never does. Accuracy is in percent of all 10,000 test images, mean over the last
-        tenth of the run; that of slow clients on test images with the mix of labels that the slowest
-        tenth of the devices have.
-
-        ```
-        ./anabranch experiment asynchrony
-        ```
+        Seeds %s, with %d updates per run; see the [methodology](README.md#how-methods-are-compared).
+        Seconds are simulated, until the mean of three consecutive measurements reaches 80%%. A dash means that
+        some seed never does. The stragglers' accuracy uses test images with the label mix of the slowest tenth.
         """,
         Page.join(runs.of(runs.methods(PARTITION).get(0), PARTITION).keySet()),
         settings.rounds() * settings.updates());
     page.images(plots);
-    page.line(
-        """
-
-        ## What it shows
-
-        Difference in points after as many updates, by seeds:
-        """);
-    for (Claim claim : CLAIMS) {
-      page.line(
-          "- %s: %s.",
-          claim.text(), claim.verdict(runs.differences(claim.method(), claim.than(), PARTITION)));
-    }
+    page.space();
+    Claim.write(page, CLAIMS, runs, PARTITION);
     writeRealTime(page, runs);
     page.line(
         """
 
-        ## How it was run
+        ## Setup
 
-        - Fashion-MNIST as shipped (12,000 training images), `%s`, %d clients, one epoch an update,
-          batches of %d.
-        - An update takes the median device %.0f s, from the plan to its arrival. Times are log-normal,
-          all quantiles of them in every run, so that the middle one of the slowest tenth takes %.0f
-          times as long. Clients read what came out of a round %.1f s after its end.
-        - The first table went through the job's functions in one thread, whose clock shows simulated time.
-        - The clients' learning rate and that of the server were chosen for each method among as many
-          (%s, then %s) on the seeds %s, with half of the training images and measured on the others.""",
+        ```
+        ./anabranch experiment asynchrony
+        ```
+
+        - The bundled Fashion-MNIST, `%s`, %d clients, one epoch per update and batch size %d.
+        - The median device answers in %.0f s. Times cover all quantiles of a log-normal distribution, whose
+          95th percentile is %.0f times the median. Clients see a new plan %.1f s after a round ends.
+        - Each method tried the client learning rates %s, and then the server learning rates %s,
+          on seeds %s with half of the training images.""",
         settings.partition(),
         settings.clients(),
         settings.batchSize(),

@@ -10,6 +10,7 @@ import anabranch.experiments.Cost;
 import anabranch.experiments.CurvePlot;
 import anabranch.experiments.ExecutionMode;
 import anabranch.experiments.Experiment;
+import anabranch.experiments.Figures;
 import anabranch.experiments.FleetWorkload;
 import anabranch.experiments.Hyperparameters;
 import anabranch.experiments.Measurement;
@@ -95,51 +96,31 @@ public final class Compression extends Experiment<CompressionSettings> {
   private static final List<Claim> CLAIMS =
       List.of(
           new Claim(
-              "a tenth of the elements as float16, with error feedback, is at most 0.3 points worse",
-              TOP_K,
-              FEDAVG,
-              Kind.AT_MOST_WORSE,
-              0.3),
+              "Top-k of 10% loses at most 0.3 points", TOP_K, FEDAVG, Kind.AT_MOST_WORSE, 0.3),
+          new Claim("STC of 1% loses at most 1 point", STC_100, FEDAVG, Kind.AT_MOST_WORSE, 1),
           new Claim(
-              "sparse ternary compression of a hundredth, both ways, is at most 1 point worse",
-              STC_100,
-              FEDAVG,
-              Kind.AT_MOST_WORSE,
-              1),
-          new Claim(
-              "the recommended preset is at most 1 point worse",
+              "The recommended preset loses at most 1 point",
               RECOMMENDED.name(),
               FEDAVG,
               Kind.AT_MOST_WORSE,
               1),
+          new Claim("None; equal traffic", RECOMMENDED.name(), STC_100, Kind.STATED, 0),
+          new Claim("None", STC_400, FEDAVG, Kind.STATED, 0),
           new Claim(
-              "the recommended preset against sparse ternary compression of as many bytes",
-              RECOMMENDED.name(),
-              STC_100,
-              Kind.STATED,
-              0),
-          new Claim(
-              "sparse ternary compression of a four-hundredth, both ways",
-              STC_400,
-              FEDAVG,
-              Kind.STATED,
-              0),
-          new Claim(
-              "at a hundredth of the elements error feedback is better with every seed, in the mean"
-                  + " by at least 2 points",
+              "Error feedback wins on every seed, by 2 points on average",
               ONE_PERCENT,
               FORGETFUL,
               Kind.ALWAYS_BETTER,
               2),
           new Claim(
-              "one bit without rotation is at least 4 points worse",
+              "One bit without rotation loses at least 4 points",
               ONE_BIT,
               FEDAVG,
               Kind.AT_LEAST_WORSE,
               4),
-          new Claim("one bit with rotation", ONE_BIT_ROTATED, FEDAVG, Kind.STATED, 0),
+          new Claim("None", ONE_BIT_ROTATED, FEDAVG, Kind.STATED, 0),
           new Claim(
-              "two bits with rotation are at most 1 point worse",
+              "Two bits with rotation lose at most 1 point",
               TWO_BITS_ROTATED,
               FEDAVG,
               Kind.AT_MOST_WORSE,
@@ -154,9 +135,9 @@ public final class Compression extends Experiment<CompressionSettings> {
     super(
         "compression",
         "Compression of updates",
-        "Trains with compressed updates and tells what that costs in accuracy and saves in bytes."
-            + " Methods are encoding presets: 'fedavg' is the uncompressed run, ' both ways' and"
-            + " ' without error feedback' may stand behind a name. All runs take hours.",
+        "Measure the accuracy cost and traffic savings of compression. Methods are"
+            + " encoding presets, optionally followed by ' both ways' or ' without error"
+            + " feedback'; 'fedavg' is uncompressed. Takes hours.",
         CompressionSettings.class,
         new Scale(120, Scale.SHIPPED_SAMPLES),
         new Scale(10, Scale.SHIPPED_SAMPLES),
@@ -272,8 +253,9 @@ public final class Compression extends Experiment<CompressionSettings> {
     var reference = runs.of(FEDAVG, SHARDS).values();
     return Optional.of(
         Page.format(
-            "With `%s` clients send 1/%.0f and read 1/%.0f of the bytes of uncompressed training, and"
-                + " the model loses at most %.1f points of accuracy (%d seeds, 95 %% confidence).",
+            "With `%s`, clients upload %.0f times less and download %.0f times less than"
+                + " without compression, and the model loses at most %.1f points of accuracy (%d"
+                + " seeds, 95%% confidence).",
             RECOMMENDED,
             Runs.mean(reference, Run::uplinkBytes) / Runs.mean(recommended, Run::uplinkBytes),
             Runs.downlinkBytes(reference) / Runs.downlinkBytes(recommended),
@@ -282,26 +264,42 @@ public final class Compression extends Experiment<CompressionSettings> {
   }
 
   @Override
-  public Advice advice() {
+  public Advice advice(Runs<CompressionSettings> runs) {
+    var shards = new Figures<>(runs, SHARDS);
+    var iid = new Figures<>(runs, "iid");
     return new Advice()
         .choose(
-            "lines are narrow both ways",
-            "`group-stc(1/25)` up and down",
-            "about none where data differ, 0.5 points on `iid`")
+            "Slow links in both directions",
+            "`group-stc(1/25)` for both",
+            "%+.1f points on `shard(2)`, %+.1f on `iid`",
+            shards.difference(RECOMMENDED.name(), FEDAVG),
+            iid.difference(RECOMMENDED.name(), FEDAVG))
         .choose(
-            "no accuracy may be lost", "`top-k(0.1, f16)`", "1/15 up, but all of the model down")
+            "No loss of accuracy",
+            "`" + TOP_K + "`",
+            "%.0f times less upload, %+.2f points",
+            shards.uplinkRatio(FEDAVG, TOP_K),
+            shards.difference(TOP_K, FEDAVG))
         .choose(
-            "a client seldom has its turn",
-            "`probabilistic(2, rotated)`",
-            "1/16 up; nothing is kept between turns")
+            "Rarely selected clients",
+            "`" + TWO_BITS_ROTATED + "`",
+            "%.0f times less upload, %+.2f points, no client state",
+            shards.uplinkRatio(FEDAVG, TWO_BITS_ROTATED),
+            shards.difference(TWO_BITS_ROTATED, FEDAVG))
         .claim(
             "Konečný et al. 2016",
-            "two orders of magnitude fewer bytes",
-            "rotated bits alone: 1/16 at no loss, 1/31 for 0.8 points")
+            "Two orders of magnitude less upload",
+            "One rotated bit, without subsampling: %.0f times less, %+.1f points",
+            shards.uplinkRatio(FEDAVG, ONE_BIT_ROTATED),
+            shards.difference(ONE_BIT_ROTATED, FEDAVG))
         .claim(
             "Sattler et al. 2019",
-            "STC compresses both ways where data differ",
-            "1/280 up and 1/36 down for 0.5 points; on `iid` 1.0");
+            "STC compresses both directions on non-IID data",
+            "%.0f times less upload, %.0f times less download, %+.1f points (%+.1f on `iid`)",
+            shards.uplinkRatio(FEDAVG, STC_100),
+            shards.downlinkRatio(FEDAVG, STC_100),
+            shards.difference(STC_100, FEDAVG),
+            iid.difference(STC_100, FEDAVG));
   }
 
   @Override
@@ -309,15 +307,15 @@ public final class Compression extends Experiment<CompressionSettings> {
     List<Run<CompressionSettings>> all = runs.all();
     page.line(
         """
-        Written by `./anabranch experiment compression --report` from the stored runs; see
-        [how to reproduce it](README.md). 20 clients, 10 a round, %d rounds, Fashion-MNIST as
-        shipped (12,000 training images), a convolutional net of **%s parameters**. Accuracy is the
-        mean over the last tenth of the rounds on all 10,000 test images, in percent. Differences
-        are paired: the same seed gives both methods the same split, initial weights, cohorts and
-        order of batches. ± is the standard deviation over seeds; *above* is the one-sided 95 %%
-        bound of the mean difference (Student's t). Bytes are those of all clients in all rounds as
-        Kafka stores them, check-ins and announcements included; ratios are to `fedavg`, which is
-        dense float32, with the same seeds.
+        ## Setup
+
+        ```
+        ./anabranch experiment compression
+        ```
+
+        20 clients, 10 per round, %d rounds, the bundled Fashion-MNIST and a CNN of **%s parameters**.
+        Differences and traffic ratios are relative to `fedavg` (dense float32) on the same seeds; see the
+        [methodology](README.md#how-methods-are-compared).
         """,
         runs.scale().rounds(),
         all.stream()
@@ -327,29 +325,20 @@ public final class Compression extends Experiment<CompressionSettings> {
     runs.tellTwins(page);
     double seconds = all.stream().mapToDouble(Run::seconds).sum();
     page.line(
-        "The table has %d runs. Those here took %.1f hours, %.0f s a run.",
-        cells().size(), seconds / SECONDS_AN_HOUR, seconds / all.size());
+        "These are %d of %d planned runs; they took %.1f hours.",
+        all.size(), cells().size(), seconds / SECONDS_AN_HOUR);
     page.space();
-    page.line("## What it shows");
-    page.space();
-    page.line("On `%s`, five seeds, difference in points:", SHARDS);
-    page.space();
-    for (Claim claim : CLAIMS) {
-      page.line(
-          "- %s (`%s` against `%s`): %s.",
-          claim.text(),
-          claim.method(),
-          claim.than(),
-          claim.verdict(runs.differences(claim.method(), claim.than(), SHARDS)));
-    }
+
+    Claim.write(page, CLAIMS, runs, SHARDS);
+    page.line("\nThe hypotheses are tested on `%s`.", SHARDS);
     page.space();
     runs.scenarios().forEach(partition -> table(page, runs, partition));
     page.line(
         """
         ## Curves on `%s`
 
-        Mean over seeds. Wall time counts what the slowest client of a round has to send and %s s
-        for training and the checkpoint; what clients read is not counted in it.
+        Time is computed: the slowest client's upload, plus %s s per round for training and the checkpoint.
+        Downloads are not included.
         """,
         SHARDS, Cost.SECONDS_A_ROUND);
     page.images(plots);
@@ -365,15 +354,15 @@ public final class Compression extends Experiment<CompressionSettings> {
     page.line("## Split `%s`", partition);
     page.space();
     page.header(
-        "preset",
-        "seeds",
-        "accuracy",
-        "difference",
-        "above",
-        "up, MB",
-        "ratio",
-        "down, MB",
-        "ratio");
+        "Preset",
+        "Seeds",
+        "Accuracy",
+        "Difference",
+        "Lower bound",
+        "Upload (MB)",
+        "Ratio",
+        "Download (MB)",
+        "Ratio");
     presets.forEach(preset -> page.row(row(runs, preset, partition)));
     page.space();
   }
@@ -413,10 +402,10 @@ public final class Compression extends Experiment<CompressionSettings> {
         """
         ## Tuning
 
-        Learning rates %s on seeds %s with a tenth of the training data, the same for every preset.
+        Every preset tried the learning rates %s on seeds %s, with a tenth of the training data.
         """,
         Page.join(grid().learningRates()), Page.join(Cell.TUNING_SEEDS));
-    page.header("preset", "learning rate", "accuracy", "up and down, MB");
+    page.header("Preset", "Learning rate", "Accuracy", "Total traffic (MB)");
     for (Choice<CompressionSettings> choice : tuning.choices()) {
       page.line(
           "| `%s` | %s | %.2f | %.2f |",
@@ -431,8 +420,8 @@ public final class Compression extends Experiment<CompressionSettings> {
         .ifPresent(
             preset ->
                 page.line(
-                    "**Recommended: `%s`**, of the fewest bytes among those that lose at most"
-                        + " half a point here.",
+                    "**Recommended: `%s`.** It has the least traffic among the presets that lost at"
+                        + " most half a point in tuning.",
                     preset));
   }
 

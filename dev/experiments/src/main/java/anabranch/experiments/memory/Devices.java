@@ -98,7 +98,7 @@ public final class Devices extends Experiment<Devices.DeviceSettings> {
   public Devices() {
     super(
         "devices",
-        "Devices with little memory and slow processors",
+        "Emulated devices",
         "Train ten processes with limited memory and CPU through Kafka and Flink, in real"
             + " time. A run takes a few minutes and 5 GB.",
         DeviceSettings.class,
@@ -219,8 +219,8 @@ public final class Devices extends Experiment<Devices.DeviceSettings> {
         .map(
             run ->
                 Page.format(
-                    "On ten devices of which two can train the whole model, `%s` is the first to reach %.0f %%"
-                        + " with seed 1; one seed bounds nothing.",
+                    "On ten devices, of which two can train the whole model, `%s` is the first to"
+                        + " reach %.0f%% accuracy. This is a single seed, so there is no confidence bound.",
                     run.settings().method(), GOAL));
   }
 
@@ -228,20 +228,20 @@ public final class Devices extends Experiment<Devices.DeviceSettings> {
   public Advice advice() {
     return new Advice()
         .choose(
-            "few devices can train the whole model",
+            "Few devices can train the whole model",
             "`training.memory: auto`, the default",
-            "rounds wait for slower devices");
+            "Rounds wait for the slower devices");
   }
 
   @Override
   public void write(Page page, Runs<DeviceSettings> runs, Map<String, CurvePlot> plots) {
     page.header(
-        "method",
-        "seed",
-        "devices that train",
-        "seconds to 75 %",
-        "seconds for all rounds",
-        "accuracy then");
+        "Method",
+        "Seed",
+        "Devices that train",
+        "Seconds to 75%",
+        "Total seconds",
+        "Final accuracy");
     for (Run<DeviceSettings> run : runs.all()) {
       page.line(
           "| `%s` | %d | %.0f | %s | %.0f | %.1f |",
@@ -257,16 +257,19 @@ public final class Devices extends Experiment<Devices.DeviceSettings> {
     page.line(
         """
 
+        ## Setup
+
         ```
         ./anabranch experiment devices
         ```
 
-        Ten processes declare from 0.4 to 1.12 of the memory that the whole model takes, and have from 7 to 16 %% of a
-        core, the richest the most: after its training each waits until the processor time that it took is its share.
-        Seconds are real, of %d rounds through a broker and Flink, the loading of PyTorch included; the goal is reached
-        by the mean of three measurements, one every other round. ResNet[2,2,2,2] 8-16-32-64 with a strided stem and
-        batch normalisation, so no batch is divided; Fashion-MNIST as shipped, `%s`, 8 steps of 32 images a
-        round, masked labels, single versions. Nothing is tuned: all have the learning rate %s.""",
+        - Ten processes have 0.4 to 1.12 times the memory that the whole model needs, and 7 to 16%% of a core,
+          in the same order. After training, each sleeps until its CPU time matches its share.
+        - Times are wall-clock times of %d rounds through Kafka and Flink, including the loading of PyTorch.
+          Accuracy is measured every other round, and the mean of three measurements must reach the target.
+        - The network is `resnet` with a strided stem and batch normalization, which rules out micro-batches.
+        - The bundled Fashion-MNIST, `%s`, 8 steps of 32 images per round, masked labels, no averaged
+          version and an untuned learning rate of %s.""",
         runs.scale().rounds(), PARTITION, grid().usual().learningRate());
   }
 }

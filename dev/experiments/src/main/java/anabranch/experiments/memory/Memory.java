@@ -12,6 +12,7 @@ import anabranch.experiments.Cost;
 import anabranch.experiments.CurvePlot;
 import anabranch.experiments.ExecutionMode;
 import anabranch.experiments.Experiment;
+import anabranch.experiments.Figures;
 import anabranch.experiments.Hyperparameters;
 import anabranch.experiments.Measurement;
 import anabranch.experiments.Page;
@@ -247,7 +248,8 @@ public final class Memory extends Experiment<MemorySettings> {
     Map<String, CurvePlot> plots = new LinkedHashMap<>();
     List<String> methods = Stream.concat(Stream.of(UNLIMITED), CORE.stream()).toList();
     BUDGETS.forEach(cost -> plots.put(cost.file(), runs.by(AVERAGED).plot(cost, methods, SAMPLE)));
-    CurvePlot gradient = new CurvePlot("Gradient of the whole model, seed 1", "round", "L2 norm");
+    CurvePlot gradient =
+        new CurvePlot("Gradient norm of the whole model, seed 1", "round", "L2 norm");
     for (String method : WITH_GRADIENT) {
       // SCALEFL where it has its curriculum.
       runs.of(new Cell(method, method.equals(SCALEFL) ? BATCH : SAMPLE, 1))
@@ -278,8 +280,9 @@ public final class Memory extends Experiment<MemorySettings> {
         .map(
             best ->
                 Page.format(
-                    "Where few clients can train the whole model even with one sample at a time, damped spans"
-                        + " reach %.1f %%, the best other method (`%s`) %.1f %%, and FedAvg without any limit %.1f %%.",
+                    "When few clients can train the whole model, even one sample at a time, damped"
+                        + " spans reach %.1f%%. The best other method (`%s`) reaches %.1f%%, and FedAvg"
+                        + " without memory limits %.1f%%.",
                     accuracy.applyAsDouble(SPANS),
                     best,
                     accuracy.applyAsDouble(best),
@@ -287,31 +290,39 @@ public final class Memory extends Experiment<MemorySettings> {
   }
 
   @Override
-  public Advice advice() {
+  public Advice advice(Runs<MemorySettings> runs) {
+    var sample = new Figures<>(runs.by(AVERAGED), SAMPLE);
+    var batch = new Figures<>(runs.by(AVERAGED), BATCH);
+    String compressed = ENCODED + "group-stc(1/9) both ways";
     return new Advice()
         .choose(
-            "the model fits with one sample at a time",
-            "micro-batches, which need no setting",
-            "no accuracy, but [time](../benchmarks/memory.md#micro-batches)")
+            "One sample fits",
+            "Micro-batches, which need no setting",
+            "Same accuracy, but [slower](../benchmarks/memory.md#micro-batches)")
         .choose(
-            "it does not", "spans, with `aggregation.damping` and `average.decay`", "1.2 points")
+            "Only the weights fit",
+            "Spans, with `aggregation.damping` and `average.decay`",
+            "%+.1f points",
+            sample.difference(SPANS, UNLIMITED))
         .choose(
-            "lines are narrow too",
-            "`group-stc(1/9)` up and down",
-            "1.2 points more for 1/106 up and 1/8 down (one seed)")
-        .choose("not even all weights fit", "[stages](scalefl.md)", "some 4 points")
+            "Links are slow too",
+            "`group-stc(1/9)` in both directions",
+            "A further %+.1f points; %.0f times less upload, %.0f times less download (seeds: %.0f)",
+            sample.difference(compressed, SPANS),
+            sample.uplinkRatio(SPANS, compressed),
+            sample.downlinkRatio(SPANS, compressed),
+            runs.differences(compressed, SPANS, SAMPLE).size())
+        .choose(
+            "Not even the weights fit",
+            "[Stages](scalefl.md)",
+            "%+.1f points",
+            sample.difference(STAGES, UNLIMITED))
         .claim(
             "SCALEFL",
-            "up to 84.2 % more accurate",
-            "2.5 points above HeteroFL in `sample`, 3.9 below it in `batch`")
-        .claim(
-            "the same",
-            "up to 50.4 % less memory",
-            "reproduced; see the [benchmark](../benchmarks/memory.md#as-measured)")
-        .claim(
-            "the same",
-            "up to 1.9 times as fast",
-            "reproduced per step; see the [benchmark](../benchmarks/memory.md#as-measured)");
+            "Up to 84.2% more accurate",
+            "Compared with HeteroFL, %+.1f points in `sample` and %+.1f in `batch`",
+            sample.difference(SCALEFL, HETEROFL),
+            batch.difference(SCALEFL, HETEROFL));
   }
 
   @Override
@@ -322,9 +333,8 @@ public final class Memory extends Experiment<MemorySettings> {
         ./anabranch experiment memory --scenario sample,batch
         ```
 
-        Accuracy in percent of all 10,000 test images, mean over the last tenth of %d rounds, ± its standard
-        deviation over the seeds. Differences are of averaged versions, paired by seed; in parentheses stands what
-        their mean is above with 95 %% confidence. [Setup and caveats](README.md#low-memory-training).
+        Runs have %d rounds, and differences compare averaged versions. See the
+        [setup and caveats](README.md#low-memory-training) and the [methodology](README.md#how-methods-are-compared).
         """,
         runs.scale().rounds());
     for (String scenario : runs.scenarios()) {
@@ -333,27 +343,26 @@ public final class Memory extends Experiment<MemorySettings> {
             "## `%s`: %s%n",
             scenario,
             scenario.startsWith(SAMPLE)
-                ? "memory is short even for one sample"
-                    + (scenario.equals(DIGITS) ? ", on MNIST" : "")
-                : "memory is short for the batch");
+                ? "one sample does not fit" + (scenario.equals(DIGITS) ? ", on MNIST" : "")
+                : "a full batch does not fit");
         table(page, runs, scenario);
         comparisons(page, runs.by(AVERAGED), scenario);
       }
     }
     page.line("## Curves of the averaged version in `%s`%n", SAMPLE);
     page.images(plots);
-    page.line("%n## How it was run%n");
+    page.line("%n## Runs and tuning%n");
     runs.tellTwins(page);
     page.line(
         """
 
-        Chosen on the seeds %s with half of the training images and a fifth of the rounds, by the averaged
-        version on the other images: the learning rate among %s, then the server's momentum among %s.
+        Tuning used seeds %s, half of the training images, a fifth of the rounds and the averaged version.
+        Each method tried the learning rates %s, and then the server momenta %s.
         """,
         Page.join(Cell.TUNING_SEEDS),
         Page.join(grid().learningRates()),
         Page.join(grid().strengths()));
-    page.header("method", "learning rate", "server's momentum", "accuracy there");
+    page.header("Method", "Learning rate", "Server momentum", "Validation accuracy");
     for (Tuning.Choice<MemorySettings> choice : runs.tuning().choices()) {
       page.line(
           "| `%s` | %s | %s | %.2f |",
@@ -370,14 +379,14 @@ public final class Memory extends Experiment<MemorySettings> {
     Runs<MemorySettings> averaged = runs.by(AVERAGED);
     var unlimited = averaged.of(UNLIMITED, scenario.replace(BATCH, SAMPLE));
     page.header(
-        "method",
-        "seeds",
-        "single version",
-        "averaged version",
-        "beside no limits",
-        "clients, %",
-        "up, MB",
-        "down, MB",
+        "Method",
+        "Seeds",
+        "Single version",
+        "Averaged version",
+        "Versus unlimited",
+        "Participation (%)",
+        "Upload (MB)",
+        "Download (MB)",
         "TFLOP");
     for (String method : runs.methods(scenario)) {
       var row = averaged.of(method, scenario);
@@ -404,8 +413,8 @@ public final class Memory extends Experiment<MemorySettings> {
     }
     page.header(
         Stream.concat(
-                Stream.of("`spans` are better than"),
-                BUDGETS.stream().map(cost -> "at equal " + cost.label()))
+                Stream.of("Gain of `spans` over"),
+                BUDGETS.stream().map(cost -> "Equal " + cost.label()))
             .toArray(String[]::new));
     for (String other : runs.methods(scenario)) {
       if (!other.equals(SPANS) && !other.startsWith(ENCODED)) {

@@ -10,6 +10,7 @@ import anabranch.experiments.Cost;
 import anabranch.experiments.CurvePlot;
 import anabranch.experiments.ExecutionMode;
 import anabranch.experiments.Experiment;
+import anabranch.experiments.Figures;
 import anabranch.experiments.FleetWorkload;
 import anabranch.experiments.Hyperparameters;
 import anabranch.experiments.Page;
@@ -306,7 +307,8 @@ public final class Innovation extends Experiment<ConfiguredSettings> {
         .map(
             gains ->
                 Page.format(
-                    "Where each client has two classes, gradient tracking changes the accuracy by %s points at the same bytes.",
+                    "With two classes per client, gradient tracking (FedCOMGATE) changes accuracy by"
+                        + " %s points for the same traffic.",
                     Page.plusMinus("%+.2f", gains)));
   }
 
@@ -314,8 +316,7 @@ public final class Innovation extends Experiment<ConfiguredSettings> {
   public Map<String, CurvePlot> plots(Runs<ConfiguredSettings> runs) {
     Map<String, CurvePlot> plots = new TreeMap<>();
     for (String name : runs.scenarios()) {
-      CurvePlot steps =
-          new CurvePlot("Steps of the model, " + name, "round", "log₁₀ of their length");
+      CurvePlot steps = new CurvePlot("Server step, " + name, "round", "log₁₀ of the step norm");
       for (String method : scenario(name).decay() > 0 ? runs.methods(name) : List.<String>of()) {
         List<Run.Point> points = runs.of(method, name).firstEntry().getValue().points();
         steps.add(
@@ -331,52 +332,60 @@ public final class Innovation extends Experiment<ConfiguredSettings> {
   }
 
   @Override
-  public Advice advice() {
+  public Advice advice(Runs<ConfiguredSettings> runs) {
+    var convex = new Figures<>(runs, "convex");
+    var strong = new Figures<>(runs, "strongly-convex");
     return new Advice()
         .choose(
-            "data differ, and all are in every round",
+            "Non-IID data, full participation",
             "`training.method: fedcomgate`",
-            "a vector more at each client")
+            "One more vector per client")
         .choose(
-            "data differ, and cohorts change",
+            "Non-IID data, partial participation",
             "`training.method: scaffold`",
-            "the same, and dense updates")
+            "One more vector per client; dense updates")
         .choose(
-            "the problem is convex",
-            "`training.method: laq(4)`",
-            "every client in every round; with 2 bits it stalls")
+            "A convex problem", "`training.method: laq(4)`", "Needs every client in every round")
         .choose(
-            "a bit a value is all there is",
-            "`training.method: sign-sgd` with momentum",
-            "a round for each step")
+            "One bit per value", "`training.method: sign-sgd` with momentum", "One round per step")
         .claim(
             "Sun et al. 2020",
-            "LAQ keeps up with gradient descent on few uploads",
-            "its loss with 146 of 8,000")
+            "LAQ matches gradient descent with few uploads",
+            "Loss %.3f after %.0f uploads, compared with %.3f after %,.0f",
+            convex.mean("laq-4", LOSS),
+            convex.mean("laq-4", UPLOADS),
+            convex.mean("descent", LOSS),
+            convex.mean("descent", UPLOADS))
         .claim(
             "Magnússon et al. 2020",
-            "few bits keep linear convergence",
-            "95 % of the slope with 4 bits")
+            "A few bits preserve linear convergence",
+            "%.0f%% of the slope with 4 bits",
+            100 * strong.mean("magnusson-4", SLOPE) / strong.mean("descent", SLOPE))
         .claim(
             "Bernstein et al. 2018",
-            "a vote of signs bears a minority of liars",
-            "3 of 10 cost 3.3 points");
+            "Majority vote tolerates a Byzantine minority",
+            "%+.1f points if %.0f of %.0f clients flip their signs",
+            new Figures<>(runs, "signs").difference("sign-sgd-flipped", "sign-sgd"),
+            FLIPPED,
+            CLIENTS);
   }
 
   @Override
   public void write(Page page, Runs<ConfiguredSettings> runs, Map<String, CurvePlot> plots) {
     page.line(
         """
+        ## Setup
+
         ```
         ./anabranch experiment innovation --tune
         ./anabranch experiment innovation
         ```
 
-        Ten clients with Fashion-MNIST. Accuracy in percent over the last tenth of the rounds; ± is the standard deviation over
-        seeds, and in parentheses stands what a paired difference to the first row is above with 95 %% confidence. The convex
-        problems are a softmax regression (7,850 parameters) with weight decay and full gradients of 200 images a client; a slope is the
-        powers of ten by which steps change in 1,000 rounds. `fedcom` and `fedcomgate` chose their learning rates from one grid, on other seeds;
-        nothing else is tuned. Of the flipped voters 3 send the opposite.
+        Ten clients train on Fashion-MNIST; see the [methodology](README.md#how-methods-are-compared). `fedcom` and `fedcomgate`
+        chose their learning rates from the same grid, and nothing else was tuned.
+
+        The convex problems are softmax regressions (7,850 parameters) with weight decay and full gradients over
+        200 images per client. *Slope* is the change in log₁₀ of the step norm per 1,000 rounds.
         """);
     for (String name : runs.scenarios()) {
       if (runs.methods(name).isEmpty()) {
@@ -391,10 +400,10 @@ public final class Innovation extends Experiment<ConfiguredSettings> {
           Math.ceil(scenario.share() * runs.scale().rounds()),
           scenario.decay());
       page.header(
-          ("method,`federation.yaml`,learning rate,seeds,accuracy,MB up,"
+          ("Method,Settings,Learning rate,Seeds,Accuracy,Upload (MB),"
                   + (scenario.decay() > 0
-                      ? "loss,uploads,rounds with an alarm,slope"
-                      : "beside " + first))
+                      ? "Loss,Uploads,Rounds with a warning,Slope"
+                      : "Versus " + first))
               .split(","));
       for (String method : runs.methods(name)) {
         var row = runs.of(method, name);
@@ -420,6 +429,7 @@ public final class Innovation extends Experiment<ConfiguredSettings> {
       page.space();
     }
     page.images(plots);
+    page.space();
     runs.tellTwins(page);
     runs.tellDivergences(page);
   }

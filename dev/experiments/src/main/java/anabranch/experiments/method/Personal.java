@@ -8,6 +8,7 @@ import anabranch.experiments.Cost;
 import anabranch.experiments.CurvePlot;
 import anabranch.experiments.ExecutionMode;
 import anabranch.experiments.Experiment;
+import anabranch.experiments.Figures;
 import anabranch.experiments.Hyperparameters;
 import anabranch.experiments.Page;
 import anabranch.experiments.Run;
@@ -160,7 +161,8 @@ public final class Personal extends Experiment<ConfiguredSettings> {
         .map(
             common ->
                 Page.format(
-                    "On images, personalised top-k differs by %s points from the best plain way to a model of one's own, and its common model by %s from FedAvg's.",
+                    "On images, personalized top-k differs from the best baseline by %s points. Its"
+                        + " global model differs from that of FedAvg by %s.",
                     Page.plusMinus("%+.2f", gains(runs, TOP_K, IMAGES)),
                     Page.plusMinus("%+.2f", common)));
   }
@@ -173,37 +175,45 @@ public final class Personal extends Experiment<ConfiguredSettings> {
   }
 
   @Override
-  public Advice advice() {
+  public Advice advice(Runs<ConfiguredSettings> runs) {
+    var images = new Figures<>(runs, IMAGES);
+    double topK = Figures.average(gains(runs, TOP_K, IMAGES), gain -> gain);
     return new Advice()
         .choose(
-            "each site wants its own model, and lines are narrow",
+            "A model per site, with slow links",
             "`training.method: personal-top-k`",
-            "0.2 points")
+            "%+.1f points",
+            topK)
         .choose(
-            "bytes do not matter",
-            "FedAvg and a local epoch, or `training.method: ditto`",
-            "dense updates")
+            "Traffic does not matter",
+            "FedAvg and one local epoch, or `training.method: ditto`",
+            "Dense updates")
         .claim(
-            "personalised top-k",
-            "a tenth of the traffic at unchanged accuracy",
-            "1/15 of the uplink for 0.2 points; the downlink stays")
+            "Personalized top-k",
+            "A tenth of the traffic at the same accuracy",
+            "%.0f times less upload, %+.1f points; downloads stay dense",
+            images.uplinkRatio(FEDAVG, TOP_K),
+            topK)
         .claim(
             "LotteryFL",
-            "better personal models with fewer bytes",
-            "56 % of the uplink, and no better (two seeds)");
+            "Better personal models with less traffic",
+            "%.0f%% of the upload, %+.1f points",
+            100 * images.uplinkRatio("lotteryfl", FEDAVG),
+            Figures.average(gains(runs, "lotteryfl", IMAGES), gain -> gain));
   }
 
   @Override
   public void write(Page page, Runs<ConfiguredSettings> runs, Map<String, CurvePlot> plots) {
+    page.line("## Results\n");
     page.header(
-        "data",
-        "`training.method`",
-        "seeds",
-        "own model",
-        "common model",
-        "own beside the best plain way",
-        "common on all tests, beside FedAvg",
-        "MB up");
+        "Data",
+        "Method",
+        "Seeds",
+        "Personal model",
+        "Global model",
+        "Personal versus best baseline",
+        "Global versus FedAvg, all test data",
+        "Upload (MB)");
     for (String scenario : runs.scenarios()) {
       for (String method : runs.methods(scenario)) {
         var row = runs.of(method, scenario);
@@ -230,20 +240,26 @@ public final class Personal extends Experiment<ConfiguredSettings> {
     page.line(
         """
 
+        ## Setup
+
         ```
         ./anabranch experiment personal
         ```
 
-        Forty clients with Fashion-MNIST for %d rounds, each tested on its own mix of labels; the six [RAND study sites](../data.md#hospital) for two fifths of that, each tested on
-        its own people: admission by the AUC, the year's cost in five classes by accuracy. All in percent, after the last round, as means over
-        clients. The own model of `fedavg` is the common one with a local epoch after it; that, the common model and training alone are
-        the plain ways. ± is the standard deviation over seeds, and in parentheses stands what a paired difference is above with 95 %% confidence.
-        Every method has its defaults, and all have one learning rate; the share of `personal-top-k` was lowered from 0.5, which had
-        lost 0.65 on seed 1, after less had done better on two other seeds.
-        The plot shows the common models.
+        - Images: 40 clients train on Fashion-MNIST for %d rounds, and each is tested on its own label mix.
+        - Tables: the six [RAND study sites](../data.md#hospital) train for two fifths as many rounds, and each is
+          tested on its own people. `admission` is scored by AUC, and `cost` by accuracy over five classes.
+        - Scores are means over clients after the last round; see the [methodology](README.md#how-methods-are-compared).
+        - The baselines are FedAvg's global model, that model after one local epoch (its personal model), and
+          local-only training (`alone`).
+        - All methods use their defaults and the same learning rate, but
+          [one default was tuned](README.md#notes-on-individual-experiments).
+
+        The plot shows the global models.
         """,
         runs.scale().rounds());
     page.images(plots);
+    page.space();
     runs.tellTwins(page);
   }
 }

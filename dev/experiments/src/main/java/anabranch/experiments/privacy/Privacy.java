@@ -8,6 +8,7 @@ import anabranch.experiments.ConfiguredSettings;
 import anabranch.experiments.CurvePlot;
 import anabranch.experiments.ExecutionMode;
 import anabranch.experiments.Experiment;
+import anabranch.experiments.Figures;
 import anabranch.experiments.FleetWorkload;
 import anabranch.experiments.Hyperparameters;
 import anabranch.experiments.Measurement;
@@ -249,32 +250,48 @@ public final class Privacy extends Experiment<ConfiguredSettings> {
         ? Optional.empty()
         : Optional.of(
             Page.format(
-                "Masks change the accuracy by %s points and encryption by %s; fewer positions and noise cost more.",
+                "Secure aggregation changes accuracy by %s points, and homomorphic encryption by"
+                    + " %s. Subsampling and differential privacy cost more.",
                 Page.plusMinus("%+.2f", masked), Page.plusMinus("%+.2f", encrypted)));
   }
 
   @Override
-  public Advice advice() {
+  public Advice advice(Runs<ConfiguredSettings> runs) {
+    var twenty = new Figures<>(runs, SCENARIOS.get(0).name());
     return new Advice()
         .choose(
-            "the brokers must see no update",
+            "Hide updates from the brokers",
             "`protection.kind: sealed`",
-            "none in accuracy or bytes")
-        .choose("nor must the job", "`protection.kind: masked`", "openers; synchronous rounds")
+            "%+.1f points",
+            twenty.difference("sealed", PLAIN))
         .choose(
-            "nor may the job see the model",
+            "Hide them from the job too",
+            "`protection.kind: masked`",
+            "Needs unmasking servers and synchronous rounds")
+        .choose(
+            "Hide the model from the job",
             "`protection.kind: encrypted`",
-            "1.25 times the bytes up, 1.6 down")
+            "%.2f times the upload, %.1f times the download",
+            twenty.uplinkRatio("encrypted", PLAIN),
+            twenty.downlinkRatio("encrypted", PLAIN))
         .choose(
-            "the model must not tell of one of 1,000 clients",
+            "Client-level DP, 1,000 clients",
             "`noise.by: job`",
-            "0.5 points at ε = 8")
-        .choose("or of one record", "`noise.by: training`", "5 to 7 points");
+            "%+.1f points at ε = 8",
+            new Figures<>(runs, "a thousand clients").difference("noise-by-job", PLAIN))
+        .choose(
+            "Record-level DP",
+            "`noise.by: training`",
+            "%+.1f points on images at ε = 5; %+.1f on the RAND data at ε = 3",
+            new Figures<>(runs, "ten silos").difference("records-5", PLAIN),
+            new Figures<>(runs, HOSPITALS).difference("records-3", PLAIN));
   }
 
   @Override
   public void write(Page page, Runs<ConfiguredSettings> runs, Map<String, CurvePlot> plots) {
-    page.header("who", "`federation.yaml`", "seeds", "accuracy", "beside plain", "ε", "up", "down");
+    page.line("## Results\n");
+    page.header(
+        "Scenario", "Settings", "Seeds", "Accuracy", "Versus plain", "ε", "Upload", "Download");
     for (String scenario : runs.scenarios()) {
       var plain = runs.of(PLAIN, scenario).values();
       for (String method : plain.isEmpty() ? List.<String>of() : runs.methods(scenario)) {
@@ -297,17 +314,18 @@ public final class Privacy extends Experiment<ConfiguredSettings> {
     page.line(
         """
 
+        Traffic is relative to the plain run and excludes the unmasking servers, which each send as much as a
+        client. ε is the largest of any client, at δ = 10⁻⁵. See the [methodology](README.md#how-methods-are-compared).
+
+        ## Setup
+
         ```
         ./anabranch experiment privacy
         ```
 
-        The "hospitals" are the six study sites of the [RAND Health Insurance Experiment](../data.md#hospital).
-        Accuracy in percent of Fashion-MNIST's 10,000 test images, of the hospitals the AUC, over the last tenth of the rounds;
-        ± is the standard deviation over seeds, and in parentheses stands what a paired difference is above with 95 %%
-        confidence. Bytes are those of the clients as Kafka stores them, as a share of the plain run's; each opener sends as
-        much as one client. ε is that of the most used client at δ = 10⁻⁵, with `noise.by: training` of one of its records; the
-        multiplier is then the least that the budget allows. Noise is secret, so a run with it is never the same twice. Nothing is
-        tuned: the network is `mlp` (50,890 parameters on images), the learning rate %s.
+        The "hospitals" are the six [RAND study sites](../data.md#hospital), scored by AUC; the other scenarios use
+        Fashion-MNIST. Nothing was tuned: the network is `mlp` and the learning rate %s. DP-SGD uses the smallest
+        noise multiplier that the budget allows. Noise is not seeded, so runs with noise are not reproducible.
         """,
         grid().usual().learningRate());
     for (Scenario scenario : SCENARIOS) {

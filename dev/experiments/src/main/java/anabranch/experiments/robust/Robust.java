@@ -8,6 +8,7 @@ import anabranch.experiments.Cost;
 import anabranch.experiments.CurvePlot;
 import anabranch.experiments.ExecutionMode;
 import anabranch.experiments.Experiment;
+import anabranch.experiments.Figures;
 import anabranch.experiments.FleetWorkload;
 import anabranch.experiments.Hyperparameters;
 import anabranch.experiments.Page;
@@ -187,8 +188,9 @@ public final class Robust extends Experiment<RobustSettings> {
             .collect(Collectors.joining(", "));
     return Optional.of(
         Page.format(
-            "With 2 of 10 clients hostile, plain averaging ends at %.1f %% accuracy instead of"
-                + " %.1f %%. Within %.0f points of the latter, hostile clients or not: %s.",
+            "With 2 Byzantine clients out of 10, FedAvg ends at %.1f%% accuracy instead of"
+                + " %.1f%%. These methods stay within %.0f points of the latter, with and without"
+                + " the attack: %s.",
             harmed, reference, UNHARMED, unharmed));
   }
 
@@ -197,25 +199,30 @@ public final class Robust extends Experiment<RobustSettings> {
   }
 
   @Override
-  public Advice advice() {
-    return new Advice()
-        .choose(
-            "you know how many may be hostile",
-            "`aggregation.selection: multi-krum`",
-            "2.8 points where none is")
-        .choose(
-            "you do not",
-            "`aggregation.selection: geometric-median`",
-            "0.7 points, and 3.7 more under attack")
-        .choose(
-            "the cluster has no ND4J",
-            "`aggregation.rule: trimmed-mean`",
-            "0.9 points, and 5.1 more under attack");
+  public Advice advice(Runs<RobustSettings> runs) {
+    Advice advice = new Advice();
+    recommend(advice, runs, "Known number of attackers", "aggregation.selection=multi-krum(2, 6)");
+    recommend(advice, runs, "Unknown number", "aggregation.selection=geometric-median");
+    recommend(advice, runs, "No ND4J on the cluster", "aggregation.rule=trimmed-mean(0.2)");
+    return advice;
+  }
+
+  private static void recommend(
+      Advice advice, Runs<RobustSettings> runs, String situation, String method) {
+    List<Double> attacked =
+        Runs.differences(runs.of(method, SOME), runs.of(FEDAVG, NONE), Cost.ROUNDS);
+    advice.choose(
+        situation,
+        "`" + method.replace("=", ": ") + "`",
+        "%+.1f points without an attack and %+.1f with it, relative to undisturbed FedAvg",
+        new Figures<>(runs, NONE).difference(method, FEDAVG),
+        Figures.average(attacked, difference -> difference));
   }
 
   @Override
   public void write(Page page, Runs<RobustSettings> runs, Map<String, CurvePlot> plots) {
-    page.header("`federation.yaml`", "none hostile", "2 hostile", "difference");
+    page.line("## Results\n");
+    page.header("Setting", "No attack", "2 Byzantine clients", "Difference");
     for (String method : runs.methods(SOME)) {
       var none = runs.of(method, NONE);
       var some = runs.of(method, SOME);
@@ -230,21 +237,18 @@ public final class Robust extends Experiment<RobustSettings> {
     page.line(
         """
 
-        Accuracy in percent of all 10,000 test images, mean of the last tenth of the rounds; mean and
-        standard deviation over the seeds %s. A seed gives every row the same split, initial
-        weights and order of batches. The runs took %.0f s of one processor.
+        ## Setup
 
         ```
         ./anabranch experiment robust
         ```
 
-        - Fashion-MNIST as shipped (12,000 training images), `%s`, %d clients, all of them in each of
-          %d rounds; network `%s`, one epoch a round, batches of %d, learning rate %s, the same
-          for all rows and not tuned. All went through the job's functions in one thread.
-        - A hostile client trains as others do, then sends the change times %d. Without hostile
-          clients these 2 are honest. A run that diverges counts as guessing, 10 %%.""",
+        - Seeds %s; see the [methodology](README.md#how-methods-are-compared).
+        - The bundled Fashion-MNIST, `%s`, %d clients that all take part in %d rounds, network `%s`,
+          one epoch per round, batch size %d and an untuned learning rate of %s.
+        - A Byzantine client trains normally and multiplies its delta by %d. No other attack was measured.
+          A run that diverges counts as random guessing.""",
         Page.join(runs.of(FEDAVG, SOME).keySet()),
-        runs.all().stream().mapToDouble(Run::seconds).sum(),
         settings.partition(),
         settings.clients(),
         settings.rounds(),
@@ -257,8 +261,8 @@ public final class Robust extends Experiment<RobustSettings> {
             trial ->
                 page.line(
                     """
-                    - The limit of clipping is about three times the median norm of honest updates in a trial with seed %d,
-                      %.2f there; 95 %% of them were below %.2f.""",
+        - The clipping limit is about three times the median norm of honest updates in a trial on seed %d
+          (median %.2f, 95th percentile %.2f).""",
                     TRIAL.seed(), trial.figure(USUAL_NORM), trial.figure(LARGE_NORM)));
   }
 }

@@ -11,6 +11,7 @@ import anabranch.experiments.Cost;
 import anabranch.experiments.CurvePlot;
 import anabranch.experiments.ExecutionMode;
 import anabranch.experiments.Experiment;
+import anabranch.experiments.Figures;
 import anabranch.experiments.FleetWorkload;
 import anabranch.experiments.Hyperparameters;
 import anabranch.experiments.Measurement;
@@ -66,19 +67,11 @@ public final class Sampling extends Experiment<SamplingSettings> {
   private static final List<Claim> CLAIMS =
       List.of(
           new Claim(
-              "3 of 10 updates, chosen by what is new in them, are at most 0.5 points worse than all",
-              INNOVATIONS,
-              EVERYONE,
-              Kind.AT_MOST_WORSE,
-              0.5),
+              "Uploading 30% of the updates loses at most 0.5 points",
+              INNOVATIONS, EVERYONE, Kind.AT_MOST_WORSE, 0.5),
+          new Claim("It beats random sampling", INNOVATIONS, RANDOM, Kind.AT_MOST_WORSE, 0),
           new Claim(
-              "they are better than as many from clients that are drawn at random",
-              INNOVATIONS,
-              RANDOM,
-              Kind.AT_MOST_WORSE,
-              0),
-          new Claim(
-              "with φ fixed at 0.98 they are at most 0.5 points worse than all",
+              "With φ = 0.98, it loses at most 0.5 points",
               SLOW_DECAY,
               EVERYONE,
               Kind.AT_MOST_WORSE,
@@ -88,9 +81,8 @@ public final class Sampling extends Experiment<SamplingSettings> {
     super(
         "sampling",
         "Client sampling and local steps",
-        "Trains with all clients sending in every round, with those sending whose updates are news,"
-            + " and with clients drawn at random; and with 1 to 100 local steps a round. All runs take"
-            + " about an hour.",
+        "Compare full participation, Ornstein-Uhlenbeck sampling, random sampling and 1"
+            + " to 100 local steps. Takes about an hour.",
         SamplingSettings.class,
         new Scale(150, Scale.SHIPPED_SAMPLES),
         new Scale(20, Scale.SHIPPED_SAMPLES),
@@ -185,8 +177,8 @@ public final class Sampling extends Experiment<SamplingSettings> {
     Comparison comparison = new Comparison(differences);
     return Optional.of(
         Page.format(
-            "If only those clients send whose updates are news, uploads take %.0f %% of the bytes and"
-                + " the model is %+.1f points as accurate as if all did (95 %% confidence: above %+.1f).",
+            "Ornstein-Uhlenbeck sampling needs %.0f%% of the upload of full participation,"
+                + " and changes accuracy by %+.1f points (95%% lower bound: %+.1f).",
             100 * uplink(runs, INNOVATIONS) / uplink(runs, EVERYONE),
             comparison.mean(),
             comparison.lowerBound()));
@@ -197,31 +189,33 @@ public final class Sampling extends Experiment<SamplingSettings> {
   }
 
   @Override
-  public Advice advice() {
+  public Advice advice(Runs<SamplingSettings> runs) {
+    var figures = new Figures<>(runs, PARTITION);
     return new Advice()
         .choose(
-            "uploads are dear and training is cheap",
+            "Uploads are expensive and training is cheap",
             "`cohort.sampling: ornstein-uhlenbeck(0.3, 0.98)`",
-            "0.3 points; all still train")
+            "%+.1f points; all clients still train",
+            figures.difference(SLOW_DECAY, EVERYONE))
         .choose(
-            "rounds are dear",
+            "Rounds are expensive",
             "`training.steps` of 5 to 20",
-            "with 100, clients drift apart: 1.5 points")
+            "100 steps instead of 5 change accuracy by %+.1f points",
+            figures.difference(100 + STEPS, 5 + STEPS))
         .claim(
             "Ribero and Vikalo 2020",
-            "only significant updates need be sent",
-            "31 % of the bytes cost 0.7 points, at random 5.7");
+            "Only informative updates need to be sent",
+            "%+.1f points, compared with %+.1f for random sampling",
+            figures.difference(INNOVATIONS, EVERYONE),
+            figures.difference(RANDOM, EVERYONE));
   }
 
   @Override
   public void write(Page page, Runs<SamplingSettings> runs, Map<String, CurvePlot> plots) {
     SamplingSettings settings = runs.all().get(0).settings();
+    page.line("## Results\n");
     page.header(
-        "method",
-        "accuracy",
-        "MB up",
-        "rounds to %.0f %%".formatted(GOAL).replace("%%", "%"),
-        "`federation.yaml`");
+        "Method", "Accuracy", "Upload (MB)", Page.format("Rounds to %.0f%%", GOAL), "Settings");
     for (String method : runs.methods(PARTITION)) {
       var row = runs.of(method, PARTITION);
       List<Double> rounds =
@@ -240,41 +234,26 @@ public final class Sampling extends Experiment<SamplingSettings> {
     page.line(
         """
 
-        Accuracy in percent of all 10,000 test images, mean over the last tenth of %d rounds, with its
-        standard deviation over the seeds; a dash stands where a seed never reaches the goal. Bytes
-        are those of all clients as Kafka stores them, with check-ins and the records of clients that
-        say that they have no news.
+        Runs have %d rounds; see the [methodology](README.md#how-methods-are-compared). Upload includes the short
+        records of clients that send no delta.
+        """,
+        settings.rounds());
+    page.images(plots);
+    page.space();
+    Claim.write(page, CLAIMS, runs, PARTITION);
+    page.line(
+        """
+
+        ## Setup
 
         ```
         ./anabranch experiment sampling
         ```
-        """,
-        settings.rounds());
-    page.images(plots);
-    page.line(
-        """
 
-        ## What it shows
-
-        Differences in points, by seeds:
-        """);
-    for (Claim claim : CLAIMS) {
-      page.line(
-          "- %s: %s.",
-          claim.text(), claim.verdict(runs.differences(claim.method(), claim.than(), PARTITION)));
-    }
-    page.line(
-        """
-
-        ## How it was run
-
-        - Fashion-MNIST as shipped (12,000 training images), `%s`: %d clients with two labels each,
-          batches of %d, network `%s`.
-        - All went through the job's functions in one thread.
-        - The clients' learning rate was chosen for each method among %s on the seeds %s, with half of
-          the training images and measured on the others.
-        - φ = 0.98 was tried when the fitted φ had missed the claim, and chosen beside it and 0.9 on those seeds.
-          The other methods had no second attempt.""",
+        - The bundled Fashion-MNIST, `%s`, %d clients, batch size %d and network `%s`.
+        - Each method tried the learning rates %s on seeds %s, with half of the training images.
+        - A fixed φ was tried only after the fitted φ had failed the first hypothesis. 0.98 beat 0.9 and the
+          fitted value on the tuning seeds. The other methods had no second attempt.""",
         settings.partition(),
         settings.clients(),
         settings.batchSize(),

@@ -7,6 +7,7 @@ import anabranch.experiments.Cost;
 import anabranch.experiments.CurvePlot;
 import anabranch.experiments.ExecutionMode;
 import anabranch.experiments.Experiment;
+import anabranch.experiments.Figures;
 import anabranch.experiments.Hyperparameters;
 import anabranch.experiments.Page;
 import anabranch.experiments.Run;
@@ -18,6 +19,7 @@ import anabranch.experiments.Workload;
 import anabranch.training.data.FederatedDataset;
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
@@ -222,9 +224,9 @@ public final class Scalefl extends Experiment<ScaleflSettings> {
         .map(
             best ->
                 Page.format(
-                    "After equal rounds `%s` is the most accurate of what holds whole batches in the clients'"
-                        + " memory, at %.1f %%; training the whole model on every client, which"
-                        + " takes [micro-batches](memory.md), reaches %.1f %%.",
+                    "Among the methods that fit full batches in client memory, `%s` is the most"
+                        + " accurate after equal rounds, at %.1f%%. Training the whole model on every"
+                        + " client, which needs [micro-batches](memory.md), reaches %.1f%%.",
                     best, accuracy(runs, best), accuracy(runs, Method.FEDAVG_UNLIMITED.label())));
   }
 
@@ -233,53 +235,61 @@ public final class Scalefl extends Experiment<ScaleflSettings> {
   }
 
   @Override
-  public Advice advice() {
+  public Advice advice(Runs<ScaleflSettings> runs) {
+    var figures = new Figures<>(runs, CORE_PARTITION);
+    String unlimited = Method.FEDAVG_UNLIMITED.label();
+    String scalefl = Method.SCALEFL.label();
+    double memory =
+        figures.mean(scalefl, Run::peakMemoryBytes) / figures.mean(unlimited, Run::peakMemoryBytes);
     return new Advice()
         .choose(
-            "clients can hold all weights",
-            "[micro-batches and spans](memory.md), the default",
-            "more operations than a stage")
+            "Clients can hold all weights",
+            "[Micro-batches and spans](memory.md), the default",
+            "More compute than a stage")
         .choose(
-            "they cannot",
-            "stages, with `schedule.blocks: freeze`",
-            "4.7 points; no model before the last stage")
+            "They cannot",
+            "`schedule.blocks: freeze`",
+            "%+.1f points; no usable model before the last stage",
+            figures.difference(Method.ABLATION_NO_GROWTH.label(), unlimited))
         .choose(
-            "and a model is wanted early",
-            "`schedule.blocks: round-robin`, with masked labels",
-            "5.2 points")
-        .claim("SCALEFL", "up to 84.2 % more accurate", "0.9 to 1.7 points before the baselines")
+            "They cannot, and you need a model early",
+            "`schedule.blocks: round-robin` with masked labels",
+            "%+.1f points",
+            figures.difference(Method.SCALEFL_MASKED.label(), unlimited))
         .claim(
-            "the same",
-            "up to 50.4 % less memory",
-            "41 % here; for its network, see the [benchmark](../benchmarks/memory.md#as-measured)")
+            "SCALEFL",
+            "Up to 84.2% more accurate",
+            "%+.1f points over ExclusiveFL, %+.1f over AllSmall, %+.1f over HeteroFL",
+            figures.difference(scalefl, Method.EXCLUSIVEFL.label()),
+            figures.difference(scalefl, Method.ALLSMALL.label()),
+            figures.difference(scalefl, Method.HETEROFL.label()))
         .claim(
-            "the same",
-            "up to 1.9 times as fast",
-            "reproduced per step; see the [benchmark](../benchmarks/memory.md#as-measured)");
+            "SCALEFL",
+            "Up to 50.4% less memory and 1.9 times as fast",
+            "%.0f%% less memory with this network; see the [benchmark](../benchmarks/memory.md#as-measured) for the paper's",
+            PERCENT * (1 - memory));
   }
 
   @Override
   public void write(Page page, Runs<ScaleflSettings> runs, Map<String, CurvePlot> plots) {
     page.line(
         """
-        Written by `./anabranch experiment scalefl --report` from the stored runs; see
-        [the setup and caveats](scalefl-setup.md). 100 clients, 10 a round, %d rounds, Fashion-MNIST,
-        ResNet[2,2,2,2] 8-16-32-64 with group normalisation, batches of 32, momentum 0.9. Every
-        client has between 100/840 and 900/840 of the memory that training the whole model takes,
-        so about 8 of 100 can do that. Accuracy is that of the deployed model, the mean over the
-        last tenth of the rounds on all 10,000 test images, in percent; ± is the standard deviation
-        over seeds. Memory is as accounted, the most that a client's training took. Bytes and
-        operations are those of all clients. What is not tuned ran at the learning rate %s and the
-        usual strength of its own knob, see [tuning](#tuning).
+        ## Setup
+
+        100 clients, 10 per round, %d rounds on Fashion-MNIST, with `resnet`, batch size 32 and momentum 0.9.
+        Each client has 100/840 to 900/840 of the memory that whole-model training needs. Accuracy is that of
+        the deployed model, and memory is the accounted peak of any client. Untuned methods use a learning rate
+        of %s. See the [commands, baselines and caveats](scalefl-setup.md) and the [methodology](README.md#how-methods-are-compared).
         """,
         runs.scale().rounds(), grid().usual().learningRate());
     runs.tellTwins(page);
     page.space();
     runs.scenarios().forEach(partition -> table(page, runs, partition));
+    introduceComparisons(page, runs);
     for (String partition : runs.scenarios()) {
       COMPARED.forEach(method -> comparisons(page, runs, method.label(), partition));
     }
-    page.line("## Curves on `%s`", CORE_PARTITION);
+    page.line("## Curves\n\nOn `%s`.", CORE_PARTITION);
     page.space();
     page.images(plots);
     page.space();
@@ -294,13 +304,13 @@ public final class Scalefl extends Experiment<ScaleflSettings> {
     page.line("## Split `%s`", partition);
     page.space();
     page.header(
-        "method",
-        "seeds",
-        "accuracy",
-        "participation, %",
-        "memory, MiB",
-        "up, MB",
-        "down, MB",
+        "Method",
+        "Seeds",
+        "Accuracy",
+        "Participation (%)",
+        "Memory (MiB)",
+        "Upload (MB)",
+        "Download (MB)",
         "TFLOP");
     for (String method : methods) {
       var row = runs.of(method, partition).values();
@@ -324,11 +334,37 @@ public final class Scalefl extends Experiment<ScaleflSettings> {
     if (!readMore.isEmpty()) {
       page.line(
           """
-          Clients of %s read whole blocks here and take their part of them; a server of
-          their own would send that part alone. So these are not compared at equal bytes both ways.
-          """,
+        Clients of %s download whole blocks but use only a slice, so they are not compared at equal total traffic.
+        """,
           readMore);
     }
+  }
+
+  private static void introduceComparisons(Page page, Runs<ScaleflSettings> runs) {
+    page.line(
+        """
+        ## Comparisons at equal cost
+
+        Each cell is the gain in points [at the smaller of two budgets](README.md#how-methods-are-compared).
+        `ablation-no-growth` has no deployed model before its last stage, so it loses heavily at small budgets.""");
+    var small = runs.of(Method.ALLSMALL.label(), CORE_PARTITION);
+    List<Double> early = new ArrayList<>();
+    runs.of(Method.SCALEFL.label(), CORE_PARTITION)
+        .forEach(
+            (seed, run) ->
+                run.points().stream()
+                    .filter(
+                        point ->
+                            small.containsKey(seed)
+                                && point.uplinkBytes() <= small.get(seed).uplinkBytes())
+                    .reduce((earlier, later) -> later)
+                    .ifPresent(point -> early.add(point.accuracy())));
+    if (!early.isEmpty()) {
+      page.line(
+          "A dash can hide a loss: within the total upload of `allsmall`, `scalefl` reaches %.0f to %.0f%%.",
+          Collections.min(early), Collections.max(early));
+    }
+    page.space();
   }
 
   private static void comparisons(
@@ -343,17 +379,10 @@ public final class Scalefl extends Experiment<ScaleflSettings> {
     }
     page.line(
         """
-        ## `%s` against the others, split `%s`
-
-        Points of accuracy by which it is better, paired by seed; in parentheses what the
-        mean is above with 95 %% confidence (one-sided, Student's t). Where two methods spend
-        different amounts, each counts as far as the lesser amount took it: by the mean of its curve
-        over the last quarter of that; %s where one had not completed twenty rounds by then. That hides
-        a loss: on what `allsmall` sends in a whole run, `scalefl` is at 29 to 38 %%, 40 points behind. And
-        `ablation-no-growth` has no deployed model before its last stage: tens of points against it say no more.
+        ### `%s` on `%s`
         """,
-        one, partition, Page.NOTHING);
-    row(page, List.of("against", "seeds"), cost -> "equal " + cost.label());
+        one, partition);
+    row(page, List.of("Compared with", "Seeds"), cost -> "Equal " + cost.label());
     row(page, List.of("---", "---"), cost -> "---");
     for (String other : others) {
       int seeds = runs.differences(one, other, partition).size();
@@ -390,15 +419,16 @@ public final class Scalefl extends Experiment<ScaleflSettings> {
         """
         ## Tuning
 
-        On seeds 101 and 102, with a tenth of the training data, %d passes of a client and %d rounds,
-        measured on training images that are not in it. First the learning rates %s,
-        then at the best of them the strengths %s of the method's own knob:
-        of the curriculum, 0.1 and 1.0 at 1 (λ falls from the higher to the lower, γ rises), or where there
-        is none the server's learning rate. Variants of `scalefl` have what was chosen for it.
-        A choice with a star is at an end of what was tried.
+        Tuning used seeds 101 and 102, a tenth of the training data, %d local epochs and %d rounds. Each method
+        tried the learning rates %s, and then the values %s for a second parameter: the server learning
+        rate, or a factor on the curriculum's range of 0.1 to 1. A star marks a value at the edge of the grid.
         """,
-        TUNING_EPOCHS, tuningRounds(runs.scale()), grid().learningRates(), grid().strengths());
-    page.header("method", "learning rate", "own knob", "strength", "accuracy", "settings tried");
+        TUNING_EPOCHS,
+        tuningRounds(runs.scale()),
+        Page.join(grid().learningRates()),
+        Page.join(grid().strengths()));
+    page.header(
+        "Method", "Learning rate", "Second parameter", "Value", "Accuracy", "Settings tried");
     for (String method : tunedMethods()) {
       runs.tuning()
           .choice(method)
@@ -408,9 +438,7 @@ public final class Scalefl extends Experiment<ScaleflSettings> {
                       "| `%s` | %s | %s | %s | %.2f | %d |",
                       method,
                       marked(choice.knobs().learningRate(), grid().learningRates()),
-                      Method.named(method).hasCurriculum()
-                          ? "curriculum"
-                          : "server's learning rate",
+                      Method.named(method).hasCurriculum() ? "curriculum" : "server learning rate",
                       marked(choice.knobs().strength(), grid().strengths()),
                       choice.accuracy(),
                       runs.tuning().tried(method)));
