@@ -13,7 +13,7 @@ import anabranch.protocol.message.Openers;
 import anabranch.protocol.message.Protection;
 import anabranch.udf.aggregation.MagnitudeBounds;
 import anabranch.udf.privacy.PrivacyPolicy;
-import anabranch.udf.round.clipping.ByNorm;
+import anabranch.udf.round.clipping.Clipping;
 import java.time.Duration;
 import java.util.Optional;
 
@@ -137,9 +137,10 @@ final class PrivacyKeys {
 
   static PrivacyPolicy policy(ConfigValues values) {
     Protection.Kind kind = values.get(KIND);
+    Clipping clipping = values.get(RoundKeys.AGGREGATION_CLIPPING);
     double clip =
-        kind.hides() && values.get(RoundKeys.AGGREGATION_CLIPPING) instanceof ByNorm norm
-            ? norm.limit()
+        kind.hides() && clipping.isOn() && clipping.isFixed()
+            ? clipping.limit(1, Double.POSITIVE_INFINITY)
             : 0;
     return new PrivacyPolicy(
         new Protection(
