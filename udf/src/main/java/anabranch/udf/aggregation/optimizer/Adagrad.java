@@ -12,7 +12,7 @@ import anabranch.udf.choice.Parameter;
  */
 @Choice(
     name = "adagrad",
-    purpose = "FedAdagrad: elements that have moved much take smaller steps, for good.",
+    purpose = "FedAdagrad: per-element step sizes that shrink with all past deltas.",
     source = "Reddi et al., arXiv 2003.00295, algorithm 2 without momentum")
 public record Adagrad(
     @Parameter(fallback = 0.1, above = true) double learningRate,

@@ -16,8 +16,8 @@ import anabranch.udf.choice.Parameter;
 @Choice(
     name = "adam",
     purpose =
-        "FedAdam: momentum, and steps that follow how much each element has moved lately. For sparse"
-            + " or unequal changes, such as those of embeddings.",
+        "FedAdam: momentum and adaptive per-element step sizes. Suits sparse deltas, such"
+            + " as those of embeddings.",
     source = "Reddi et al., arXiv 2003.00295, algorithm 2")
 public record Adam(
     @Parameter(fallback = 0.1, above = true) double learningRate,

@@ -15,7 +15,7 @@ import java.util.Set;
  */
 @Choice(
     name = "control-variate",
-    purpose = "The job's half of `training.method: scaffold`, which sets it.",
+    purpose = "The server side of SCAFFOLD; set by `training.method: scaffold`.",
     source = "Huang et al., arXiv 2308.08165")
 public record ControlVariate(
     @Parameter(fallback = 1, above = true, to = 1) double share,

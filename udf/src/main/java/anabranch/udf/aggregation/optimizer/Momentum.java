@@ -12,7 +12,7 @@ import anabranch.udf.choice.Parameter;
  */
 @Choice(
     name = "momentum",
-    purpose = "FedAvgM: changes of earlier rounds go on with this weight, which evens out rounds.",
+    purpose = "FedAvgM: SGD with server momentum.",
     source = "Hsu et al., arXiv 1909.06335")
 public record Momentum(
     @Parameter(fallback = 1, above = true) double learningRate,

@@ -13,7 +13,7 @@ import java.util.Set;
  */
 @Choice(
     name = "sgd",
-    purpose = "The model takes this share of the mean change; with 1 it becomes the mean.",
+    purpose = "Adds the mean delta times the learning rate; 1 gives FedAvg.",
     source = "McMahan et al., arXiv 1602.05629")
 public record Sgd(@Parameter(fallback = 1, from = 0, above = true) double learningRate)
     implements ServerOptimizer {

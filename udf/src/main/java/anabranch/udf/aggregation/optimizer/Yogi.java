@@ -14,7 +14,7 @@ import anabranch.udf.choice.Parameter;
  */
 @Choice(
     name = "yogi",
-    purpose = "FedYogi: as `adam`, but steps grow again only slowly after large changes.",
+    purpose = "FedYogi: like `adam`, but step sizes recover more slowly after large deltas.",
     source = "Reddi et al., arXiv 2003.00295, algorithm 2")
 public record Yogi(
     @Parameter(fallback = 0.01, above = true) double learningRate,

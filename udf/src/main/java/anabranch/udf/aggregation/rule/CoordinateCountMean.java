@@ -8,8 +8,8 @@ import anabranch.udf.choice.Choice;
 @Choice(
     name = "coordinate-count-mean",
     purpose =
-        "The same over those updates alone that list an element; one that nobody lists keeps its"
-            + " value. For clients that train a part of the model.",
+        "The weighted mean over only the updates that contain an element; if none does,"
+            + " it keeps its value. For clients that train part of the model.",
     source = "Diao et al., arXiv 2010.01264")
 public record CoordinateCountMean() implements SummingRule {
 

@@ -10,8 +10,8 @@ import anabranch.udf.choice.Choice;
 @Choice(
     name = "majority-vote",
     purpose =
-        "Each update has one vote on each element's direction, and a tie leaves it. The model moves"
-            + " by the rate of `sgd(…)`, which has to be small.",
+        "Each update votes on the sign of each element; a tie leaves it unchanged. The"
+            + " step size is the rate of `sgd(…)`, which must be small.",
     source = "Bernstein et al., arXiv 1810.05291")
 public record MajorityVote() implements SummingRule {
   @Override

@@ -7,8 +7,7 @@ import anabranch.udf.choice.Choice;
 @Choice(
     name = "median",
     purpose =
-        "The middle value of each element, whatever the samples: holds while fewer than half of the"
-            + " clients are hostile.",
+        "The unweighted coordinate-wise median. Tolerates fewer than half Byzantine" + " clients.",
     source = "Yin et al., arXiv 1803.01498, definition 1")
 public record Median() implements GatheringRule {
 

@@ -12,8 +12,8 @@ import anabranch.udf.choice.Parameter;
 @Choice(
     name = "trimmed-mean",
     purpose =
-        "The mean of each element, whatever the samples, without this share of the least and of the"
-            + " greatest values: holds while fewer clients than that are hostile.",
+        "The unweighted coordinate-wise mean without the lowest and the highest `share`"
+            + " of values. Tolerates a smaller share of Byzantine clients.",
     source = "Yin et al., arXiv 1803.01498, definition 2")
 public record TrimmedMean(@Parameter(fallback = 0.2, to = 0.5, below = true) double share)
     implements GatheringRule {

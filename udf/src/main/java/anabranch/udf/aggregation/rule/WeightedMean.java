@@ -11,8 +11,8 @@ import java.util.Set;
 @Choice(
     name = "weighted-mean",
     purpose =
-        "The mean, weighted by samples: FedAvg. An element that a sparse update leaves out counts"
-            + " as 0.",
+        "FedAvg: the mean weighted by sample count. Elements that a sparse update omits"
+            + " count as 0.",
     source = "McMahan et al., arXiv 1602.05629, algorithm 1")
 public record WeightedMean() implements SummingRule {
 

@@ -14,8 +14,8 @@ import java.util.Set;
 @Choice(
     name = "norm",
     purpose =
-        "An update whose norm is above the limit is scaled down to it."
-            + " Take some times the norm of honest updates.",
+        "Scales an update down to a norm of at most `limit`. Use a few times the norm of"
+            + " honest updates.",
     source = "McMahan et al., arXiv 1710.06963, section 2.2")
 public record ByNorm(@Parameter(fallback = 10, above = true) double limit) implements Clipping {
 

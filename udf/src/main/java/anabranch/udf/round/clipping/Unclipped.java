@@ -4,7 +4,7 @@ package anabranch.udf.round.clipping;
 import anabranch.udf.choice.Choice;
 
 /** Updates count as they are. */
-@Choice(name = "none", purpose = "Updates count as they are.")
+@Choice(name = "none", purpose = "No clipping.")
 public record Unclipped() implements Clipping {
 
   @Override

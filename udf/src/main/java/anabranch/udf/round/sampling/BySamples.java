@@ -16,8 +16,8 @@ import java.util.SplittableRandom;
 @Choice(
     name = "by-samples",
     purpose =
-        "Who declares twice the samples has twice the chance to be next, and all who are drawn weigh"
-            + " the same. Nothing bounds what a client may declare: for clients that are trusted.",
+        "Selects clients in proportion to their declared sample counts and weights them"
+            + " equally. The counts are not bounded, so use it with trusted clients only.",
     source = "Li et al., arXiv 1907.02189, section 3.3")
 public record BySamples() implements ClientSampling {
 

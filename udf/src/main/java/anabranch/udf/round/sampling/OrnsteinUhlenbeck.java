@@ -22,9 +22,8 @@ import java.util.Objects;
 @Choice(
     name = "ornstein-uhlenbeck",
     purpose =
-        "All who are drawn train, and this share of them sends: those whose updates are least as"
-            + " expected from their last ones. For the others what is expected counts. Saves uploads"
-            + " where computing is cheap and the same clients come again.",
+        "All selected clients train, but only the share `rate` with the least predictable"
+            + " updates uploads. Suits cheap training and recurring clients.",
     source = "Ribero and Vikalo, arXiv 2007.15197")
 public record OrnsteinUhlenbeck(
     @Parameter(fallback = 0.3, to = 1, above = true) double rate,

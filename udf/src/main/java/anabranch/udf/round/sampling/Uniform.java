@@ -10,7 +10,9 @@ import java.util.Map;
 import java.util.SplittableRandom;
 
 /** The first steps of a Fisher–Yates shuffle, without a copy of what may be millions of clients. */
-@Choice(name = "uniform", purpose = "Everybody has the same chance, and weighs by samples.")
+@Choice(
+    name = "uniform",
+    purpose = "Selects clients with equal probability and weights them by sample count.")
 public record Uniform() implements ClientSampling {
 
   @Override

@@ -4,7 +4,7 @@ package anabranch.udf.round.selection;
 import anabranch.udf.choice.Choice;
 
 /** Every update counts as it comes. */
-@Choice(name = "all", purpose = "Every update counts, and is folded as it comes.")
+@Choice(name = "all", purpose = "Aggregates every update as it arrives.")
 public record Everybody() implements Selection {
 
   @Override

@@ -12,9 +12,8 @@ import java.util.Arrays;
 @Choice(
     name = "geometric-median",
     purpose =
-        "The point with the least sum of distances to all updates, whatever their samples: a mean in"
-            + " which those far off count little. Holds while fewer than half of the clients are"
-            + " hostile.",
+        "The unweighted geometric median, which gives distant updates little weight."
+            + " Tolerates fewer than half Byzantine clients.",
     source = "Pillutla et al., arXiv 1912.13445")
 public record GeometricMedian() implements Selection {
 

@@ -13,8 +13,8 @@ import java.util.Arrays;
 @Choice(
     name = "krum",
     purpose =
-        "The one update that lies nearest to most others: holds against so many hostile clients, and"
-            + " learns from one client a round.",
+        "Keeps only the update closest to its neighbors. Tolerates `hostile` Byzantine"
+            + " clients.",
     source = "Blanchard et al., NeurIPS 2017")
 public record Krum(@Parameter(fallback = 1, from = 0, to = 200) int hostile) implements Selection {
 

@@ -15,8 +15,8 @@ import java.util.stream.IntStream;
 @Choice(
     name = "multi-krum",
     purpose =
-        "As `krum`, but so many updates count, by their samples: bound what clients may say by"
-            + " `round.max-samples`.",
+        "Keeps the best `keep` updates by Krum's score, weighted by sample count. Cap the"
+            + " weights with `round.max-samples`.",
     source = "Blanchard et al., NeurIPS 2017")
 public record MultiKrum(
     @Parameter(fallback = 1, from = 0, to = 200) int hostile,

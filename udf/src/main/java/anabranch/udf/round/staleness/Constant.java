@@ -6,7 +6,7 @@ import anabranch.udf.choice.Choice;
 import java.util.Set;
 
 /** s(τ) = 1. */
-@Choice(name = "constant", purpose = "Old updates count like new ones.")
+@Choice(name = "constant", purpose = "No discount.")
 public record Constant() implements StalenessDiscount {
 
   @Override

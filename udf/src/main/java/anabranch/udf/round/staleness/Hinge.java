@@ -12,7 +12,7 @@ import anabranch.udf.choice.Parameter;
  */
 @Choice(
     name = "hinge",
-    purpose = "Nothing is lost up to some staleness, and soon almost everything behind it.",
+    purpose = "No discount up to τ = `free`, then 1 / (slope · (τ − free) + 1).",
     source = "Xie et al., arXiv 1903.03934, section 5.2")
 public record Hinge(@Parameter(fallback = 10) double slope, @Parameter(fallback = 4) int free)
     implements StalenessDiscount {

@@ -11,7 +11,7 @@ import anabranch.udf.choice.Parameter;
  */
 @Choice(
     name = "polynomial",
-    purpose = "Less with every version, at first fast and then slowly.",
+    purpose = "Multiplies by (1 + τ)^−exponent.",
     source = "Xie et al., arXiv 1903.03934, section 5.2; Nguyen et al., arXiv 2106.06639")
 public record Polynomial(@Parameter(fallback = 0.5, to = 10) double exponent)
     implements StalenessDiscount {

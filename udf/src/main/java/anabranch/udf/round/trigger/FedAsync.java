@@ -15,9 +15,9 @@ import anabranch.udf.choice.Parameter;
 @Choice(
     name = "fedasync",
     purpose =
-        "Each update is mixed into the model by itself, whatever its samples, and every so many make a"
-            + " version. `encoding.reference` says whether clients send changes, or weights as in the"
-            + " paper. `cohort.size` clients train at any time.",
+        "Mixes each update into the model separately, ignoring sample counts, and"
+            + " publishes after every `updates` updates. The paper uses `encoding.reference:"
+            + " weights`.",
     source = "Xie et al., arXiv 1903.03934, algorithm 1")
 public record FedAsync(
     @Parameter(fallback = 0.6, to = 1, above = true) double mixing,

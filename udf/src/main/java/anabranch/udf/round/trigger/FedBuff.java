@@ -13,9 +13,8 @@ import anabranch.udf.choice.Parameter;
 @Choice(
     name = "fedbuff",
     purpose =
-        "Once so many updates are there, from whichever clients. `cohort.size` clients train at any"
-            + " time, best some three times as many as make a version; who has answered may be drawn"
-            + " again for the next. Nobody waits for the slow.",
+        "Publishes a version after every `updates` updates, from any clients. Set"
+            + " `cohort.size` to about three times that number.",
     source = "Nguyen et al., arXiv 2106.06639, algorithm 1")
 public record FedBuff(
     @Parameter(fallback = 10, from = 1) int updates,

@@ -12,8 +12,8 @@ import anabranch.udf.choice.Parameter;
 @Choice(
     name = "semi-synchronous",
     purpose =
-        "Once `round.quorum` updates are there. Clients that need longer are not drawn meanwhile, and"
-            + " count in one of the next rounds.")
+        "Ends when `round.quorum` updates have arrived. Slower clients count in a later"
+            + " round.")
 public record SemiSynchronous(@Parameter(fallback = 4, from = 1, to = 1000) int staleness)
     implements RoundTrigger {
 

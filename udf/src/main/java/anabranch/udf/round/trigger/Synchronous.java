@@ -7,8 +7,8 @@ import anabranch.udf.choice.Choice;
 @Choice(
     name = "synchronous",
     purpose =
-        "Once `cohort.size` updates are there, or all of those whom it can still expect. What comes"
-            + " later is not used.",
+        "Ends when `cohort.size` updates have arrived, or no more are expected. Later"
+            + " updates are discarded.",
     source = "McMahan et al., arXiv 1602.05629")
 public record Synchronous() implements RoundTrigger {
 

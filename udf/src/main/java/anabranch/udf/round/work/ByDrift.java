@@ -12,8 +12,9 @@ import anabranch.udf.choice.Parameter;
 @Choice(
     name = "by-drift",
     purpose =
-        "Less as long as the clients' updates point in too different directions, and up to what the"
-            + " configuration says when they agree. Needs `report.similarity`.")
+        "Trains a fifth less while the mean cosine similarity of updates is below"
+            + " `similarity`, and otherwise a quarter more, up to the configured amount."
+            + " Requires `report.similarity`.")
 public record ByDrift(@Parameter(fallback = 0.2, from = -1, to = 1) double similarity)
     implements LocalWork {
 

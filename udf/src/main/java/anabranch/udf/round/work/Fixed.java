@@ -4,5 +4,5 @@ package anabranch.udf.round.work;
 import anabranch.udf.choice.Choice;
 
 /** All of it, in every round. */
-@Choice(name = "fixed", purpose = "As much in every round as the configuration says.")
+@Choice(name = "fixed", purpose = "Always the configured amount.")
 public record Fixed() implements LocalWork {}
