@@ -71,7 +71,7 @@ def press_buttons(address):
         page.get_by_role("button", name="Resume").click()
         expect(completed.nth(before + 1)).to_be_attached()
         expect(page.locator("#rounds")).to_contain_text("evaluated · 2 of 2")
-        expect(page.locator("#curve-title")).to_contain_text("together and alone")
+        expect(page.locator("#curve-title")).to_contain_text("Federated and local-only")
         expect(page.locator("#ledger")).to_contain_text("✓")
         page.set_viewport_size({"width": 360, "height": 700})
         page.wait_for_function("document.documentElement.scrollWidth <= 360")

@@ -154,7 +154,7 @@ class RunControlITCase {
             new InetSocketAddress("localhost", 0))) {
       URI address = URI.create(page.address());
 
-      assertThat(post(address, "/finish", "guessed")).contains("takes the token");
+      assertThat(post(address, "/finish", "guessed")).contains("requires the access token");
       assertThat(post(address, "/pause", address.getFragment()))
           .contains("paused after this round");
       while (!post(address, "/state/0", "").contains("evil")) {

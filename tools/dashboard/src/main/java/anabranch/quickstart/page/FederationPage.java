@@ -64,7 +64,7 @@ public final class FederationPage implements AutoCloseable {
       server = HttpServer.create(where, 0);
     } catch (IOException e) {
       throw new IOException(
-          "the page cannot listen on %s:%d (%s): choose another --port"
+          "the dashboard cannot listen on %s:%d (%s): choose another --port"
               .formatted(host, where.getPort(), e.getMessage()),
           e);
     }
@@ -127,7 +127,7 @@ public final class FederationPage implements AutoCloseable {
           exchange,
           HttpURLConnection.HTTP_FORBIDDEN,
           "text/plain",
-          "this page is called localhost");
+          "open the dashboard as localhost");
     } else if (path.equals("/")) {
       send(exchange, HttpURLConnection.HTTP_OK, "text/html", html("null"));
     } else if (state.matches()) {
@@ -139,7 +139,7 @@ public final class FederationPage implements AutoCloseable {
     } else if (command.matches() && exchange.getRequestMethod().equals("POST")) {
       steer(exchange, command);
     } else {
-      send(exchange, HttpURLConnection.HTTP_NOT_FOUND, "text/plain", "there is no such page");
+      send(exchange, HttpURLConnection.HTTP_NOT_FOUND, "text/plain", "not found");
     }
   }
 
@@ -152,7 +152,7 @@ public final class FederationPage implements AutoCloseable {
           exchange,
           HttpURLConnection.HTTP_FORBIDDEN,
           "text/plain",
-          "this takes the token: open the address that the command has printed");
+          "this action requires the access token: open the URL that the command printed");
       return;
     }
     try {

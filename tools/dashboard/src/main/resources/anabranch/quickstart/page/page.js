@@ -6,7 +6,7 @@ const MEASURES = [
   ["accuracy", "training accuracy"], ["loss", "training loss"],
 ];
 const ENDS = ["folded", "late", "surplus", "duplicate", "rejected", "expired", "open"];
-const ALONE = "Thin lines: each client alone. Shaded: their mean gain.";
+const ALONE = "Thin lines: local-only training. Shaded: mean gain from federating.";
 const LOOK_MILLIS = 700;
 const MOST_CLIENTS = 200; // that are told of
 
@@ -65,7 +65,7 @@ function learning() {
       const mean = d3.mean(own, ([, line]) => line[i][1]);
       return [x, mean, Math.max(mean, together(x))];
     });
-    return { name: view.tested.name, points, own, gain, legend: `On test samples, by version. ${own.length ? ALONE : ""}` };
+    return { name: view.tested.name, points, own, gain, legend: `On test data, by model version. ${own.length ? ALONE : ""}` };
   }
   // By a third of the updates at least, so that no single one decides.
   const reported = view.rounds.flatMap(round => round.contributions.length ? round.contributions : round.counted ? [round] : []);
@@ -84,13 +84,13 @@ function learning() {
     const mean = d3.sum(both, c => c.weight * (c.metrics[key] - c.metrics[alone])) / d3.sum(both, c => c.weight);
     return both.length ? [[version(round), round.metrics[key] - Math.max(0, mean), round.metrics[key]]] : [];
   });
-  const legend = !points.length ? "No client has reported a measurement yet."
-    : `As clients measure it, by version. ${gain.length ? ALONE : "Thin lines: each on its own samples."}`;
+  const legend = !points.length ? "No client has reported a metric yet."
+    : `Reported by clients, by model version. ${gain.length ? ALONE : "Thin lines: individual clients."}`;
   return { name, points, own: ofClients(gain.length ? alone : key), gain, legend };
 }
 
 function drawLearning({ name, points, own, gain, legend }, format) {
-  d3.select("#curve-title").text(gain.length ? `${name}, together and alone` : `The model's ${name}`);
+  d3.select("#curve-title").text(gain.length ? `Federated and local-only ${name}` : `Model ${name}`);
   d3.select("#legend").text(legend);
   plot("#curve", 300, [...own.map(([client, line]) => ({ name: client, points: line, colour: "soft", thin: true })),
     { name, points, colour: "river" }], format, gain);
@@ -103,8 +103,8 @@ function drawClients(plan, last, format) {
   tiles("#clients", names.map(name => {
     const late = last?.cohort.clientIds.includes(name) && !last.contributions.some(c => c.clientId === name);
     const left = here.length < MOST_CLIENTS && !here.includes(name);
-    const state = left ? "left" : late ? "late" : plan.cohort?.includes(name) ? "drawn" : "here";
-    return [name, view.alone?.[name] ? `alone ${format(d3.max(view.alone[name]))} at best`
+    const state = left ? "left" : late ? "late" : plan.cohort?.includes(name) ? "selected" : "idle";
+    return [name, view.alone?.[name] ? `best local-only: ${format(d3.max(view.alone[name]))}`
       : `${state} · ${turns.get(name) ?? 0} rounds`, state];
   }), "li");
 }
@@ -114,8 +114,8 @@ function drawBlocks(plan, last) {
   tiles("#blocks", (view.blocks ?? []).map((block, i) => [block.name, count(block.size), trained.includes(i) ? "trained" : null]));
   const trainings = view.rounds.filter(round => round.plan?.trainedBlocks.length);
   const staged = view.rounds.some(round => round.stage > 1 || round.plan?.lambda || round.plan?.gamma);
-  d3.select("#stage").text(!plan.round ? "In colour: trained in the last round."
-    : !trained.length ? `Round ${plan.round} measures the model.` : `In colour: trained in round ${plan.round}`
+  d3.select("#stage").text(!plan.round ? "Highlighted: trained in the last round."
+    : !trained.length ? `Round ${plan.round} evaluates the model.` : `Highlighted: trained in round ${plan.round}`
     + (staged ? `, stage ${plan.stage}, λ ${plan.lambda.toFixed(2)}, γ ${plan.gamma.toFixed(2)}.` : "."));
   plot("#curriculum", 150, !staged ? [] : [
     ["λ", "river", round => round.plan.lambda], ["γ", "warn", round => round.plan.gamma],
@@ -128,15 +128,15 @@ function drawBlocks(plan, last) {
 function drawLedger(total) {
   const balances = (total.received ?? 0) === d3.sum(ENDS, end => total[end]);
   tiles("#ledger", [[count(total.received ?? 0), "received"],
-    ...ENDS.map((end, i) => [`${i ? "+" : "="} ${count(total[end] ?? 0)}`, end, total[end] ? null : "zero"]),
-    balances ? ["✓", "balances", "good"] : ["✗", "does not balance", "bad"]]);
+    ...ENDS.map((end, i) => [`${i ? "+" : "="} ${count(total[end] ?? 0)}`, end === "folded" ? "aggregated" : end, total[end] ? null : "zero"]),
+    balances ? ["✓", "balanced", "good"] : ["✗", "not balanced", "bad"]]);
 }
 
 function receipts(round) {
   const counted = round.contributions.map(c => c.clientId);
   return [round.advice, round.note,
-    ...round.contributions.map(c => `${c.clientId}: folded, weight ${count(c.weight)}, ${bytes(c.payloadBytes)}`),
-    ...round.cohort.clientIds.filter(name => !counted.includes(name)).map(name => `${name}: drawn, not counted`),
+    ...round.contributions.map(c => `${c.clientId}: aggregated, weight ${count(c.weight)}, ${bytes(c.payloadBytes)}`),
+    ...round.cohort.clientIds.filter(name => !counted.includes(name)).map(name => `${name}: selected, not aggregated`),
   ].filter(Boolean).join("\n");
 }
 
@@ -200,15 +200,15 @@ async function look(before) {
     const news = JSON.parse(text);
     view = { ...news, rounds: [...view.rounds, ...news.rounds] };
   } catch {
-    view.trouble = view.now?.state === "FINISHED" ? null : "The command that serves this page does not answer.";
+    view.trouble = view.now?.state === "FINISHED" ? null : "The dashboard server is not responding.";
   }
   setTimeout(look, LOOK_MILLIS, text);
   if (text !== before) draw();
 }
 
 async function steer({ target: { id } }) {
-  const version = id === "rollback" ? prompt("Pause, and go back to which version? A number, or best.") : "";
-  if (version === null || id === "finish" && !confirm("End the run after this round? Clients end with it.")) return;
+  const version = id === "rollback" ? prompt("Pause and roll back to which version? Enter a number or 'best'.") : "";
+  if (version === null || id === "finish" && !confirm("Finish the run after this round? Clients will exit.")) return;
   const answer = d3.select("#answer").classed("bad", false).text("Waiting for the job …");
   try {
     const response = await fetch(version ? `${id}/${encodeURIComponent(version.trim())}` : id,
