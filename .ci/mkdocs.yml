@@ -60,6 +60,7 @@ nav:
       - Sizing: docs/size.md
       - Diagnostics: docs/doctor.md
       - Outages: docs/outages.md
+      - Plug-ins: docs/extending.md
   - Reference:
       - Configuration: docs/configuration.md
       - Python API: python/README.md
@@ -95,6 +96,5 @@ nav:
       - docs/benchmarks/kernels.md
   - Development:
       - Contributing: CONTRIBUTING.md
-      - Adding an algorithm: docs/extending.md
       - Tests: docs/tests.md
       - Changelog: CHANGELOG.md
