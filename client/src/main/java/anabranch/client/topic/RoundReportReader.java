@@ -4,7 +4,9 @@ package anabranch.client.topic;
 import anabranch.client.link.Bandwidth;
 import anabranch.client.link.BandwidthLimiter;
 import anabranch.protocol.Topics;
+import anabranch.protocol.avro.LegacyFingerprints;
 import anabranch.protocol.json.JsonRecords;
+import anabranch.protocol.legacy.LegacyReports;
 import anabranch.protocol.message.RoundReport;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -39,7 +41,7 @@ public final class RoundReportReader implements AutoCloseable {
   public List<RoundReport> newest(int count) {
     return TopicTail.read(consumer, partition, count, new BandwidthLimiter(Bandwidth.UNLIMITED))
         .stream()
-        .map(record -> JsonRecords.decodeRoundReport(record.value()))
+        .map(record -> decode(record.value()))
         .toList();
   }
 
@@ -51,9 +53,15 @@ public final class RoundReportReader implements AutoCloseable {
   public List<RoundReport> poll(Duration patience) {
     List<RoundReport> reports = new ArrayList<>();
     for (ConsumerRecord<byte[], byte[]> record : consumer.poll(patience)) {
-      reports.add(JsonRecords.decodeRoundReport(record.value()));
+      reports.add(decode(record.value()));
     }
     return reports;
+  }
+
+  private static RoundReport decode(byte[] value) {
+    return LegacyFingerprints.match(value)
+        ? LegacyReports.decode(value)
+        : JsonRecords.decodeRoundReport(value);
   }
 
   @Override

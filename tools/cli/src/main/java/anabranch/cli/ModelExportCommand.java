@@ -15,7 +15,6 @@ import anabranch.protocol.privacy.ModelKey;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.Callable;
@@ -123,13 +122,7 @@ final class ModelExportCommand implements Callable<Integer> {
 
   private GlobalModel read(GlobalModelReader reader, FederationConfig config) {
     if (version == Version.NEWEST) {
-      return reader
-          .newest(Duration.ZERO)
-          .orElseThrow(
-              () ->
-                  new IllegalStateException(
-                      "federation '%s' has no model: run './anabranch model init'"
-                          .formatted(config.federation())));
+      return NewestModel.read(reader, config, true);
     }
     if (version == Version.BEST) {
       return reader

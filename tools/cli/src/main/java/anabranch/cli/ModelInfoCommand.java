@@ -9,10 +9,8 @@ import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.BlockVersion;
 import anabranch.protocol.model.Block;
 import java.io.PrintWriter;
-import java.time.Duration;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
-import java.util.Optional;
 import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -36,13 +34,7 @@ final class ModelInfoCommand implements Callable<Integer> {
     FederationConfig config = options.load();
     try (GlobalModelReader reader =
         GlobalModelReader.ofAllBlocks(FederationOptions.reach(config), config.topics())) {
-      Optional<GlobalModel> newest = reader.newest(Duration.ZERO);
-      if (newest.isEmpty()) {
-        throw new IllegalStateException(
-            "federation '%s' has no model: run './anabranch model init'"
-                .formatted(config.federation()));
-      }
-      print(newest.get(), spec.commandLine().getOut());
+      print(NewestModel.read(reader, config, false), spec.commandLine().getOut());
       return 0;
     }
   }

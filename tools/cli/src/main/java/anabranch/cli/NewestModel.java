@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.cli;
+
+import anabranch.client.legacy.LegacyFederation;
+import anabranch.client.topic.GlobalModel;
+import anabranch.client.topic.GlobalModelReader;
+import anabranch.job.config.FederationConfig;
+import anabranch.protocol.avro.UnreadableRecordException;
+import java.time.Duration;
+
+/** Reads the newest model for the read-only commands, also from topics of release 7e029bc. */
+final class NewestModel {
+  private NewestModel() {}
+
+  /**
+   * @param reader of the federation in {@code config}
+   * @param deployedOnly whether the reader reads only the deployed blocks
+   * @throws IllegalStateException if the federation has no model
+   */
+  static GlobalModel read(GlobalModelReader reader, FederationConfig config, boolean deployedOnly) {
+    try {
+      return reader
+          .newest(Duration.ZERO)
+          .orElseThrow(
+              () ->
+                  new IllegalStateException(
+                      "federation '%s' has no model: run './anabranch model init'"
+                          .formatted(config.federation())));
+    } catch (UnreadableRecordException e) {
+      LegacyFederation old =
+          LegacyFederation.find(FederationOptions.connection(config), config.topics())
+              .orElseThrow(() -> e);
+      return deployedOnly ? old.model(old.manifest().deployedBlocks()) : old.model();
+    }
+  }
+}
