@@ -16,6 +16,7 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
 import java.nio.channels.FileChannel;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -70,9 +71,11 @@ public final class StateDict {
   private record Stored(String dtype, List<Integer> shape, long begin, long end) {}
 
   /**
+   * @param path a safetensors file, or a run folder that contains {@code model.safetensors}
    * @throws IOException if the file cannot be read or is damaged or none of this format
    */
-  public static StateDict read(Path file) throws IOException {
+  public static StateDict read(Path path) throws IOException {
+    Path file = Files.isDirectory(path) ? path.resolve("model.safetensors") : path;
     try (FileChannel channel = FileChannel.open(file)) {
       long length = channel.size() < Long.BYTES ? -1 : read(channel, 0, Long.BYTES).getLong();
       if (length < 2 || length > MOST_HEADER_BYTES || length > channel.size() - Long.BYTES) {
