@@ -4,6 +4,7 @@ package anabranch.job.kafka;
 import anabranch.job.SubmissionException;
 import anabranch.protocol.Topic;
 import anabranch.protocol.Topics;
+import anabranch.protocol.avro.LegacyFingerprints;
 import anabranch.protocol.avro.Records;
 import anabranch.protocol.avro.UnreadableRecordException;
 import anabranch.protocol.message.Announcement;
@@ -60,11 +61,12 @@ public record TopicSnapshot(
     try (KafkaConsumer<byte[], byte[]> consumer = consumer(clientProperties)) {
       int modelPartitions = partitions(consumer, topics.model(), brokers);
       partitions(consumer, topics.plans(), brokers);
+      // Read first: release 7e029bc had fewer topics, and creating them would not help.
+      List<Announcement> announcements = announcements(consumer, topics);
       partitions(consumer, topics.control(), brokers);
       partitions(consumer, topics.receipts(), brokers);
       partitions(consumer, topics.roster(), brokers);
       int deltasPartitions = partitions(consumer, topics.deltas(), brokers);
-      List<Announcement> announcements = announcements(consumer, topics);
       ModelManifest manifest = manifest(consumer, topics, announcements);
       if (manifest == null) {
         throw new SubmissionException(
@@ -211,6 +213,10 @@ public record TopicSnapshot(
     if (!Records.isMarked(record.value())) {
       LOG.warn("{} is no announcement and is left out", place(record));
       return false;
+    }
+    if (LegacyFingerprints.match(record.value())) {
+      throw new SubmissionException(
+          "cannot use topic '%s': %s".formatted(record.topic(), LegacyFingerprints.ADVICE));
     }
     try {
       Records.decodeAnnouncement(record.value());
