@@ -108,6 +108,10 @@ public final class StageProgress {
    * @param planned the newest announcement with a plan, or null
    */
   public void begin(long modelVersion, Announcement planned) {
+    if (position != null) {
+      // Migrated state already knows more than the announcements do.
+      return;
+    }
     position =
         planned == null
             ? schedule.afterRounds(modelVersion)
