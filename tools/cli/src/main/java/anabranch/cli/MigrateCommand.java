@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.cli;
+
+import picocli.CommandLine.Command;
+
+/** {@code anabranch migrate}. */
+@Command(
+    name = "migrate",
+    description = {
+      "Convert data of release 7e029bc, leaving the original intact.",
+      "Data of later releases needs no migration. See docs/migrating.md."
+    },
+    synopsisSubcommandLabel = "COMMAND",
+    subcommands = {MigrateFederationCommand.class, MigrateClientCommand.class})
+final class MigrateCommand {}
