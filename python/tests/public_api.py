@@ -1,30 +1,115 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Lists the public names of the package. Run it against a release to record that release."""
+"""Lists and compares the public names of the package. Run it against a release to record that release."""
 
 from __future__ import annotations
 
+import argparse
 import ast
+import contextlib
+import functools
 import importlib
 import importlib.util
 import inspect
 import json
+import sys
+import types
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import anabranch
 
+AUDIT = "anabranch.audit"
+
+
+def _load(module: str) -> types.ModuleType:
+    """Imports a module. Signatures can be read without Flower, so it is replaced if it is missing."""
+    if module != "anabranch.flower" or importlib.util.find_spec("flwr"):
+        return importlib.import_module(module)
+    spec = importlib.util.find_spec(module)
+    if spec is None or spec.loader is None:
+        raise ImportError(f"No module named {module}")
+    loaded = importlib.util.module_from_spec(spec)
+    flower = dict.fromkeys(("flwr", "flwr.app", "flwr.clientapp"), mock.MagicMock())
+    with mock.patch.dict(sys.modules, {**flower, module: loaded}):
+        spec.loader.exec_module(loaded)
+    return loaded
+
+
+def _literal(value: object) -> str:
+    """Returns a default as a literal, or as its type if its repr may vary between runs."""
+    try:
+        ast.literal_eval(repr(value))
+    except (SyntaxError, ValueError):
+        return f"<{type(value).__name__}>"
+    return repr(value)
+
 
 def parameters(function: Any) -> list[str]:
-    """Returns the parameters as ``name``, ``name=`` (optional) or ``*name=`` (keyword-only)."""
+    """Returns the parameters as ``name``, ``name=default`` or ``*name=default`` (keyword-only)."""
     names = []
     for parameter in inspect.signature(function).parameters.values():
         if parameter.kind in (parameter.VAR_POSITIONAL, parameter.VAR_KEYWORD):
             names.append("*" if parameter.kind is parameter.VAR_POSITIONAL else "**")
             continue
         prefix = "*" if parameter.kind is parameter.KEYWORD_ONLY else ""
-        suffix = "" if parameter.default is parameter.empty else "="
+        suffix = "" if parameter.default is parameter.empty else "=" + _literal(parameter.default)
         names.append(prefix + parameter.name + suffix)
     return names
+
+
+def incompatibilities(before: list[str], now: list[str]) -> list[str]:
+    """Returns the ways in which a call that fit `before` could fail or change its meaning."""
+    old, new = _defaults(before), _defaults(now)
+    positional = [name for name in old if not name.startswith("*")]
+    found = [] if list(new)[: len(positional)] == positional else [f"does not start with {positional}"]
+    for name, default in old.items():
+        # A keyword-only parameter may become positional.
+        kept = name if name in new else name.removeprefix("*")
+        if kept not in new or (name == "**" and kept != name):
+            found.append(f"{name} was removed")
+        elif default and new[kept] != default:
+            found.append(f"the default of {name} is no longer {default}")
+    known = {name.lstrip("*") for name in old} | {""}
+    return found + [f"{name} is required" for name in new if name.lstrip("*") not in known and not new[name]]
+
+
+def _defaults(signature: list[str]) -> dict[str, str]:
+    return {name: default for name, _, default in (each.partition("=") for each in signature)}
+
+
+def breaks(recorded: dict[str, list[str] | None]) -> list[str]:
+    """Compares the result of `record` for an earlier release with the current package."""
+    found = []
+    for key, before in recorded.items():
+        module, name = key.split(":")
+        try:
+            if name.startswith("-"):
+                value = options(module)[name]
+            else:
+                value = functools.reduce(getattr, name.split("."), _load(module))
+        except (AttributeError, ImportError, KeyError) as error:
+            found.append(f"{key}: removed ({error})")
+            continue
+        if before is not None and name.startswith("-"):
+            found += [f"{key}: lost {trait}" for trait in before if trait not in value]
+        elif before is not None:
+            found += [f"{key}: {problem}" for problem in incompatibilities(before, parameters(value))]
+    return found
+
+
+def options(module: str) -> dict[str, list[str]]:
+    """Returns the arity, default and choices of each option of ``python -m module``."""
+    with mock.patch.object(
+        argparse.ArgumentParser, "parse_args", autospec=True, side_effect=SystemExit
+    ) as parse, contextlib.suppress(SystemExit):
+        importlib.import_module(module).main()
+    return {
+        name: [f"nargs={action.nargs}", f"default={action.default}", f"required={action.required}"]
+        + [f"choice={choice}" for choice in action.choices or ()]
+        for action in parse.call_args.args[0]._actions
+        for name in action.option_strings
+    }
 
 
 def _defined(source: Path) -> list[str]:
@@ -42,14 +127,12 @@ def _defined(source: Path) -> list[str]:
 
 
 def record() -> dict[str, list[str] | None]:
-    """Returns the parameters of each ``module:name``, or None if it is not a function."""
+    """Returns the parameters of each ``module:name`` (None if it is no function) and the options."""
     root = Path(anabranch.__file__).parent
     found: dict[str, list[str] | None] = {}
     for source in sorted(root.rglob("*.py")):
-        if source.stem == "flower" and not importlib.util.find_spec("flwr"):
-            continue
         parts = source.relative_to(root.parent).with_suffix("").parts
-        module = importlib.import_module(".".join(parts).removesuffix(".__init__"))
+        module = _load(".".join(parts).removesuffix(".__init__"))
         for name in _defined(source):
             if not hasattr(module, name):
                 continue
@@ -61,6 +144,7 @@ def record() -> dict[str, list[str] | None]:
                         method = getattr(value, member)
                         known = inspect.isfunction(method) or inspect.ismethod(method)
                         found[f"{key}.{member}"] = parameters(method) if known else None
+    found.update({f"{AUDIT}:{name}": traits for name, traits in options(AUDIT).items()})
     return found
 
 

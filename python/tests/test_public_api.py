@@ -1,10 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The names and parameters of release 42278f1d still exist. public_api.py recorded them."""
+"""The names, parameters and defaults of earlier releases still exist. public_api.py recorded them."""
 
 from __future__ import annotations
 
-import functools
-import importlib
 import json
 import pathlib
 import types
@@ -13,28 +11,48 @@ from unittest import mock
 
 import numpy as np
 from offline_site import OfflineSite
-from public_api import parameters
+from public_api import breaks, incompatibilities
 
 from anabranch.errors import AnabranchError
 from anabranch.simulate import require_finite, tell
 from anabranch.training import numbers_of
 
-RELEASED = pathlib.Path(__file__).parent / "fixtures/42278f1d/public-api.json"
+FIXTURES = pathlib.Path(__file__).parent / "fixtures"
 
 
 class PublicApiTest(unittest.TestCase):
     def test_released_names_accept_their_released_parameters(self) -> None:
-        for key, before in json.loads(RELEASED.read_text(encoding="utf-8")).items():
-            with self.subTest(key):
-                module, name = key.split(":")
-                value = functools.reduce(getattr, name.split("."), importlib.import_module(module))
-                if before is None:
-                    continue
-                now = parameters(value)
-                positional = [each.rstrip("=") for each in before if each[0] != "*"]
-                self.assertEqual([each.rstrip("=") for each in now[: len(positional)]], positional)
-                self.assertEqual([each for each in before if each not in now and f"{each}=" not in now], [])
-                self.assertEqual([each for each in now if each not in before and each[-1] not in "=*"], [])
+        releases = sorted(FIXTURES.glob("*/public-api.json"))
+        self.assertTrue(releases)
+        for release in releases:
+            with self.subTest(release.parent.name):
+                self.assertEqual(breaks(json.loads(release.read_text(encoding="utf-8"))), [])
+
+    def test_removals_are_reported(self) -> None:
+        removed: dict[str, list[str] | None] = {
+            "anabranch.gone:join": None,
+            "anabranch:gone": None,
+            "anabranch:Invitation.gone": None,
+            "anabranch:publish": ["model", "where", "*gone=None"],
+            "anabranch.audit:--gone": [],
+            "anabranch.audit:--rule": ["choice=gone"],
+        }
+        self.assertEqual([found.split(": ")[0] for found in breaks(removed)], list(removed))
+
+    def test_changed_signatures_are_reported(self) -> None:
+        before = ["a", "b=1", "*c=None", "**"]
+        for now in (
+            ["b=1", "a", "*c=None", "**"],
+            ["a", "*b=1", "*c=None", "**"],
+            ["a", "b=2", "*c=None", "**"],
+            ["a", "b", "*c=None", "**"],
+            ["a", "b=1", "*renamed=None", "**"],
+            ["a", "b=1", "*c=None", "*added", "**"],
+            ["a", "b=1", "*c=None", "*"],
+        ):
+            with self.subTest(now):
+                self.assertNotEqual(incompatibilities(before, now), [])
+        self.assertEqual(incompatibilities(before, ["a=0", "b=1", "c=None", "*", "*added=2", "**"]), [])
 
     def test_deprecated_functions_work(self) -> None:
         self.assertEqual(numbers_of({"loss": np.float32(2), "bad": np.nan}), {"loss": 2.0})
