@@ -6,15 +6,18 @@ import java.nio.charset.CharacterCodingException;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
-import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.Map;
+import java.util.function.Consumer;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Reads a configuration from a file, from settings of the form {@code key=value}, or from a file
  * with settings on top of it. Whatever is wrong is told at once, in one {@link ConfigException}.
  */
 public final class FederationConfigLoader {
+
+  private static final Logger LOG = LoggerFactory.getLogger(FederationConfigLoader.class);
 
   private FederationConfigLoader() {}
 
@@ -30,7 +33,17 @@ public final class FederationConfigLoader {
    * @param settings each of the form {@code round.quorum=8}; of equal keys the last counts
    */
   public static FederationConfig load(Path file, List<String> settings) throws ConfigException {
-    return ConfigAssembly.assemble(values(file, settings));
+    return load(file, settings, LOG::warn);
+  }
+
+  /**
+   * Like {@link #load(Path, List)}, which logs its warnings.
+   *
+   * @param warnings receives one message for each deprecated key or value
+   */
+  public static FederationConfig load(Path file, List<String> settings, Consumer<String> warnings)
+      throws ConfigException {
+    return ConfigAssembly.assemble(values(file, settings, warnings));
   }
 
   /**
@@ -41,16 +54,18 @@ public final class FederationConfigLoader {
    */
   public static List<EffectiveValue> effective(Path file, List<String> settings)
       throws ConfigException {
-    return EffectiveValues.of(values(file, settings));
+    return EffectiveValues.of(values(file, settings, LOG::warn));
   }
 
-  private static ConfigValues values(Path file, List<String> settings) throws ConfigException {
+  private static ConfigValues values(Path file, List<String> settings, Consumer<String> warnings)
+      throws ConfigException {
     String source = file == null ? "configuration" : file.toString();
     ConfigErrors errors = new ConfigErrors();
-    Map<String, ConfigEntry> given = new LinkedHashMap<>();
+    GivenEntries given =
+        new GivenEntries(errors, warning -> warnings.accept(source + ": " + warning));
     if (file != null) {
       String yaml = read(file, errors);
-      YamlEntries.read(yaml, errors, entry -> given.put(entry.path(), entry));
+      YamlEntries.read(yaml, errors, given::add);
       if (errors.concern("")) {
         // Half a file would miss keys that the whole has: that would hide what is wrong.
         errors.throwIfAny(source);
@@ -62,10 +77,10 @@ public final class FederationConfigLoader {
         errors.add("", "--set", "found '%s', allowed is key=value".formatted(setting));
       } else {
         String path = setting.substring(0, equals);
-        given.put(path, new ConfigEntry(path, setting.substring(equals + 1), "--set"));
+        given.add(new ConfigEntry(path, setting.substring(equals + 1), "--set"));
       }
     }
-    ConfigValues values = new ConfigValues(given, errors);
+    ConfigValues values = new ConfigValues(given.translate(), errors);
     ConfigValidation.find(values, errors);
     errors.throwIfAny(source);
     return values;
