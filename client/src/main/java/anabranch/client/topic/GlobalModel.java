@@ -23,4 +23,10 @@ public record GlobalModel(
   public GlobalModel {
     weights = Map.copyOf(weights);
   }
+
+  /** The version that the announcement names. */
+  public GlobalModel(
+      Announcement announcement, ModelManifest manifest, Map<Integer, float[]> weights) {
+    this(announcement, manifest, weights, announcement.modelVersion());
+  }
 }

@@ -79,6 +79,34 @@ public record TrainingTask(
         0);
   }
 
+  /** A task within a subspace that has no corrections, progress or memory limit. */
+  public TrainingTask(
+      ModelManifest manifest,
+      Map<Integer, float[]> weights,
+      List<Integer> trainBlocks,
+      TrainingSettings settings,
+      long round,
+      int stage,
+      double lambda,
+      double gamma,
+      long seed,
+      Subspace subspace) {
+    this(
+        manifest,
+        weights,
+        trainBlocks,
+        settings,
+        round,
+        stage,
+        lambda,
+        gamma,
+        seed,
+        subspace,
+        Map.of(),
+        TrainingProgress.NONE,
+        0);
+  }
+
   public TrainingTask {
     weights = Map.copyOf(weights);
     trainBlocks = List.copyOf(trainBlocks);
@@ -98,6 +126,24 @@ public record TrainingTask(
    */
   public TrainingTask withWeights(Map<Integer, float[]> others) {
     return with(others, subspace, gradientCorrections, TrainingProgress.NONE, memoryBytes);
+  }
+
+  /** The same task with other optimizer settings. */
+  public TrainingTask withSettings(TrainingSettings other) {
+    return new TrainingTask(
+        manifest,
+        weights,
+        trainBlocks,
+        other,
+        round,
+        stage,
+        lambda,
+        gamma,
+        seed,
+        subspace,
+        gradientCorrections,
+        progress,
+        memoryBytes);
   }
 
   /** The same task within another subspace, for pruned models. */
