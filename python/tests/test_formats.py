@@ -8,7 +8,8 @@ import pathlib
 import shutil
 import tempfile
 import unittest
-from typing import Any, Callable
+from collections.abc import Callable
+from typing import Any
 
 import numpy as np
 

@@ -6,7 +6,8 @@ from __future__ import annotations
 import json
 import pathlib
 import re
-from typing import Any, Callable, Iterable, Mapping, TypeVar
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any, TypeVar
 
 from anabranch.errors import AnabranchError
 
