@@ -75,9 +75,9 @@ public final class Layout<T> {
 
   private static final Map<Type, Form> REFERENCES =
       Map.ofEntries(
-          Map.entry(Double.class, PRIMITIVES.get(double.class)),
-          Map.entry(Integer.class, PRIMITIVES.get(int.class)),
-          Map.entry(Long.class, PRIMITIVES.get(long.class)),
+          Map.entry(Double.class, boxed(double.class)),
+          Map.entry(Integer.class, boxed(int.class)),
+          Map.entry(Long.class, boxed(long.class)),
           form(
               Instant.class,
               (time, out) -> out.writeLong(time.toEpochMilli()),
@@ -147,6 +147,12 @@ public final class Layout<T> {
   private static <V> Map.Entry<Type, Form> form(Class<V> type, WriterOf<V> writer, Reader reader) {
     return Map.entry(
         type, new Form((value, out) -> writer.write(type.cast(value), out), reader, null));
+  }
+
+  /** A boxed number that older state lacks is null, not 0. */
+  private static Form boxed(Class<?> primitive) {
+    Form form = PRIMITIVES.get(primitive);
+    return new Form(form.writer(), form.reader(), null);
   }
 
   private static Form of(Type type) {

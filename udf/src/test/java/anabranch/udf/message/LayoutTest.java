@@ -32,6 +32,12 @@ class LayoutTest {
         implements Tomorrow {}
   }
 
+  /** A record before its optional numbers were added. */
+  public record Plain(int segment) {}
+
+  /** The same afterwards. */
+  public record Bounded(int segment, Long samples, Double clip, Integer steps) {}
+
   /** What no layout is known for. */
   public record Unwritable(Thread thread) {}
 
@@ -50,6 +56,12 @@ class LayoutTest {
     byte[] older = write(Today.class, new Today.Step(7));
 
     assertThat(read(Tomorrow.class, older)).isEqualTo(new Tomorrow.Step(7, null, 0, List.of()));
+  }
+
+  @Test
+  void boxedNumberThatOlderStateLacksIsNull() throws IOException {
+    assertThat(read(Bounded.class, write(Plain.class, new Plain(7))))
+        .isEqualTo(new Bounded(7, null, null, null));
   }
 
   @Test
