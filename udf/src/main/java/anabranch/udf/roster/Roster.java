@@ -30,6 +30,11 @@ public final class Roster {
    * @param maxSamples the most samples that count for it, or null
    */
   public record Member(Bytes key, boolean revoked, long number, Long maxSamples) {
+    /** No enrolment has the bound 0. Some releases stored it for a member of 42278f1d. */
+    public Member {
+      maxSamples = maxSamples != null && maxSamples == 0 ? null : maxSamples;
+    }
+
     public Member(Bytes key, boolean revoked, long number) {
       this(key, revoked, number, null);
     }

@@ -8,11 +8,17 @@ import anabranch.protocol.Topic;
 import anabranch.protocol.codec.Reference;
 import anabranch.protocol.codec.TransformCode;
 import anabranch.protocol.message.Enrolment;
+import anabranch.udf.message.Layout;
 import anabranch.udf.message.RecordHeader;
 import anabranch.udf.message.RecordHeader.FromClient;
 import anabranch.udf.message.RecordId;
 import anabranch.udf.state.Places;
 import anabranch.udf.testkit.UpdateBuilder;
+import java.io.ByteArrayInputStream;
+import java.io.ByteArrayOutputStream;
+import java.io.DataInputStream;
+import java.io.DataOutputStream;
+import java.io.IOException;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -38,6 +44,27 @@ class RosterTest {
     roster.keep();
     change(new Enrolment("anna", ANNAS, NOW, null));
     change(new Enrolment("bert", BERTS, NOW, null));
+  }
+
+  /** The stored form of a member in release 42278f1d. */
+  public record ReleasedMember(Bytes key, boolean revoked, long number) {}
+
+  /** What releases that read the missing bound as 0 stored afterwards. */
+  public record MisreadMember(Bytes key, boolean revoked, long number, Long maxSamples) {}
+
+  @Test
+  void memberOfAnEarlierReleaseHasNoSampleBound() throws IOException {
+    ByteArrayOutputStream bytes = new ByteArrayOutputStream();
+    DataOutputStream out = new DataOutputStream(bytes);
+    Layout.of(ReleasedMember.class).write(new ReleasedMember(ANNAS, false, 7), out);
+    Layout.of(MisreadMember.class).write(new MisreadMember(ANNAS, false, 7, 0L), out);
+    Layout.of(MisreadMember.class).write(new MisreadMember(ANNAS, false, 7, 1L), out);
+    DataInputStream in = new DataInputStream(new ByteArrayInputStream(bytes.toByteArray()));
+    Layout<Roster.Member> layout = Layout.of(Roster.Member.class);
+
+    assertThat(layout.read(in).maxSamples()).isNull();
+    assertThat(layout.read(in).maxSamples()).isNull();
+    assertThat(layout.read(in).maxSamples()).isEqualTo(1);
   }
 
   @Test
