@@ -79,6 +79,9 @@ final class ModelExportCommand implements Callable<Integer> {
       description = "Show this help message and exit.")
   private boolean help;
 
+  @Option(names = "-V", versionHelp = true, description = "Print version information and exit.")
+  private boolean programVersion;
+
   @Override
   public Integer call() throws ConfigException, IOException {
     ModelKey key = ModelKey.read(modelKey);
