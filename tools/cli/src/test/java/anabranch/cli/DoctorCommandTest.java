@@ -116,8 +116,8 @@ class DoctorCommandTest {
     KAFKA_CHECKS.forEach(check -> assertThat(run.line(check)).startsWith("ok"));
     assertThat(run.line("strangers"))
         .startsWith("warning")
-        .contains("the brokers ask nobody what he may do")
-        .contains("broker 1 takes clients without encryption at PLAINTEXT://localhost:")
+        .contains("the brokers have no authorizer")
+        .contains("broker 1 accepts clients without encryption at PLAINTEXT://localhost:")
         .contains("see docs/security.md");
     assertThat(run.line("brokers")).contains("1 broker at localhost:" + broker.port());
     assertThat(run.line("model")).contains("version 0 of sized, 12,730 parameters");
@@ -203,7 +203,7 @@ class DoctorCommandTest {
           .contains("transaction.max.timeout.ms is 60000, the job's transactions have 900000")
           .contains("transaction.state.log.replication.factor is 3, the number of brokers is 1");
       assertThat(run.line("transaction trial")).startsWith("FAILED");
-      assertThat(run.line("strangers")).contains("broker 1 makes topics that somebody asks for");
+      assertThat(run.line("strangers")).contains("broker 1 creates topics automatically");
     }
   }
 
@@ -213,7 +213,7 @@ class DoctorCommandTest {
       prepare(strange, "rights");
       assertThat(doctor(strange, "rights").line("permissions"))
           .startsWith("ok")
-          .contains("all that the job needs");
+          .contains("the job has all required permissions");
 
       rule(guard, ResourceType.TOPIC, "rights.rejected", AclOperation.ALL, ALLOW);
       rule(guard, ResourceType.TOPIC, "rights.rejected", AclOperation.WRITE, DENY);
@@ -226,7 +226,7 @@ class DoctorCommandTest {
       assertThat(run.line("strangers"))
           .startsWith("warning")
           .contains("User:* may ALL topic rights.rejected")
-          .contains("needed: User:anna may WRITE topic rights.clients")
+          .contains("missing ACLs: User:anna may WRITE topic rights.clients")
           .contains("broker 1 has allow.everyone.if.no.acl.found");
       assertThat(run.line("permissions"))
           .startsWith("FAILED")

@@ -63,7 +63,7 @@ class DoctorFlinkITCase {
 
     assertThat(run.exitCode()).as(run.out() + run.err()).isZero();
     FLINK_CHECKS.forEach(check -> assertThat(run.line(check)).startsWith("ok"));
-    assertThat(run.line("high availability")).startsWith("warning").contains("submit it again");
+    assertThat(run.line("high availability")).startsWith("warning").contains("must be resubmitted");
     assertThat(run.line("slots")).contains("4 of 4 free on 2 TaskManagers, the job needs 4");
     assertThat(run.line("probe job")).contains("ran on the JobManager and all 2 TaskManagers");
     assertThat(run.line("versions")).contains("on Java " + System.getProperty("java.version"));
@@ -84,7 +84,7 @@ class DoctorFlinkITCase {
         .startsWith("FAILED")
         .contains(file.toUri() + " cannot be used (")
         .containsPattern(" by JobManager on \\S+ TaskManager \\S+ on \\S+ TaskManager ")
-        .contains("storage that all machines share");
+        .contains("to shared storage");
   }
 
   @Test

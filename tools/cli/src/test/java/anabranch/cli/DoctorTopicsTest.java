@@ -137,7 +137,8 @@ class DoctorTopicsTest {
 
     assertThat(doctor(broker, "copies").line("replicas"))
         .startsWith("FAILED")
-        .contains("copies.plans-0: copies are 1, min.insync.replicas is 2: every write is refused");
+        .contains(
+            "copies.plans-0: the replica count is 1 and min.insync.replicas is 2: every write is refused");
   }
 
   @Test

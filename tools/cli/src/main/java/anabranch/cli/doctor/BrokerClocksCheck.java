@@ -49,7 +49,8 @@ final class BrokerClocksCheck implements Check {
       if (offset.certain() > tolerance.toMillis()) {
         problems.warning(
             "%s ahead of this machine".formatted(offset),
-            "set the clocks by NTP: times of records, retention and deadlines are read from them");
+            "synchronize the clocks with NTP; record timestamps, retention and deadlines"
+                + " depend on them");
       }
     }
     return problems.orOk(
@@ -81,8 +82,8 @@ final class BrokerClocksCheck implements Check {
     } catch (NotCheckedException e) {
       if (e.getCause() instanceof TopicExistsException) {
         throw new NotCheckedException(
-            "topic %s is there already: another doctor is at work, or was killed; then delete it"
-                .formatted(topic),
+            "topic %s already exists: another doctor is running; if it was killed, delete the"
+                + " topic".formatted(topic),
             e);
       }
       throw e;

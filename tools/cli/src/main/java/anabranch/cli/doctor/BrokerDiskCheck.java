@@ -32,7 +32,9 @@ final class BrokerDiskCheck implements Check {
       for (LogDirDescription disk : disks.values()) {
         free +=
             disk.usableBytes()
-                .orElseThrow(() -> new NotCheckedException("brokers do not tell their free disk"));
+                .orElseThrow(
+                    () ->
+                        new NotCheckedException("the brokers do not report their free disk space"));
       }
     }
     int copies = examination.config().kafka().replicationFactor();
@@ -45,6 +47,6 @@ final class BrokerDiskCheck implements Check {
         : Finding.failed(
             name(),
             found,
-            "make room, let updates go sooner (retention.ms of their topic), or lower cohort.size");
+            "free disk space, lower retention.ms of the updates topic, or lower cohort.size");
   }
 }

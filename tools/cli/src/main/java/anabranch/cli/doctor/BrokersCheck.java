@@ -13,9 +13,9 @@ import java.util.stream.Collectors;
 final class BrokersCheck implements Check {
 
   static final String ADVICE =
-      "let advertised.listeners of each broker name an address that this machine, every client and"
-          + " every machine of Flink can reach; a broker in a container needs one listener for those"
-          + " inside its network and one for those outside";
+      "set advertised.listeners on each broker to an address that this machine, all"
+          + " clients and all Flink processes can reach; a broker in a container needs an"
+          + " internal and an external listener";
 
   @Override
   public String name() {

@@ -26,14 +26,14 @@ final class BrokersFromFlinkCheck implements Check {
             (complaint, names) ->
                 problems.failed(
                     "%s: from %s".formatted(complaint, names),
-                    "kafka.bootstrap-servers has to be an address that Flink's machines reach;"
-                        + " localhost is another machine for each of them"));
+                    "set kafka.bootstrap-servers to an address that all Flink processes can reach;"
+                        + " localhost refers to each machine itself"));
     ProcessView.complaints(
             processes, report -> report.unreachable().stream().map(BrokerContact::complaint))
         .forEach(
             (complaint, names) ->
                 problems.failed("%s: from %s".formatted(complaint, names), BrokersCheck.ADVICE));
     return problems.orOk(
-        name(), "all brokers answer at their advertised addresses, from all of them");
+        name(), "all Flink processes reach all brokers at their advertised addresses");
   }
 }

@@ -16,8 +16,8 @@ import java.util.stream.Stream;
 final class CheckpointFolderCheck implements Check {
 
   private static final String SHARE =
-      "name storage that all machines share by checkpoint.dir or Flink's"
-          + " execution.checkpointing.dir: an object store, HDFS or a network mount";
+      "set checkpoint.dir or Flink's execution.checkpointing.dir to shared storage: an"
+          + " object store, HDFS or a network mount";
   private static final long MEBIBYTE = 1 << 20;
 
   @Override
@@ -31,8 +31,8 @@ final class CheckpointFolderCheck implements Check {
     if (folder.isEmpty()) {
       return Finding.failed(
           name(),
-          "none is configured: checkpoints stay in the JobManager's memory, 5 MB for each task at"
-              + " most, and go with it",
+          "none is configured: checkpoints are kept in the JobManager's memory, are limited"
+              + " to 5 MB per task, and are lost if it fails",
           SHARE);
     }
     List<ProcessView> processes = examination.flink().processes();

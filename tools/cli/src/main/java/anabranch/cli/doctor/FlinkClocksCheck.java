@@ -27,8 +27,8 @@ final class FlinkClocksCheck implements Check {
         problems.warning(
             "%s ahead of this machine, more than a twentieth of round.deadline"
                 .formatted(process.clock()),
-            "set the clocks by NTP: when the job moves to a machine that is behind, a deadline may pass"
-                + " unnoticed until a client says something");
+            "synchronize the clocks with NTP; after a move to a slow clock, the job may miss"
+                + " a deadline until a client sends a record");
       }
     }
     return problems.orOk(

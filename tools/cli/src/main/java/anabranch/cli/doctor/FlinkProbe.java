@@ -109,7 +109,7 @@ final class FlinkProbe {
     int slots = freeSlots();
     if (slots == 0) {
       throw new NotCheckedException(
-          "no slot is free, and only a job sees what TaskManagers see: ask again when one is");
+          "no slot is free for the probe job: run the doctor again when one is");
     }
     if (!Files.isRegularFile(jobJar)) {
       throw new NotCheckedException(

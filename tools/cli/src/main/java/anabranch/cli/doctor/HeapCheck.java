@@ -36,8 +36,9 @@ final class HeapCheck implements Check {
         "the model and its sums take %,.0f MiB, the TaskManagers have %,.0f MiB of heap together"
             .formatted(state / MEBIBYTE, heap / MEBIBYTE);
     String advice =
-        "give them %,.0f MiB or more by taskmanager.memory.task.heap.size or more TaskManagers, or set state.backend.type: rocksdb"
-            .formatted(Math.ceil(COMFORT * state / MEBIBYTE));
+        "provide at least %,.0f MiB with taskmanager.memory.task.heap.size or more"
+            + " TaskManagers, or set state.backend.type: rocksdb"
+                .formatted(Math.ceil(COMFORT * state / MEBIBYTE));
     Problems problems = new Problems();
     if (state > heap) {
       problems.failed(found, advice);

@@ -32,7 +32,7 @@ final class HighAvailabilityCheck implements Check {
     Problems problems = new Problems();
     if (!HighAvailabilityMode.isHighAvailabilityModeActivated(flink)) {
       problems.warning(
-          "none: a JobManager that dies takes the job along, and somebody has to submit it again",
+          "none: if the JobManager fails, the job must be resubmitted manually",
           "set high-availability.type and its storageDir, as deploy/flink/config.yaml does");
     }
     return problems.orOk(

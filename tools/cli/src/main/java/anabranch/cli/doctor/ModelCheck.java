@@ -48,14 +48,14 @@ final class ModelCheck implements Check {
                   model.manifest().architecture(),
                   model.manifest().size(),
                   model.manifest().encryption() == null
-                      ? "as its digests say"
+                      ? "digests verified"
                       : "encrypted and not read"));
     } catch (ModelIncompleteException e) {
       return Finding.failed(
           name(),
           e.getMessage(),
-          "let a job publish its newest version again from its savepoint; before the first round:"
-              + " delete the topics, create them and run './anabranch model init'");
+          "restore the job from a savepoint to republish its latest version; if no round"
+              + " has run, recreate the topics and run './anabranch model init'");
     } catch (KafkaException e) {
       return Finding.failed(
           name(), "it cannot be read: " + e.getMessage(), "see 'brokers' and 'permissions'");

@@ -17,7 +17,7 @@ final class Nd4jPresenceCheck implements Check {
   @Override
   public Finding examine(Examination examination) throws NotCheckedException {
     if (examination.config().policy().needsNd4j().isEmpty()) {
-      return Finding.ok(name(), "not needed: no key asks for it");
+      return Finding.ok(name(), "not needed with this configuration");
     }
     Problems problems = new Problems();
     ProcessView.complaints(

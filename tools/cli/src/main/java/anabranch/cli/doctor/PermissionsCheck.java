@@ -36,7 +36,7 @@ final class PermissionsCheck implements Check {
     KafkaProbe kafka = examination.kafka();
     Topics topics = examination.config().topics();
     if (!kafka.hasAuthorizer()) {
-      return Finding.ok(name(), "the brokers have no authorizer: everybody may do everything");
+      return Finding.ok(name(), "the brokers have no authorizer: all operations are allowed");
     }
     Problems problems = new Problems();
     Set<String> unseen = new TreeSet<>();
@@ -45,7 +45,8 @@ final class PermissionsCheck implements Check {
     examineGroup(kafka, topics.jobGroup(), problems, unseen);
     String rest =
         unseen.isEmpty() ? "" : "; not checked, since not there yet: " + String.join(", ", unseen);
-    return problems.orOk(name(), "all that the job needs on topics and its groups" + rest);
+    return problems.orOk(
+        name(), "the job has all required permissions on topics and groups" + rest);
   }
 
   private static Map<String, Set<AclOperation>> neededOnTopics(Topics topics) {
@@ -136,8 +137,7 @@ final class PermissionsCheck implements Check {
     if (!missing.isEmpty()) {
       problems.failed(
           "%s not allowed on %s %s".formatted(missing, kind, name),
-          "have it allowed by './anabranch topics create --acls', or log in as another user by"
-              + " kafka.properties");
+          "run './anabranch topics create --acls', or set another user in kafka.properties");
     }
   }
 }

@@ -38,7 +38,7 @@ final class ProbeJobCheck implements Check {
       if (!seen.contains(id)) {
         problems.warning(
             "TaskManager %s has no free slot: nothing below was checked on it".formatted(id),
-            "ask again when it has one");
+            "run the doctor again when it has one");
       }
     }
     return problems.orOk(

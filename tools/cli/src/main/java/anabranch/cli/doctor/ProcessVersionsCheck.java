@@ -35,7 +35,7 @@ final class ProcessVersionsCheck implements Check {
     if (flinks.size() > 1) {
       problems.failed(
           "processes run different versions of Flink: " + String.join(", ", flinks),
-          "have one version on all machines");
+          "install the same version on all machines");
     }
     return problems.orOk(name(), String.join(", ", found));
   }

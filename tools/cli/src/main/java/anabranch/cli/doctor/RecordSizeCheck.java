@@ -52,7 +52,7 @@ final class RecordSizeCheck implements Check {
     if (limit < NEEDED) {
       problems.failed(
           "%s: %s is %d, a record takes up to %d".formatted(where, key, limit, NEEDED),
-          "raise it to %d or more, or take the setting away: Kafka's default is above it"
+          "raise it to %d or more, or remove the setting; Kafka's default is large enough"
               .formatted(NEEDED));
     }
   }

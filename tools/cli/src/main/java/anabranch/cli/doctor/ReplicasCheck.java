@@ -15,7 +15,7 @@ final class ReplicasCheck implements Check {
 
   private static final String MINIMUM = "min.insync.replicas";
   private static final String LOWER =
-      "run './anabranch topics create --correct', or have more copies: kafka.replication-factor";
+      "run './anabranch topics create --correct', or raise kafka.replication-factor";
 
   @Override
   public String name() {
@@ -39,7 +39,7 @@ final class ReplicasCheck implements Check {
       }
     }
     return problems.orOk(
-        name(), "all %d partitions have a leader and enough copies".formatted(partitions));
+        name(), "all %d partitions have a leader and enough replicas".formatted(partitions));
   }
 
   private static void examine(
@@ -47,21 +47,21 @@ final class ReplicasCheck implements Check {
     int copies = partition.replicas().size();
     int inStep = partition.isr().size();
     if (partition.leader() == null || partition.leader().isEmpty()) {
-      problems.failed(name + " has no leader", "start the broker that has its copies");
+      problems.failed(name + " has no leader", "start a broker that holds a replica");
     } else if (copies < minimum) {
       problems.failed(
-          "%s: copies are %d, %s is %d: every write is refused"
+          "%s: the replica count is %d and %s is %d: every write is refused"
               .formatted(name, copies, MINIMUM, minimum),
           LOWER);
     } else if (inStep < minimum) {
       problems.failed(
-          "%s: copies in step are %d, %s is %d: every write is refused"
+          "%s: the in-sync replica count is %d and %s is %d: every write is refused"
               .formatted(name, inStep, MINIMUM, minimum),
-          "start the brokers that are away, or wait until they have caught up");
+          "start the missing brokers, or wait until they have caught up");
     } else if (inStep < copies) {
       problems.warning(
-          "%s: of %d copies only %d in step".formatted(name, copies, inStep),
-          "look at the brokers that lag");
+          "%s: of %d replicas, only %d in sync".formatted(name, copies, inStep),
+          "check the lagging brokers");
     }
   }
 }

@@ -32,18 +32,18 @@ final class RestAccessCheck implements Check {
   static Finding judge(Map<String, String> settings) {
     Configuration flink = Configuration.fromMap(settings);
     if (SecurityOptions.isRestSSLAuthenticationEnabled(flink)) {
-      return Finding.ok(NAME, "for those alone who have a certificate");
+      return Finding.ok(NAME, "requires a client certificate");
     }
     Problems problems = new Problems();
     if (!isLoopback(flink.get(RestOptions.BIND_ADDRESS))) {
       problems.warning(
-          "whoever reaches port %d of the JobManager can cancel jobs and run code: nobody is asked"
+          "anyone who can reach port %d of the JobManager can cancel jobs and run code"
                   .formatted(flink.get(RestOptions.PORT))
-              + " for a name",
-          "set rest.bind-address to localhost, ask for certificates, or keep all others off that"
+              + " without authentication",
+          "set rest.bind-address to localhost, require certificates, or isolate the"
               + " network: see deploy/README.md");
     }
-    return problems.orOk(NAME, "from the JobManager's own machine alone");
+    return problems.orOk(NAME, "bound to loopback");
   }
 
   /** Flink listens everywhere where no address is named. */

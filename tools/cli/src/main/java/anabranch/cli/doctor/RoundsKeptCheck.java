@@ -43,7 +43,7 @@ final class RoundsKeptCheck implements Check {
           name(),
           "%s: %s is %d for each of %d partitions, two rounds take up to %d"
               .formatted(topic, LIMIT, limit, partitions, needed),
-          "raise it to %d or more, or take the setting away and let time decide".formatted(needed));
+          "raise it to %d or more, or remove the setting to retain by time only".formatted(needed));
     }
     return Finding.ok(name(), "%s has room for two rounds".formatted(topic));
   }

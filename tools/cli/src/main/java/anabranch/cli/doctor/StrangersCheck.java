@@ -17,7 +17,8 @@ import org.apache.kafka.common.acl.AclBinding;
 final class StrangersCheck implements Check {
 
   private static final String PAGE = "see docs/security.md";
-  private static final String WHO = "say in kafka.users.* who is who";
+  private static final String WHO =
+      "set kafka.users.clients, kafka.users.job and kafka.users.operators";
   private static final String OPEN_BY_DEFAULT = "allow.everyone.if.no.acl.found";
   private static final int SHOWN = 5;
 
@@ -34,31 +35,30 @@ final class StrangersCheck implements Check {
       examineRights(examination, problems);
     } else {
       problems.warning(
-          "the brokers ask nobody what he may do: whoever reaches them can read all updates, set"
-              + " the model and stop the job",
+          "the brokers have no authorizer: anyone who can reach them can read all updates,"
+              + " replace the model and stop the job",
           PAGE);
     }
     examineBrokers(kafka, problems);
-    return problems.orOk(
-        name(), "nobody may do more with the federation than he needs, and nobody can listen");
+    return problems.orOk(name(), "no excess ACLs and no unencrypted listeners");
   }
 
   private static void examineRights(Examination examination, Problems problems)
       throws NotCheckedException {
     RightsState rights = examination.kafka().rights();
     if (examination.config().kafka().users().isEmpty()) {
-      problems.warning("it is not known who is a client and who the job", WHO);
+      problems.warning(
+          "the configuration does not name the clients' and the job's Kafka users", WHO);
       return;
     }
     if (!rights.missing().isEmpty()) {
       problems.warning(
-          "not allowed, and needed: " + words(rights.missing()),
-          "run './anabranch topics create --acls'");
+          "missing ACLs: " + words(rights.missing()), "run './anabranch topics create --acls'");
     }
     if (!rights.beyond().isEmpty()) {
       problems.warning(
-          "more than anybody needs: " + words(rights.beyond()),
-          "take it away by kafka-acls.sh --remove, or name the user in kafka.users.*");
+          "excess ACLs: " + words(rights.beyond()),
+          "remove them with kafka-acls.sh --remove, or add the user to kafka.users.*");
     }
   }
 
@@ -73,22 +73,22 @@ final class StrangersCheck implements Check {
       List<String> open = openDoors(broker.getValue());
       if (!open.isEmpty()) {
         problems.warning(
-            "broker %d takes clients without encryption at %s: who is on the way reads and changes"
+            "broker %d accepts clients without encryption at %s: their traffic can be read"
                     .formatted(broker.getKey(), String.join(", ", open))
-                + " what they send",
+                + " and modified in transit",
             PAGE);
       }
       // Its value is not told: brokers hide what they do not know themselves.
       if (broker.getValue().get(OPEN_BY_DEFAULT) != null) {
         problems.warning(
-            "broker %d has %s, which may allow everybody what no rule is about"
+            "broker %d has %s, which may open resources without ACLs to everyone"
                 .formatted(broker.getKey(), OPEN_BY_DEFAULT),
-            "take that setting away");
+            "remove that setting");
       }
       ConfigEntry makesTopics = broker.getValue().get("auto.create.topics.enable");
       if (makesTopics != null && "true".equals(makesTopics.value())) {
         problems.warning(
-            "broker %d makes topics that somebody asks for, with settings that lose a model"
+            "broker %d creates topics automatically, with settings that can lose the model"
                 .formatted(broker.getKey()),
             "set auto.create.topics.enable=false");
       }

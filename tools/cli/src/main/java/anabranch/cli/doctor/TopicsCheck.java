@@ -20,8 +20,8 @@ final class TopicsCheck implements Check {
   private static final Set<String> AT_LEAST = Set.of("retention.ms", "delete.retention.ms");
   private static final String CREATE = "run './anabranch topics create'";
   private static final String CORRECT =
-      "run './anabranch topics create --correct'; where partitions differ, say their number in"
-          + " federation.yaml or delete the topics and create them again";
+      "run './anabranch topics create --correct'; if partition counts differ, set them"
+          + " in federation.yaml or recreate the topics";
 
   @Override
   public String name() {
@@ -48,7 +48,8 @@ final class TopicsCheck implements Check {
         }
       }
     }
-    return problems.orOk(name(), "all %d are there, as their table says".formatted(states.size()));
+    return problems.orOk(
+        name(), "all %d exist with the expected settings".formatted(states.size()));
   }
 
   private static boolean isDecisive(Difference difference) {

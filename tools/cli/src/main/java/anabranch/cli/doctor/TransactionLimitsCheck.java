@@ -92,7 +92,8 @@ final class TransactionLimitsCheck implements Check {
     long inStep = KafkaProbe.number(settings, IN_STEP);
     if (inStep > copies) {
       problems.failed(
-          "%s: %s is %d, there can be %d copies".formatted(broker, IN_STEP, inStep, copies),
+          "%s: %s is %d, but only %d replicas are possible"
+              .formatted(broker, IN_STEP, inStep, copies),
           "lower %s, or start more brokers".formatted(IN_STEP));
     }
   }
