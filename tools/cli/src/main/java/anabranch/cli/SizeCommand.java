@@ -208,7 +208,7 @@ final class SizeCommand implements Callable<Integer> {
   }
 
   private static void print(FederationSize size, PrintWriter out) {
-    TextTable table = new TextTable("what", "how much", "");
+    TextTable table = new TextTable("figure", "estimate", "");
     for (Figure figure : size.figures()) {
       table.row(figure.label(), figure.text(), figure.remark());
     }
