@@ -63,6 +63,7 @@ nav:
       - Plug-ins: docs/extending.md
   - Reference:
       - Configuration: docs/configuration.md
+      - Compatibility: docs/compatibility.md
       - Python API: python/README.md
       - Datasets and models: docs/data.md
       - Protocol: docs/protocol.md
