@@ -177,6 +177,8 @@ class OneAddressITCase {
                 Path.of(System.getProperty("java.home"), "bin", "java").toString(),
                 "-XX:TieredStopAtLevel=1",
                 "-Djdk.net.hosts.file=" + hosts,
+                // The launcher's logging, not that of this module's tests.
+                "-Dlog4j2.configurationFile=log4j2.xml",
                 "-cp",
                 System.getProperty("java.class.path"),
                 Anabranch.class.getName()));

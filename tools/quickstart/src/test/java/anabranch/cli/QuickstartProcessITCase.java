@@ -31,7 +31,7 @@ class QuickstartProcessITCase {
   private static final int AFTER_CTRL_C = 130;
   private static final long SIGINT = 1L << 1;
   private static final int ENDS_WITHIN_SECONDS = 60;
-  private static final Path LAUNCHER = Path.of("target", "launcher").toAbsolutePath();
+  private static final Path LAUNCHER = Path.of("../cli/target/launcher").toAbsolutePath();
 
   @TempDir Path temporary;
   @TempDir Path working;
@@ -120,6 +120,8 @@ class QuickstartProcessITCase {
             "@" + LAUNCHER.resolve("jvm.options"),
             "@" + LAUNCHER.resolve("jvm-quickstart.options"),
             heap,
+            // The launcher's logging, not that of this module's tests.
+            "-Dlog4j2.configurationFile=log4j2.xml",
             "-Djava.io.tmpdir=" + temporary,
             "-cp",
             System.getProperty("java.class.path"),
