@@ -17,12 +17,31 @@
   </properties>
 
   <dependencies>
-    <!-- Add anabranch:client in the same way for a client method. -->
+    <!-- A client method also needs anabranch:client. -->
     <dependency>
       <groupId>anabranch</groupId>
       <artifactId>udf</artifactId>
       <version>${anabranch.version}</version>
       <scope>provided</scope>
+      <!-- The extension interfaces do not use Flink or ND4J, which are large downloads. -->
+      <exclusions>
+        <exclusion>
+          <groupId>*</groupId>
+          <artifactId>*</artifactId>
+        </exclusion>
+      </exclusions>
+    </dependency>
+    <dependency>
+      <groupId>anabranch</groupId>
+      <artifactId>protocol</artifactId>
+      <version>${anabranch.version}</version>
+      <scope>provided</scope>
+      <exclusions>
+        <exclusion>
+          <groupId>*</groupId>
+          <artifactId>*</artifactId>
+        </exclusion>
+      </exclusions>
     </dependency>
   </dependencies>
 
