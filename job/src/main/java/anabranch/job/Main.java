@@ -160,6 +160,20 @@ public final class Main {
       boolean rewind,
       boolean takeOver,
       boolean allowLostRounds) {
+    try {
+      checkAndDefine(env, config, rewind, takeOver, allowLostRounds);
+    } catch (RuntimeException | LinkageError e) {
+      PluginException.throwIfCausedByPlugin(e);
+      throw e;
+    }
+  }
+
+  private static void checkAndDefine(
+      StreamExecutionEnvironment env,
+      FederationConfig config,
+      boolean rewind,
+      boolean takeOver,
+      boolean allowLostRounds) {
     Properties client = config.kafka().clientProperties();
     TopicSnapshot head = TopicSnapshot.read(config.topics(), client);
     FederationPolicy policy = config.policy();

@@ -7,6 +7,9 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import anabranch.job.config.ConfigException;
 import anabranch.job.config.FederationConfigLoader;
 import anabranch.job.testkit.PluginSources;
+import anabranch.local.LocalFederation;
+import anabranch.training.model.Architecture;
+import anabranch.training.model.ModelDefinition;
 import anabranch.udf.aggregation.rule.AggregationRule;
 import anabranch.udf.aggregation.rule.AggregationRules;
 import anabranch.udf.aggregation.rule.GatheringRule;
@@ -21,6 +24,8 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Map;
+import org.apache.flink.streaming.api.environment.StreamExecutionEnvironment;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -198,6 +203,39 @@ class PluginLoadingTest {
             .provider("Provider", "Bad");
 
     assertRejected(List.of(jar("bad", sources)), "example.Bad", "bad.jar", problem);
+  }
+
+  @Test
+  void pluginThatThrowsAtSubmissionIsNamed() throws Exception {
+    PluginSources sources =
+        new PluginSources()
+            .type(
+                "Picky",
+                """
+                @Choice(name = "picky", purpose = "")
+                public record Picky() implements TrainingMethod {
+                  public void requireFits(long parameters, TrainingSettings training) {
+                    throw new NoClassDefFoundError("some/Library");
+                  }
+                }
+                """);
+    Plugins.install(List.of(jar("picky", sources)));
+    ModelDefinition model = Architecture.MLP.define(Map.of("hidden", "1"));
+
+    try (LocalFederation federation =
+        LocalFederation.of("federation=picky", "training.method=picky")
+            .model(model::manifest, model.initialWeights(1))
+            .prepare()) {
+      assertThatThrownBy(
+              () ->
+                  Main.define(
+                      StreamExecutionEnvironment.getExecutionEnvironment(),
+                      federation.config(),
+                      false,
+                      false))
+          .isInstanceOf(PluginException.class)
+          .hasMessageContainingAll("'picky'", "picky.jar", "failed in requireFits", "some/Library");
+    }
   }
 
   private void assertRejected(List<Path> jars, String... parts) {
