@@ -68,6 +68,9 @@ public final class Main {
               + " not older it publishes the model once more")
   private boolean rewind;
 
+  @Option(names = "--rollback", hidden = true)
+  private boolean rollback;
+
   @Option(
       names = "--take-over",
       description = {
@@ -110,9 +113,12 @@ public final class Main {
   }
 
   private void run() throws Exception {
+    if (rollback) {
+      warn("--rollback is deprecated; use --rewind");
+    }
     FederationConfig config = config();
     StreamExecutionEnvironment env = StreamExecutionEnvironment.getExecutionEnvironment();
-    define(env, config, rewind, takeOver, allowLostRounds);
+    define(env, config, rewind || rollback, takeOver, allowLostRounds);
     if (!config.signed()) {
       System.out.printf(
           "auth is open: whoever may write to %s and %s takes part, under any name; 'auth: signed'"
@@ -122,6 +128,21 @@ public final class Main {
     env.execute(jobName(config));
   }
 
+  /** Flink's command line writes log messages to a file, where the submitter would miss them. */
+  private static void warn(String warning) {
+    System.err.println("warning: " + warning);
+  }
+
+  /**
+   * @deprecated Use {@link #define(StreamExecutionEnvironment, FederationConfig, boolean,
+   *     boolean)}.
+   */
+  @Deprecated
+  public static void define(
+      StreamExecutionEnvironment env, FederationConfig config, boolean rollback) {
+    define(env, config, rollback, false);
+  }
+
   /** What Flink calls the job of a federation. */
   public static String jobName(FederationConfig config) {
     return "anabranch: " + config.federation();
@@ -129,7 +150,7 @@ public final class Main {
 
   private FederationConfig config() {
     try {
-      return FederationConfigLoader.load(file, settings);
+      return FederationConfigLoader.load(file, settings, Main::warn);
     } catch (ConfigException e) {
       throw new SubmissionException(e.getMessage(), e);
     }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.client.round;
 
+import anabranch.client.data.LocalData;
 import anabranch.client.link.BandwidthLimiter;
 import anabranch.client.link.Traffic;
 import anabranch.client.method.ClientMethod;
@@ -13,6 +14,7 @@ import anabranch.client.topic.ModelCache;
 import anabranch.client.topic.ModelIncompleteException;
 import anabranch.client.topic.ReceiptReader;
 import anabranch.client.train.LocalTrainer;
+import anabranch.client.train.SharedTrainer;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.ClientFeature;
@@ -96,6 +98,30 @@ public final class Participant implements AutoCloseable {
     this.down = new BandwidthLimiter(settings.downlink());
     this.thread = new Thread(this::run, "participant-" + settings.clientId());
     thread.setDaemon(true);
+  }
+
+  /**
+   * @deprecated Keep the data in the trainer and use the constructor without it.
+   */
+  @Deprecated
+  public Participant(
+      ParticipantSettings settings,
+      LocalData data,
+      LocalTrainer trainer,
+      ParticipantListener listener) {
+    this(settings, trainer.on(data), listener);
+  }
+
+  /**
+   * @deprecated The same for a trainer that is a lambda.
+   */
+  @Deprecated
+  public Participant(
+      ParticipantSettings settings,
+      LocalData data,
+      SharedTrainer trainer,
+      ParticipantListener listener) {
+    this(settings, trainer.on(data), listener);
   }
 
   /** Begins to take part. To be called once. */

@@ -14,6 +14,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.function.Consumer;
 import picocli.CommandLine.Option;
 
 /** Which federation a command is about. */
@@ -64,6 +65,12 @@ public final class FederationOptions {
   public FederationConfig load() throws ConfigException {
     loadPlugins();
     return FederationConfigLoader.load(file(), settings);
+  }
+
+  /** Like {@link #load()}, which logs its warnings about deprecated keys. */
+  FederationConfig load(Consumer<String> warnings) throws ConfigException {
+    loadPlugins();
+    return FederationConfigLoader.load(file(), settings, warnings);
   }
 
   /**

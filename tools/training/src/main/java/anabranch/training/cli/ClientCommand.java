@@ -10,12 +10,14 @@ import anabranch.client.link.Bandwidth;
 import anabranch.client.protection.PrivacyFloor;
 import anabranch.client.round.Participant;
 import anabranch.client.round.ParticipantSettings;
+import anabranch.client.train.LocalTrainer;
 import anabranch.job.config.FederationConfig;
 import anabranch.protocol.signature.ClientKey;
 import anabranch.training.data.DatasetCatalog;
 import anabranch.training.data.LocalData;
 import anabranch.training.data.Partition;
 import anabranch.training.fleet.FleetData;
+import anabranch.training.torch.AbsentLabelMasking;
 import anabranch.training.torch.TorchTrainer;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -145,6 +147,9 @@ final class ClientCommand implements Callable<Integer> {
               + " operator enrols; needed with 'auth: signed'")
   private Path key;
 
+  @Option(names = "--mask-absent-labels", hidden = true)
+  private boolean maskAbsentLabels;
+
   @Mixin private FloorOptions floor;
 
   @Override
@@ -157,8 +162,15 @@ final class ClientCommand implements Callable<Integer> {
     LocalData samples = samples(config.seed());
     String servers = settings.connection().bootstrapServers();
     ClientLog log = new ClientLog(servers, spec.commandLine().getOut());
-    TorchTrainer trainer = new TorchTrainer();
-    try (Participant participant = new Participant(settings, trainer.on(samples), log)) {
+    LocalTrainer trainer = new TorchTrainer().on(samples);
+    if (maskAbsentLabels) {
+      spec.commandLine()
+          .getErr()
+          .println(
+              "warning: --mask-absent-labels is deprecated; set training.mask-absent-labels in the federation's configuration");
+      trainer = new AbsentLabelMasking(trainer);
+    }
+    try (Participant participant = new Participant(settings, trainer, log)) {
       Runtime.getRuntime().addShutdownHook(new Thread(participant::close, "leave-federation"));
       log.begin(settings);
       participant.start();
