@@ -28,6 +28,7 @@ public final class Anabranch {
           ConfigCommand.class,
           TopicsCommand.class,
           ModelCommand.class,
+          MigrateCommand.class,
           DoctorCommand.class,
           ClientsCommand.class,
           InviteCommand.class,
