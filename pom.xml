@@ -53,7 +53,6 @@
     <progressbar.version>0.10.1</progressbar.version>
     <jline.version>3.24.1</jline.version>
     <commons-math3.version>3.6.1</commons-math3.version>
-    <xchart.version>3.8.8</xchart.version>
     <d3.version>7.9.0</d3.version>
     <slf4j.version>1.7.36</slf4j.version>
     <log4j.version>2.25.1</log4j.version>
@@ -366,22 +365,6 @@
         <groupId>org.apache.commons</groupId>
         <artifactId>commons-math3</artifactId>
         <version>${commons-math3.version}</version>
-      </dependency>
-      <!-- Without what it brings for PDF and GIF, which no plot uses. -->
-      <dependency>
-        <groupId>org.knowm.xchart</groupId>
-        <artifactId>xchart</artifactId>
-        <version>${xchart.version}</version>
-        <exclusions>
-          <exclusion>
-            <groupId>de.rototor.pdfbox</groupId>
-            <artifactId>graphics2d</artifactId>
-          </exclusion>
-          <exclusion>
-            <groupId>com.madgag</groupId>
-            <artifactId>animated-gif-lib</artifactId>
-          </exclusion>
-        </exclusions>
       </dependency>
       <dependency>
         <groupId>org.webjars.npm</groupId>

@@ -68,7 +68,6 @@
                     <exclude>org.nd4j</exclude>
                     <exclude>org.bytedeco</exclude>
                     <exclude>org.openjdk.jmh</exclude>
-                    <exclude>org.knowm.xchart</exclude>
                   </excludes>
                 </bannedDependencies>
               </rules>
