@@ -27,6 +27,7 @@
     <!-- Behind what others wait for. -->
     <module>dev/job-test</module>
     <module>dev/fuzz</module>
+    <module>dev/api-test</module>
     <module>deploy</module>
     <module>dev/cluster-test</module>
   </modules>
