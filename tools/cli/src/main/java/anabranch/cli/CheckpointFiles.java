@@ -52,6 +52,9 @@ record CheckpointFiles(Path directory) {
    *     metadata
    */
   void verify() throws IOException {
+    if (!Files.isRegularFile(directory.resolve(METADATA))) {
+      throw UnreadableStateException.damaged(METADATA + " is missing", null);
+    }
     byte[] metadata = Files.readAllBytes(directory.resolve(METADATA));
     // A process that was killed has left no checksums.
     if (Files.exists(directory.resolve(CHECKSUMS))) {

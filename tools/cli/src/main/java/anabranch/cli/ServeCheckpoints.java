@@ -5,7 +5,6 @@ import anabranch.job.SubmissionException;
 import anabranch.local.JobFailures;
 import anabranch.local.JobStart;
 import anabranch.local.LocalFederation;
-import anabranch.local.LocalFlink;
 import anabranch.local.RestartWatch;
 import anabranch.udf.operator.ForeignStateException;
 import anabranch.udf.operator.UnreadableStateException;
@@ -14,6 +13,7 @@ import java.io.PrintWriter;
 import java.net.URI;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
@@ -58,9 +58,25 @@ final class ServeCheckpoints {
   }
 
   static Optional<Path> newest(Path flink) throws IOException {
-    return Files.isDirectory(flink.resolve("checkpoints"))
-        ? LocalFlink.newestCheckpoint(flink).map(uri -> Path.of(URI.create(uri)))
-        : Optional.empty();
+    return newestOf(list(flink.resolve("checkpoints")));
+  }
+
+  /** A checkpoint that has checksums was complete, even if it has lost its metadata since. */
+  private static Optional<Path> newestOf(List<Path> jobs) throws IOException {
+    List<Path> directories = new ArrayList<>();
+    for (Path job : jobs) {
+      directories.addAll(list(job));
+    }
+    return directories.stream()
+        .filter(directory -> directory.getFileName().toString().matches("chk-\\d{1,18}"))
+        .filter(
+            directory ->
+                Files.exists(directory.resolve(CheckpointFiles.METADATA))
+                    || Files.exists(directory.resolve(CheckpointFiles.CHECKSUMS)))
+        .max(
+            Comparator.comparingLong(
+                directory ->
+                    Long.parseLong(directory.getFileName().toString().replace("chk-", ""))));
   }
 
   void submit() throws Exception {
@@ -151,12 +167,7 @@ final class ServeCheckpoints {
   }
 
   private Optional<Path> ownCheckpoint() throws IOException {
-    return list(ownDirectory()).stream()
-        .filter(directory -> Files.exists(directory.resolve(CheckpointFiles.METADATA)))
-        .max(
-            Comparator.comparingLong(
-                directory ->
-                    Long.parseLong(directory.getFileName().toString().replace("chk-", ""))));
+    return newestOf(List.of(ownDirectory()));
   }
 
   private List<Path> otherJobs() throws IOException {

@@ -17,6 +17,7 @@ import anabranch.protocol.model.Segmenter.TensorShape;
 import java.io.IOException;
 import java.io.PrintWriter;
 import java.io.StringWriter;
+import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -24,6 +25,8 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.spi.ToolProvider;
+import org.apache.flink.runtime.jobgraph.OperatorID;
+import org.apache.flink.streaming.api.graph.StreamGraphHasherV2;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -150,15 +153,7 @@ class ServeRecoveryITCase {
 
   @Test
   void restartLoopIsReportedWithItsCause() throws Exception {
-    BlockShape block =
-        new BlockShape("w", List.of(new TensorShape("w", List.of(1), Role.PARAMETER)));
-    try (LocalFederation federation =
-        LocalFederation.of("federation=restart-loop")
-            .model(
-                ring -> Segmenter.manifest("own", Map.of(), ring, List.of(block)),
-                List.of(new float[1]))
-            .shared()
-            .prepare()) {
+    try (LocalFederation federation = onSharedCluster("restart-loop")) {
       federation.submit(
           JobStart.PLAIN,
           env ->
@@ -178,6 +173,30 @@ class ServeRecoveryITCase {
               })
           .hasMessageContaining("times in a row without completing a checkpoint: / by zero");
     }
+  }
+
+  @Test
+  void stateOfAnUnknownOperatorIsReportedAsNewer() throws Exception {
+    byte[] metadata = Files.readAllBytes(ServeStartTest.SAVEPOINT);
+    OperatorID seal = new OperatorID(StreamGraphHasherV2.generateUserSpecifiedHash("seal"));
+    metadata[indexOf(metadata, ByteBuffer.allocate(8).putLong(seal.getLowerPart()).array())] ^= 1;
+    Path savepoint = Files.write(directory.resolve("_metadata"), metadata);
+
+    try (LocalFederation federation = onSharedCluster("unknown-operator")) {
+      assertThatThrownBy(() -> federation.submit(JobStart.PLAIN.from(savepoint.toUri().toString())))
+          .hasMessageContaining("newer release (it has the state of an unknown operator)");
+    }
+  }
+
+  private static LocalFederation onSharedCluster(String name) throws Exception {
+    BlockShape block =
+        new BlockShape("w", List.of(new TensorShape("w", List.of(1), Role.PARAMETER)));
+    return LocalFederation.of("federation=" + name)
+        .model(
+            ring -> Segmenter.manifest("own", Map.of(), ring, List.of(block)),
+            List.of(new float[1]))
+        .shared()
+        .prepare();
   }
 
   private Path plugin(String name, int failingStep) throws IOException {

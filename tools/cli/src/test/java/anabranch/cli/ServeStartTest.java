@@ -30,7 +30,7 @@ import picocli.CommandLine.Option;
 /** What {@code serve} refuses before it starts a broker. */
 class ServeStartTest {
 
-  private static final Path SAVEPOINT =
+  static final Path SAVEPOINT =
       Path.of("../../dev/job-test/src/test/resources/releases/42278f1d/savepoint/_metadata");
 
   @TempDir Path folder;
@@ -146,6 +146,14 @@ class ServeStartTest {
     assertThat(refusal()).contains("0a1b-2c is missing");
     Files.writeString(file, "weights");
     assertThat(start().savepoint()).isEqualTo(checkpoint.toUri().toString());
+  }
+
+  @Test
+  void checkpointThatHasLostItsMetadataIsNotSkippedSilently() throws IOException {
+    new CheckpointFiles(checkpoint).writeChecksums();
+    Files.delete(checkpoint.resolve("_metadata"));
+
+    assertThat(refusal()).contains("_metadata is missing", "--skip-checkpoint");
   }
 
   @Test
