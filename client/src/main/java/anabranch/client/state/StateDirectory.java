@@ -141,6 +141,13 @@ final class StateDirectory implements VectorStore, AutoCloseable {
         throw new StateException(
             "%s holds the state of a Python client: choose another directory".formatted(directory));
       }
+      int format = tree.path("format").asInt();
+      if ((format == 1 || format == 2) && tree.has("session") && !tree.has("vectors")) {
+        throw new StateException(
+            ("%s was written by release 7e029bc. Convert it with './anabranch migrate client',"
+                    + " which leaves the original intact. See docs/migrating.md")
+                .formatted(file));
+      }
       requireFormat(file, tree, StoredState.FORMAT);
       return Optional.of(JSON.treeToValue(tree, StoredState.class));
     } catch (UnrecognizedPropertyException e) {

@@ -27,7 +27,9 @@ record StoredState(
     StoredUpdate pending,
     StoredVectors vectors) {
 
-  /** Rises when an older program would misunderstand the file. */
+  /**
+   * Rises when an older program would misunderstand the file: next to 3, as 7e029bc used 1 and 2.
+   */
   static final int FORMAT = 0;
 
   StoredState {

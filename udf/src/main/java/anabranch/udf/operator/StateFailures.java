@@ -13,6 +13,7 @@ import java.nio.file.NoSuchFileException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
+import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.apache.flink.runtime.execution.SuppressRestartsException;
 import org.apache.flink.runtime.state.BackendBuildingException;
@@ -45,6 +46,13 @@ final class StateFailures {
           UTFDataFormatException.class,
           ClassNotFoundException.class,
           StateMigrationException.class);
+
+  /** The formats and serializers that only release 7e029bc had. */
+  private static final Pattern NEEDS_MIGRATION =
+      Pattern.compile(
+          "coordinator state (of|has) format [0-3],|anabranch\\.udf\\.message\\.type\\.(Digest|Draft"
+              + "|FloatArray|MovementTrace|Order|RecordId|Sealed|SegmentPayload|SegmentProgress"
+              + "|SegmentSum|StageCourse)Serializer");
 
   private StateFailures() {}
 
@@ -84,6 +92,9 @@ final class StateFailures {
     for (Throwable link : chain) {
       if (link instanceof SuppressRestartsException explained) {
         return explained;
+      }
+      if (NEEDS_MIGRATION.matcher(String.valueOf(link.getMessage())).find()) {
+        return new SuppressRestartsException(UnreadableStateException.needsMigration(failure));
       }
       if (link instanceof MissingPluginException) {
         return new SuppressRestartsException(link);

@@ -162,6 +162,13 @@ class RestoreGuardTest {
   }
 
   @Test
+  void coordinatorStateBeforeTheBaselineNamesTheMigration() throws Exception {
+    OperatorSubtaskState state = coordinatorState(ByteBuffer.allocate(64).putInt(3).array(), null);
+
+    assertThat(refusal(() -> coordinator(state))).contains("7e029bc", "anabranch migrate");
+  }
+
+  @Test
   void truncatedCoordinatorStateIsReportedAsDamaged() throws Exception {
     OperatorSubtaskState state = coordinatorState(Arrays.copyOf(freshCoordinator(), 60), null);
 
