@@ -18,10 +18,11 @@ import anabranch.protocol.model.Role;
 import anabranch.protocol.privacy.MaskedBuffers;
 import anabranch.udf.message.RecordHeader;
 import anabranch.udf.message.RecordId;
-import anabranch.udf.round.CoordinatorState.Phase;
 import anabranch.udf.round.clipping.ByNorm;
 import anabranch.udf.round.clipping.Clipping;
 import anabranch.udf.round.ledger.Rejection;
+import anabranch.udf.round.lifecycle.OpenRound;
+import anabranch.udf.round.lifecycle.Phase;
 import anabranch.udf.round.update.AgedUpdates;
 import anabranch.udf.round.update.NormLimits;
 import anabranch.udf.round.update.Submission;
@@ -59,11 +60,11 @@ final class Admission {
 
   /** Judges a record that decodes, or waits for the check-in that it may have overtaken. */
   void receive(RecordHeader.Update update, long now) {
-    OpenRound round = state.open;
+    OpenRound round = state.rounds.open();
     ClientCheckIn client = state.registry.get(update.clientId());
     boolean known = client != null && client.session() == update.session();
     if (!known
-        && state.phase == Phase.OPEN
+        && state.rounds.phase() == Phase.OPEN
         && round.plan().planId() == update.planId()
         && round.inCohort(update.clientId())
         && state.early.hold(update, now)) {
@@ -109,16 +110,18 @@ final class Admission {
     state.traffic.addRecord(update.size());
     ClientCheckIn client = state.registry.get(update.clientId());
     if (client == null) {
-      if (state.phase == Phase.OPEN && !state.open.submissions().containsKey(update.clientId())) {
-        tellNotDrawn(update, state.open);
+      if (state.rounds.phase() == Phase.OPEN
+          && !state.rounds.open().submissions().containsKey(update.clientId())) {
+        tellNotDrawn(update, state.rounds.open());
       }
       refusals.reject(
           update, Rejection.UNKNOWN_CLIENT, "'%s' has not checked in", update.clientId());
     } else if (client.session() != update.session()) {
       refusals.reject(update, Rejection.UNKNOWN_SESSION, "not the session of the newest check-in");
-    } else if (state.phase == Phase.OPEN && state.open.plan().planId() == update.planId()) {
-      state.open.updateCame(now);
-      judge(update, client, state.open);
+    } else if (state.rounds.phase() == Phase.OPEN
+        && state.rounds.open().plan().planId() == update.planId()) {
+      state.rounds.open().updateCame(now);
+      judge(update, client, state.rounds.open());
     } else if (state.earlier.awaiting(update.clientId(), update.planId()) != null) {
       judge(update, client, state.earlier.awaiting(update.clientId()));
     } else {
@@ -138,9 +141,13 @@ final class Admission {
       refusals.leaveUnused(update, Outcome.SURPLUS, policy.round().surplus());
     } else if (outcome == Outcome.LATE) {
       refusals.leaveUnused(update, Outcome.LATE, policy.round().late());
-    } else if (update.round() > state.round) {
+    } else if (update.round() > state.rounds.number()) {
       refusals.reject(
-          update, Rejection.FUTURE_PLAN, "round %d, the newest is %d", update.round(), state.round);
+          update,
+          Rejection.FUTURE_PLAN,
+          "round %d, the newest is %d",
+          update.round(),
+          state.rounds.number());
     } else {
       refusals.reject(
           update, Rejection.UNKNOWN_PLAN, "plan id %x was never given", update.planId());
@@ -153,11 +160,11 @@ final class Admission {
    * was folded may come a second time, and has its receipt.
    */
   private void tell(RecordHeader.Update update, Outcome outcome) {
-    RoundReceipts newest = state.newestReceipts;
+    RoundReceipts newest = state.rounds.newestReceipts();
     if (newest != null
         && newest.apart()
         && newest.planId() == update.planId()
-        && !state.admitted.containsKey(update.clientId())) {
+        && !state.rounds.wasAdmitted(update.clientId())) {
       output.receipt(
           update.clientId(), new ClientReceipt(update.planId(), update.round(), outcome));
     }
@@ -291,7 +298,7 @@ final class Admission {
       round.updateCompleted(true);
       return;
     }
-    if (round != state.open) {
+    if (round != state.rounds.open()) {
       joinIfPossible(update.clientId(), round);
       return;
     }
@@ -307,11 +314,11 @@ final class Admission {
    * @param answered the round whose plan it answers
    */
   private void join(Submission submission, OpenRound answered) {
-    OpenRound round = state.open;
-    long updates = state.updates + round.completed() - answered.baseUpdates();
+    OpenRound round = state.rounds.open();
+    long updates = state.model.updates() + round.completed() - answered.baseUpdates();
     submission.join(
         round.completed(),
-        aged.staleness(state.modelVersion - answered.baseVersion(), updates),
+        aged.staleness(state.modelVersion() - answered.baseVersion(), updates),
         round.maxWeight());
     submission.discount(aged.discount(submission.staleness()));
     round.updateCompleted(answered == round);
@@ -355,7 +362,7 @@ final class Admission {
    * @param earlier the round whose plan it answers
    */
   private void joinIfPossible(String clientId, OpenRound earlier) {
-    OpenRound round = state.open;
+    OpenRound round = state.rounds.open();
     if (round == null || !round.segments().equals(earlier.segments())) {
       return;
     }
@@ -443,7 +450,7 @@ final class Admission {
 
   /** The job's noise is made for the clip of the open plan. */
   private Clipping clipping() {
-    Plan plan = state.open.plan();
+    Plan plan = state.rounds.open().plan();
     return JobNoise.isAskedForBy(plan)
         ? new ByNorm(plan.training().noise().clip())
         : policy.aggregation().clipping();
@@ -464,7 +471,7 @@ final class Admission {
    */
   void forgetIncomplete(String clientId) {
     giveUp(clientId);
-    OpenRound round = state.open;
+    OpenRound round = state.rounds.open();
     Submission submission = round == null ? null : round.submissions().get(clientId);
     if (submission == null || submission.complete()) {
       return;
@@ -559,14 +566,17 @@ final class Admission {
     for (int segment : segments) {
       if (manifest.segments().get(segment).role() == Role.BUFFER) {
         long weight = Math.max(1, submission.weight());
-        state.orders.foldClipped(segment, id, sign * weight, 1, submission.bufferScale());
+        state.model.orders().foldClipped(segment, id, sign * weight, 1, submission.bufferScale());
       } else if (submission.weight() > 0
           && submission.isClipped()
           && policy.encoding().reference() == Reference.WEIGHTS) {
-        state.orders.foldClipped(
-            segment, id, sign * submission.weight(), submission.discount(), submission.clip());
+        state
+            .model
+            .orders()
+            .foldClipped(
+                segment, id, sign * submission.weight(), submission.discount(), submission.clip());
       } else if (submission.weight() > 0) {
-        state.orders.fold(segment, id, sign * submission.weight(), submission.scale());
+        state.model.orders().fold(segment, id, sign * submission.weight(), submission.scale());
       }
     }
   }

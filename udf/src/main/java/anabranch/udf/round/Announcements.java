@@ -2,7 +2,6 @@
 package anabranch.udf.round;
 
 import anabranch.protocol.message.Announcement;
-import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.RoundReceipts;
 import anabranch.protocol.model.Digest;
 import java.time.Instant;
@@ -19,60 +18,48 @@ final class Announcements {
   static Announcement of(
       CoordinatorState state, FederationPolicy policy, Digest manifest, RoundReceipts receipts) {
     Announcement.State shown =
-        switch (state.phase) {
+        switch (state.rounds.phase()) {
           case PAUSED -> Announcement.State.PAUSED;
           case FINISHED -> Announcement.State.FINISHED;
           default -> Announcement.State.RUNNING;
         };
     String reason =
-        switch (state.phase) {
+        switch (state.rounds.phase()) {
           case PAUSED ->
-              state.control.paused
+              state.control.isPaused()
                   ? RunControl.PAUSED
                   : ("%d rounds failed in a row; the next begins at %s, or when a client checks in with a"
                           + " new session")
-                      .formatted(state.failuresInRow, Instant.ofEpochMilli(state.backoffUntil));
+                      .formatted(
+                          state.backoff.failuresInRow(),
+                          Instant.ofEpochMilli(state.backoff.until()));
           case FINISHED ->
-              state.exhausted.isEmpty()
+              state.rounds.whyFinished().isEmpty()
                   ? "the configured number of rounds is done"
-                  : state.exhausted;
+                  : state.rounds.whyFinished();
           case WAITING ->
-              state.round > 0
+              state.rounds.number() > 0
                   ? ""
-                  : state.registry.size() >= policy.leastClients() && !state.whyNoRound.isEmpty()
+                  : state.registry.size() >= policy.leastClients()
+                          && !state.rounds.whyWaiting().isEmpty()
                       ? "no round can open with these %d clients: %s"
-                          .formatted(state.registry.size(), state.whyNoRound)
+                          .formatted(state.registry.size(), state.rounds.whyWaiting())
                       : "%d of %d clients are here: the first round begins with the last of them"
                           .formatted(state.registry.size(), policy.leastClients());
           default -> state.control.outlook();
         };
     return new Announcement(
         policy.federation(),
-        state.incarnation,
-        state.sequence,
-        state.modelVersion,
+        state.incarnation(),
+        state.sequence(),
+        state.modelVersion(),
         manifest,
-        state.blocks,
+        List.copyOf(state.model.blocks()),
         shown,
-        state.control.answer
-            + (state.open == null ? state.rollbacks.forStateReason(reason) : reason),
-        state.open == null ? null : state.open.plan(),
+        state.control.answer()
+            + (state.rounds.open() == null ? state.rollbacks.forStateReason(reason) : reason),
+        state.rounds.open() == null ? null : state.rounds.open().plan(),
         receipts,
         state.unmasking == null ? List.of() : state.unmasking.tickets());
-  }
-
-  /** The numbers of a state in the form of an announcement, to be kept in a snapshot. */
-  static Announcement snapshot(CoordinatorState state, Plan open) {
-    return new Announcement(
-        state.federation,
-        state.incarnation,
-        state.sequence,
-        state.modelVersion,
-        state.manifest,
-        state.blocks,
-        Announcement.State.RUNNING,
-        "",
-        open,
-        null);
   }
 }

@@ -7,8 +7,7 @@ import anabranch.protocol.model.Digest;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.udf.message.PendingAnnouncement;
 import anabranch.udf.round.RoundClosing.Closed;
-import anabranch.udf.version.Versions;
-import java.util.ArrayList;
+import anabranch.udf.round.lifecycle.Phase;
 import java.util.Collection;
 import java.util.List;
 import java.util.function.Consumer;
@@ -46,9 +45,8 @@ final class Announcer {
       republish(due, List.of(), closed);
       return;
     }
-    state.sequence++;
     if (closed != null) {
-      state.newestReceipts = closed.receipts();
+      state.rounds.announced(closed.receipts());
     }
     draft(
         closed == null ? null : closed.receipts(),
@@ -70,9 +68,9 @@ final class Announcer {
    * version of every block.
    */
   private List<Integer> dueInPause() {
-    return state.phase != CoordinatorState.Phase.PAUSED
+    return state.rounds.phase() != Phase.PAUSED
         ? List.of()
-        : state.blocks.stream().filter(b -> !b.isWhole()).map(BlockVersion::block).toList();
+        : state.model.blocks().stream().filter(b -> !b.isWhole()).map(BlockVersion::block).toList();
   }
 
   /**
@@ -81,7 +79,7 @@ final class Announcer {
    * @param closed the round that was closed with it, or null
    */
   void republishAll(Closed closed) {
-    republish(IntStream.range(0, state.blocks.size()).boxed().toList(), List.of(), closed);
+    republish(IntStream.range(0, state.model.blocks().size()).boxed().toList(), List.of(), closed);
   }
 
   /**
@@ -91,29 +89,22 @@ final class Announcer {
    * @param closed the round that was closed with it, or null
    */
   void republish(Collection<Integer> blocks, List<Integer> rebuilt, Closed closed) {
-    List<BlockVersion> versions = new ArrayList<>(state.blocks);
-    for (int index : blocks) {
-      BlockVersion block = versions.get(index);
-      state.orders.republish(manifest.segmentsOf(index), block, state.sequence + 1);
-      versions.set(index, Versions.whole(block, policy.downlink()));
-    }
-    state.blocks = versions;
+    blocks.forEach(block -> state.model.publishInFull(block, policy.downlink()));
     if (!blocks.isEmpty()) {
       // What has cost these blocks their records may have cost the average its own.
       new Averaging(manifest, policy, state).publish();
     }
-    state.sequence++;
     if (closed != null) {
-      state.newestReceipts = closed.receipts();
+      state.rounds.announced(closed.receipts());
     }
     List<Integer> ofRound = closed == null ? List.of() : closed.awaited();
     List<Integer> awaited = Stream.concat(ofRound.stream(), blocks.stream()).sorted().toList();
-    draft(state.newestReceipts, closed, awaited, rebuilt);
+    draft(state.rounds.newestReceipts(), closed, awaited, rebuilt);
   }
 
   private void draft(
       RoundReceipts receipts, Closed closed, List<Integer> awaited, List<Integer> rebuilt) {
-    state.commits.announce(state.sequence, awaited);
+    state.model.announce(awaited);
     output.accept(
         new PendingAnnouncement(
             Announcements.of(state, policy, manifestDigest, receipts),

@@ -14,8 +14,9 @@ record Averaging(ModelManifest manifest, FederationPolicy policy, CoordinatorSta
 
   /** Takes in the version that a round has made; blocks that it left alone count once more. */
   void add() {
-    long version = state.modelVersion;
-    segments().forEach(segment -> state.orders.average(segment, policy.average().share(version)));
+    long version = state.modelVersion();
+    segments()
+        .forEach(segment -> state.model.orders().average(segment, policy.average().share(version)));
     if (version % policy.average().every() == 0
         || state.control.endsWith(policy.round(), version)) {
       publish();
@@ -24,10 +25,12 @@ record Averaging(ModelManifest manifest, FederationPolicy policy, CoordinatorSta
 
   /** Has it published as it stands. */
   void publish() {
-    long time = state.blocks.stream().mapToLong(BlockVersion::publishedAt).max().orElse(0);
-    int slot = policy.average().slot(state.modelVersion);
+    long time = state.model.blocks().stream().mapToLong(BlockVersion::publishedAt).max().orElse(0);
+    int slot = policy.average().slot(state.modelVersion());
     segments()
-        .forEach(segment -> state.orders.publishAverage(segment, state.modelVersion, slot, time));
+        .forEach(
+            segment ->
+                state.model.orders().publishAverage(segment, state.modelVersion(), slot, time));
   }
 
   private Stream<Segment> segments() {

@@ -14,7 +14,7 @@ public final class ChangedDefaults {
   /** One message for each change that affects a restored state; empty if it was not upgraded. */
   public static List<String> affecting(FederationPolicy policy, CoordinatorState state) {
     List<String> changes = new ArrayList<>();
-    if (!state.upgraded) {
+    if (!state.isUpgraded()) {
       return changes;
     }
     BiConsumer<String, String> ifUnset =

@@ -14,13 +14,15 @@ import anabranch.protocol.model.ModelManifest;
 import anabranch.udf.message.Order;
 import anabranch.udf.message.PendingAnnouncement;
 import anabranch.udf.message.RecordHeader;
-import anabranch.udf.round.CoordinatorState.Phase;
 import anabranch.udf.round.RoundClosing.Closed;
 import anabranch.udf.round.ledger.Notes;
+import anabranch.udf.round.lifecycle.OpenRound;
+import anabranch.udf.round.lifecycle.Phase;
 import anabranch.udf.round.registry.FirstClients;
 import anabranch.udf.stage.Spans;
 import anabranch.udf.version.ModelMissingException;
 import java.util.List;
+import java.util.Map;
 import java.util.function.ToLongFunction;
 import java.util.stream.LongStream;
 
@@ -88,16 +90,21 @@ public final class Coordinator {
     this.manifest = manifest;
     this.policy = policy;
     this.state = state;
-    state.federation = policy.federation();
-    state.manifest = manifestDigest;
-    state.orders.connect(output::order);
+    state.model.belongTo(policy.federation(), manifestDigest);
+    state.model.orders().connect(output::order);
     policy.requireFits(manifest);
     Spans spans = policy.spans(manifest);
     CohortPolicy cohort = policy.cohort().requiring(spans.leastMemoryBytes());
     state.registry.connect(cohort.minSamples(), cohort.requiredMemoryBytes());
     state.control.connect(policy.round());
-    state.stages.connect(
-        manifest, policy.schedule(), policy.curriculum(), state.modelVersion, state.open == null);
+    state
+        .stages()
+        .connect(
+            manifest,
+            policy.schedule(),
+            policy.curriculum(),
+            state.modelVersion(),
+            state.rounds.open() == null);
     eligibility = new Eligibility(policy, cohort, state);
     admission = new Admission(manifest, policy, state, output);
     opening = new RoundOpening(manifest, policy, spans, state);
@@ -105,7 +112,8 @@ public final class Coordinator {
     evaluations = new EvaluationRounds(manifest, policy, cohort, state);
     announcer = new Announcer(manifest, policy, manifestDigest, state, output::draft);
     fullVersions = new FullVersions(policy, state, announcer);
-    backoff = new RoundBackoff(policy.round(), state);
+    backoff = state.backoff;
+    backoff.connect(policy.round());
     start =
         new IncarnationStart(
             manifest, policy, state, closing, announcer, backoff, this::openIfPossible);
@@ -117,6 +125,14 @@ public final class Coordinator {
 
   public FederationPolicy policy() {
     return policy;
+  }
+
+  int newestEligible() {
+    return eligibility.newestCount();
+  }
+
+  Map<String, Double> newestMetrics() {
+    return closing.newestMetrics();
   }
 
   /** Lets a start without state continue from older weights if the newest version is gone. */
@@ -133,17 +149,17 @@ public final class Coordinator {
   public void receive(RecordHeader header, long now) {
     if (header instanceof RecordHeader.Update update) {
       admission.receive(update, now);
-      if (state.phase == Phase.OPEN) {
+      if (state.rounds.phase() == Phase.OPEN) {
         heardOf(update.clientId(), now);
       }
     } else if (header instanceof RecordHeader.Answer answer) {
       admission.receive(answer);
-      if (state.phase == Phase.UNMASKING && state.unmasking.isComplete()) {
+      if (state.rounds.phase() == Phase.UNMASKING && state.unmasking.isComplete()) {
         end(now);
       }
     } else if (header instanceof RecordHeader.Unusable unusable) {
       admission.refusals.refuse(unusable);
-      if (state.phase == Phase.OPEN && unusable.session() != 0) {
+      if (state.rounds.phase() == Phase.OPEN && unusable.session() != 0) {
         heardOf(unusable.clientId(), now);
       }
     } else if (header instanceof RecordHeader.CheckIn checkIn) {
@@ -152,13 +168,15 @@ public final class Coordinator {
       if (newSession) {
         admission.forgetIncomplete(checkIn.checkIn().clientId());
         admission.judgeEarly(checkIn.checkIn().clientId(), now);
-        if (state.phase == Phase.OPEN) {
-          state.open.sessionBegan(checkIn.checkIn().clientId());
+        if (state.rounds.phase() == Phase.OPEN) {
+          state.rounds.open().sessionBegan(checkIn.checkIn().clientId());
           admission.refusals.sessionBegan(checkIn.checkIn().clientId());
           heardOf(checkIn.checkIn().clientId(), now);
         }
       }
-      if (state.phase == Phase.PAUSED && !state.control.paused && (newSession || returns)) {
+      if (state.rounds.phase() == Phase.PAUSED
+          && !state.control.isPaused()
+          && (newSession || returns)) {
         backoff.resume(now);
       }
       openIfPossible(now);
@@ -172,22 +190,22 @@ public final class Coordinator {
       admission.forgetIncomplete(expelled.clientId());
       reckonWithDeparture(expelled.clientId(), now);
     } else if (header instanceof RecordHeader.Loaded loaded) {
-      if (start.readsModel(now) && state.load.take(loaded)) {
+      if (start.readsModel(now) && state.model.load().take(loaded)) {
         start.finishIfWhole(now);
       }
     } else if (header instanceof RecordHeader.LoadedDelta delta) {
-      if (start.readsModel(now) && state.load.take(delta)) {
+      if (start.readsModel(now) && state.model.load().take(delta)) {
         start.finishIfWhole(now);
       }
     } else if (header instanceof RecordHeader.Decided decided) {
       StageDecision decision = decided.decision();
-      if (decision.incarnation() == state.incarnation
+      if (decision.incarnation() == state.incarnation()
           && decision.federation().equals(policy.federation())) {
-        state.stages.take(decision, state.modelVersion);
+        state.stages().take(decision, state.modelVersion());
       }
       openIfPossible(now);
     } else if (header instanceof RecordHeader.Compared compared) {
-      if (state.phase == Phase.SELECTING) {
+      if (state.rounds.phase() == Phase.SELECTING) {
         state.comparison.take(compared.part());
         endIfSelected(now);
       }
@@ -203,7 +221,7 @@ public final class Coordinator {
   /** When {@link #wake} is to be called next, or {@link Long#MAX_VALUE}. */
   public long wakeAt(long now) {
     return LongStream.of(
-            state.commits.wakeAt(state.sequence, now),
+            state.model.commits().wakeAt(state.sequence(), now),
             state.early.dueAt(),
             state.retries.endsAt(),
             phaseWakesAt(now),
@@ -213,22 +231,24 @@ public final class Coordinator {
   }
 
   private long phaseWakesAt(long now) {
-    if (retiring && state.open == null) {
+    if (retiring && state.rounds.open() == null) {
       return Long.MAX_VALUE;
     }
-    return switch (state.phase) {
-      case LOADING -> state.waitUntil + LOAD_TIMEOUT_MILLIS;
+    return switch (state.rounds.phase()) {
+      case LOADING -> state.backoff.waitUntil() + LOAD_TIMEOUT_MILLIS;
       case WAITING ->
           Math.min(
-              state.backoffUntil > now ? state.backoffUntil : state.waitUntil,
-              state.round == 0 ? firstClients.dueAt() : Long.MAX_VALUE);
+              state.backoff.until() > now ? state.backoff.until() : state.backoff.waitUntil(),
+              state.rounds.number() == 0 ? firstClients.dueAt() : Long.MAX_VALUE);
       // Clients cannot answer a plan that they cannot see: until then, look again later.
-      case OPEN -> (state.open.visibleAt() == 0 ? now : state.open.visibleAt()) + deadline();
+      case OPEN ->
+          (state.rounds.open().visibleAt() == 0 ? now : state.rounds.open().visibleAt())
+              + deadline();
       case SELECTING -> state.comparison.answeredAt(now) + COMPARISON_TIMEOUT_MILLIS;
       case UNMASKING ->
           state.unmasking.askedAt(now) + policy.privacy().openingDeadline().toMillis();
       // Behind the backoff only a check-in can bring the clients that are missing.
-      case PAUSED -> state.backoffUntil > now ? state.backoffUntil : Long.MAX_VALUE;
+      case PAUSED -> state.backoff.until() > now ? state.backoff.until() : Long.MAX_VALUE;
       case FINISHED -> Long.MAX_VALUE;
     };
   }
@@ -237,30 +257,31 @@ public final class Coordinator {
   public void wake(long now) {
     admission.judgeEarly(now);
     if (state.retries.endsAt() <= now) {
-      state.open.stopWaitingForRetries(state.registry);
+      state.rounds.open().stopWaitingForRetries(state.registry);
       closeIfDue(now);
     }
     fullVersions.publishIfDue(now);
-    if (state.commits.isSilent(now)) {
+    if (state.model.commits().isSilent(now)) {
       announcer.repeat();
     }
-    if (retiring && state.open == null) {
+    if (retiring && state.rounds.open() == null) {
       return;
     }
-    switch (state.phase) {
+    switch (state.rounds.phase()) {
       case LOADING -> {
-        if (now >= state.waitUntil + LOAD_TIMEOUT_MILLIS) {
+        if (now >= state.backoff.waitUntil() + LOAD_TIMEOUT_MILLIS) {
           start.fallBack(allowsLostRounds, now);
         }
       }
       case WAITING -> {
         openIfPossible(now);
-        if (isWaitOver(now) && state.stages.awaitsDecision(state.modelVersion)) {
-          state.stages.giveUpDecision(state.modelVersion);
+        if (isWaitOver(now) && state.stages().awaitsDecision(state.modelVersion())) {
+          state.stages().giveUpDecision(state.modelVersion());
           openIfPossible(now);
         }
-        if (firstClients.tells(state.registry.size(), now) && state.round == 0) {
-          state.whyNoRound = eligibility.awaitsFirstClients() ? "" : eligibility.whyNone();
+        if (firstClients.tells(state.registry.size(), now) && state.rounds.number() == 0) {
+          state.rounds.explainWaiting(
+              eligibility.awaitsFirstClients() ? "" : eligibility.whyNone());
           announcer.announce(null);
         }
         if (isWaitOver(now) && eligibility.awaitsFirstClients()) {
@@ -270,7 +291,8 @@ public final class Coordinator {
         }
       }
       case OPEN -> {
-        if (state.open.visibleAt() != 0 && now >= state.open.visibleAt() + deadline()) {
+        if (state.rounds.open().visibleAt() != 0
+            && now >= state.rounds.open().visibleAt() + deadline()) {
           close(now);
         }
       }
@@ -300,7 +322,9 @@ public final class Coordinator {
 
   /** Whether no round is open any more and all that was announced can be read. */
   public boolean hasRetired() {
-    return retiring && state.open == null && state.commits.isProven(state.sequence);
+    return retiring
+        && state.rounds.open() == null
+        && state.model.commits().isProven(state.sequence());
   }
 
   /** Announces what stands, for a topic that has forgotten it. */
@@ -310,17 +334,17 @@ public final class Coordinator {
 
   /** Publishes the model as it stands, whose topic was made anew. The open round goes on. */
   public void publishAgain() {
-    if (state.phase != Phase.LOADING) {
+    if (state.rounds.phase() != Phase.LOADING) {
       announcer.republishAll(null);
     }
   }
 
   /** All that was announced can be read, the open plan too. */
   public void visible(long now) {
-    if (state.phase == Phase.UNMASKING) {
+    if (state.rounds.phase() == Phase.UNMASKING) {
       state.unmasking.visible(now);
-    } else if (state.phase == Phase.OPEN) {
-      state.open.visible(now);
+    } else if (state.rounds.phase() == Phase.OPEN) {
+      state.rounds.open().visible(now);
       closeIfDue(now);
     }
   }
@@ -331,33 +355,31 @@ public final class Coordinator {
    * @param sequence of the newest announcement in it
    */
   public void committed(long sequence, long now) {
-    state.commits.expect(sequence, now);
-    if (state.phase == Phase.SELECTING) {
+    state.model.commits().expect(sequence, now);
+    if (state.rounds.phase() == Phase.SELECTING) {
       state.comparison.checkpoint(now);
     }
   }
 
   /** Continues after a restore. */
   public void resumeAfterRestore(long now) {
-    // Less than nothing where the job has moved to a machine whose clock is behind.
-    long outage = now - state.snapshotAt;
-    state.waitUntil += outage;
-    state.backoffUntil += Math.min(0, outage);
-    if (state.open != null && !opening.madeOpenPlan()) {
+    long outage = now - state.snapshotAt();
+    backoff.delay(outage);
+    if (state.rounds.open() != null && !opening.madeOpenPlan()) {
       // Its grids, bounds and sketches do not fit what is validated now.
       abandon("", now);
       return;
     }
-    if (state.open == null) {
+    if (state.rounds.open() == null) {
       // Nothing tells whether their plans were made under this configuration.
       closing.expireAllEarlier();
     }
-    if (state.phase == Phase.OPEN) {
-      state.open.delay(outage);
-    } else if (state.phase == Phase.FINISHED) {
+    if (state.rounds.phase() == Phase.OPEN) {
+      state.rounds.open().delay(outage);
+    } else if (state.rounds.phase() == Phase.FINISHED) {
       // The limit may have been raised since. Sites leave as long as FINISHED is announced.
       backoff.begin(now);
-      if (open(now) || state.phase != Phase.FINISHED) {
+      if (open(now) || state.rounds.phase() != Phase.FINISHED) {
         announcer.announce(null);
       }
     }
@@ -376,48 +398,51 @@ public final class Coordinator {
 
   private void takeProof(CommitProof proof, long now) {
     // One of an announcement that is still to come would pass for its proof.
-    if (proof.sequence() <= state.sequence) {
-      List<Integer> missing = state.commits.take(proof, state.blocks);
+    if (proof.sequence() <= state.sequence()) {
+      List<Integer> missing = state.model.commits().take(proof, state.model.blocks());
       if (!missing.isEmpty()) {
         announcer.republish(missing, List.of(), null);
       }
     }
-    if (state.commits.isProven(state.sequence)) {
+    if (state.model.commits().isProven(state.sequence())) {
       visible(now);
     }
   }
 
   private boolean isWaitOver(long now) {
-    return state.phase == Phase.WAITING && state.backoffUntil <= now && state.waitUntil <= now;
+    return state.rounds.phase() == Phase.WAITING
+        && state.backoff.until() <= now
+        && state.backoff.waitUntil() <= now;
   }
 
   private long deadline() {
-    return state.open == null
+    return state.rounds.open() == null
         ? policy.round().deadline().toMillis()
-        : state.open.plan().durationMillis();
+        : state.rounds.open().plan().durationMillis();
   }
 
   private void reckonWithDeparture(String clientId, long now) {
     if (state.registry.get(clientId) == null) {
       admission.giveUp(clientId);
     }
-    if (state.phase == Phase.OPEN && state.open.inCohort(clientId)) {
-      state.open.reckonWith(clientId, state.registry);
+    if (state.rounds.phase() == Phase.OPEN && state.rounds.open().inCohort(clientId)) {
+      state.rounds.open().reckonWith(clientId, state.registry);
       closeIfDue(now);
     }
   }
 
   private void heardOf(String clientId, long now) {
-    state.open.heardOf(clientId, state.registry);
+    state.rounds.open().heardOf(clientId, state.registry);
     state.retries.heardOf(clientId, now);
     closeIfDue(now);
-    if (state.phase == Phase.OPEN && state.notices.takeUrgent()) {
+    if (state.rounds.phase() == Phase.OPEN && state.notices.takeUrgent()) {
       announcer.repeat();
     }
   }
 
   private void closeIfDue(long now) {
-    if (state.phase == Phase.OPEN && (state.isRoundDue(policy) || state.isRoundLost(policy))) {
+    if (state.rounds.phase() == Phase.OPEN
+        && (state.isRoundDue(policy) || state.isRoundLost(policy))) {
       close(now);
     }
   }
@@ -432,8 +457,9 @@ public final class Coordinator {
         "record %d of partition %d is gone from the updates topic"
             .formatted(record.offset(), record.partition());
     boolean open =
-        state.open != null
-            && state.open.submissions().values().stream().anyMatch(update -> update.has(record));
+        state.rounds.open() != null
+            && state.rounds.open().submissions().values().stream()
+                .anyMatch(update -> update.has(record));
     if (open) {
       abandon(what, now);
     } else {
@@ -444,7 +470,7 @@ public final class Coordinator {
 
   /** Ends a round without a result, and opens the next. */
   private void abandon(String note, long now) {
-    OpenRound round = state.open;
+    OpenRound round = state.rounds.open();
     closing.expireAll(now);
     backoff.begin(now);
     Closed closed =
@@ -457,7 +483,7 @@ public final class Coordinator {
   private void openIfPossible(long now) {
     if (open(now)) {
       announcer.announce(null);
-    } else if (state.phase == Phase.WAITING && state.round == 0) {
+    } else if (state.rounds.phase() == Phase.WAITING && state.rounds.number() == 0) {
       // Here, and not at a check-in: all of them may arrive while the model is still loading.
       firstClients.counted(state.registry.size(), now);
     }
@@ -465,31 +491,28 @@ public final class Coordinator {
 
   /** Opens a plan if nothing stands against it; returns whether there is something to announce. */
   private boolean open(long now) {
-    if (state.open != null || state.phase == Phase.LOADING || retiring) {
+    if (state.rounds.open() != null || state.rounds.phase() == Phase.LOADING || retiring) {
       return false;
     }
-    Phase before = state.phase;
+    Phase before = state.rounds.phase();
     boolean halts = before == Phase.FINISHED || halts(now);
     if (evaluations.openIfDue(now)) {
       return true;
     }
-    if (halts || state.backoffUntil > now) {
-      return state.phase != before;
+    if (halts || state.backoff.until() > now) {
+      return state.rounds.phase() != before;
     }
     Eligibility.Fit fit = eligibility.next();
     if (fit == null) {
       return false;
     }
-    state.stages.skipTo(fit.position());
+    state.stages().skipTo(fit.position());
     admission.giveUpBeyond(opening.mostAnswering(fit) - policy.round().quorum());
-    state.open = opening.open(fit, now);
+    state.rounds.begin(opening.open(fit, now));
     state.control.roundBegins(now);
-    state.newestPlan = state.open.plan();
-    state.round = state.newestPlan.round();
-    state.phase = Phase.OPEN;
-    state.open.cohort().forEach(admission::giveUp);
+    state.rounds.open().cohort().forEach(admission::giveUp);
     if (state.registry.silent().size() > 0) {
-      state.open.reckonWithAll(state.registry);
+      state.rounds.open().reckonWithAll(state.registry);
     }
     admission.joinComplete();
     return true;
@@ -497,26 +520,26 @@ public final class Coordinator {
 
   /** Between two rounds: finishes or pauses, if there is a reason to. */
   private boolean halts(long now) {
-    state.exhausted =
+    String reason =
         Notes.join(
             eligibility.whyFinished(manifest),
             state.control.whyFinished(policy.round().stop(), now));
-    if (!state.exhausted.isEmpty()) {
-      state.phase = Phase.FINISHED;
+    if (!reason.isEmpty()) {
+      state.rounds.finish(reason);
       closing.expireAllEarlier();
       new Averaging(manifest, policy, state).publish();
-    } else if (state.control.paused) {
-      state.phase = Phase.PAUSED;
+    } else if (state.control.isPaused()) {
+      state.rounds.enter(Phase.PAUSED);
     }
-    return state.phase == Phase.FINISHED || state.control.paused;
+    return state.rounds.phase() == Phase.FINISHED || state.control.isPaused();
   }
 
   private void obey(RunCommand command, long now) {
     if (!state.control.isFor(command)) {
       return;
     }
-    state.control.take(command, policy.round(), state.modelVersion);
-    boolean loading = state.phase == Phase.LOADING;
+    state.control.take(command, policy.round(), state.modelVersion());
+    boolean loading = state.rounds.phase() == Phase.LOADING;
     boolean back = command.action() == RunCommand.Action.ROLLBACK && !loading;
     String refusal = "";
     if (back) {
@@ -524,8 +547,8 @@ public final class Coordinator {
     } else if (command.action() == RunCommand.Action.EVALUATE) {
       refusal = evaluations.request();
     }
-    state.control.answer =
-        command.action().answer() + (refusal.isEmpty() ? "" : RunCommand.REFUSED + refusal + "; ");
+    state.control.answerWith(
+        command.action().answer() + (refusal.isEmpty() ? "" : RunCommand.REFUSED + refusal + "; "));
     if (loading) {
       return;
     }
@@ -533,27 +556,25 @@ public final class Coordinator {
       closing.expireAllEarlier();
       announcer.republishAll(null);
     } else {
-      if (state.open == null) {
+      if (state.rounds.open() == null) {
         backoff.resume(now);
         open(now);
       }
       announcer.repeat();
     }
-    state.control.answer = "";
+    state.control.answerWith("");
   }
 
   private void close(long now) {
-    if (state.open.plan().evaluates()) {
+    if (state.rounds.open().plan().evaluates()) {
       // However it ends, it is no failure of the run.
       Closed closed = closing.closeEvaluation(now);
       backoff.begin(now);
       open(now);
       announcer.announce(closed);
     } else if (closing.beginSelection(now)) {
-      state.phase = Phase.SELECTING;
       endIfSelected(now);
     } else if (closing.beginUnmasking()) {
-      state.phase = Phase.UNMASKING;
       announcer.announce(null);
     } else {
       end(now);
@@ -570,7 +591,7 @@ public final class Coordinator {
   private void end(long now) {
     Closed closed = closing.close(now);
     if (closed.report().outcome() == RoundOutcome.COMPLETED) {
-      state.failuresInRow = 0;
+      backoff.forgetFailures();
       backoff.begin(now);
       open(now);
     } else {
@@ -583,15 +604,14 @@ public final class Coordinator {
   }
 
   private void failWithoutClients(long now) {
-    state.round++;
-    state.admitted.clear();
+    state.rounds.skip();
     Closed closed =
         closing.withoutResult(
             RoundOutcome.NO_ELIGIBLE_CLIENTS,
             null,
             eligibility.forCurrent(),
             eligibility.whyNone(),
-            state.waitUntil - deadline(),
+            state.backoff.waitUntil() - deadline(),
             now);
     backoff.beginAfterFailure(now);
     announcer.announce(closed);

@@ -5,8 +5,9 @@ import anabranch.protocol.message.Assignment;
 import anabranch.protocol.message.Ledger;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.StageMovement;
-import anabranch.udf.round.CoordinatorState.Phase;
 import anabranch.udf.round.ledger.ReceivedBytes;
+import anabranch.udf.round.lifecycle.OpenRound;
+import anabranch.udf.round.lifecycle.Phase;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -33,7 +34,7 @@ public final class CoordinatorGauges {
     CoordinatorState state = coordinator.state();
     Map<String, Supplier<Number>> gauges = new LinkedHashMap<>();
     ledger(state, gauges);
-    round(state, gauges);
+    round(coordinator, gauges);
     bytes(state, gauges);
     gauges.put("quorum", () -> coordinator.policy().round().quorum());
     return gauges;
@@ -53,46 +54,48 @@ public final class CoordinatorGauges {
         (name, count) -> gauges.put(name, () -> count.applyAsLong(state.ledger.toLedger())));
   }
 
-  private static void round(CoordinatorState state, Map<String, Supplier<Number>> gauges) {
-    gauges.put("incarnation", () -> state.incarnation);
-    gauges.put("round", () -> state.round);
-    gauges.put("modelVersion", () -> state.modelVersion);
-    gauges.put("roundMillis", () -> state.lastRoundMillis);
+  private static void round(Coordinator coordinator, Map<String, Supplier<Number>> gauges) {
+    CoordinatorState state = coordinator.state();
+    gauges.put("incarnation", () -> state.incarnation());
+    gauges.put("round", () -> state.rounds.number());
+    gauges.put("modelVersion", () -> state.modelVersion());
+    gauges.put("roundMillis", () -> state.rounds.lastRoundMillis());
     gauges.put("clientsCheckedIn", () -> state.registry.size());
     gauges.put("clientsSilent", () -> state.registry.silent().size());
-    gauges.put("clientsEligible", () -> state.newestEligible);
+    gauges.put("clientsEligible", coordinator::newestEligible);
     gauges.put("cohort", () -> ofOpenRound(state, round -> round.cohort().size()));
     gauges.put("updatesComplete", () -> ofOpenRound(state, OpenRound::completed));
-    gauges.put("failuresInRow", () -> state.failuresInRow);
-    gauges.put("paused", () -> state.phase == Phase.PAUSED && !state.control.paused ? 1 : 0);
+    gauges.put("failuresInRow", () -> state.backoff.failuresInRow());
+    gauges.put(
+        "paused", () -> state.rounds.phase() == Phase.PAUSED && !state.control.isPaused() ? 1 : 0);
     gauges.put("stage", () -> ofNewestAssignment(state, Assignment::stage));
     gauges.put("lambda", () -> ofNewestAssignment(state, Assignment::lambda));
     gauges.put("gamma", () -> ofNewestAssignment(state, Assignment::gamma));
     gauges.put("requiredMemory", () -> ofNewestAssignment(state, Assignment::requiredMemoryBytes));
     for (String name : MEASURED) {
-      gauges.put(name, () -> state.newestMetrics.getOrDefault(name, Double.NaN));
+      gauges.put(name, () -> coordinator.newestMetrics().getOrDefault(name, Double.NaN));
     }
-    gauges.put("nhsicStage", () -> state.stages.newestNhsicStage());
-    gauges.put("nhsicX", () -> state.stages.newestNhsic().x().orElse(0));
-    gauges.put("nhsicY", () -> state.stages.newestNhsic().y().orElse(0));
-    gauges.put("nhsicBatch", () -> state.stages.newestNhsic().batch().orElse(0));
-    gauges.put("versionsRepublished", () -> state.commits.republished());
+    gauges.put("nhsicStage", () -> state.stages().newestNhsicStage());
+    gauges.put("nhsicX", () -> state.stages().newestNhsic().x().orElse(0));
+    gauges.put("nhsicY", () -> state.stages().newestNhsic().y().orElse(0));
+    gauges.put("nhsicBatch", () -> state.stages().newestNhsic().batch().orElse(0));
+    gauges.put("versionsRepublished", () -> state.model.commits().republished());
     gauges.put("effectiveMovement", () -> effectiveMovement(state));
   }
 
   private static int ofOpenRound(CoordinatorState state, ToIntFunction<OpenRound> value) {
-    OpenRound round = state.open;
+    OpenRound round = state.rounds.open();
     return round == null ? 0 : value.applyAsInt(round);
   }
 
   private static double ofNewestAssignment(
       CoordinatorState state, ToDoubleFunction<Assignment> value) {
-    Plan plan = state.newestPlan;
+    Plan plan = state.rounds.newestPlan();
     return plan == null ? 0 : value.applyAsDouble(plan.assignment());
   }
 
   private static double effectiveMovement(CoordinatorState state) {
-    StageMovement movement = state.stages.newestMovement();
+    StageMovement movement = state.stages().newestMovement();
     boolean known = movement != null && movement.effectiveMovement() != null;
     return known ? movement.effectiveMovement() : 0;
   }

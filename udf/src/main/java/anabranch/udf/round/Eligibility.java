@@ -5,6 +5,7 @@ import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.privacy.Ciphers;
 import anabranch.udf.round.ledger.Notes;
+import anabranch.udf.round.lifecycle.Phase;
 import anabranch.udf.stage.StagePosition;
 import anabranch.udf.stage.StageProgress;
 import anabranch.udf.stage.StageSchedule;
@@ -39,6 +40,8 @@ final class Eligibility {
   /** The value of {@link #recordsFromClients} when the latest round was opened. */
   private long recordsAtOpening = -1;
 
+  private int newestCount;
+
   /**
    * @param cohort with the memory that this model takes
    */
@@ -46,9 +49,14 @@ final class Eligibility {
     this.cohort = cohort;
     this.policy = policy;
     this.state = state;
-    this.stages = state.stages;
+    this.stages = state.stages();
     state.releases.connect(policy, state);
     state.noise.connect(state.releases.history::withdrawal);
+  }
+
+  /** The eligible clients when the coordinator last tried to open a plan. */
+  int newestCount() {
+    return newestCount;
   }
 
   /** Clients that can train the stage whose turn it is. */
@@ -58,7 +66,7 @@ final class Eligibility {
 
   /** Whether no round was ever begun, and too few clients have checked in for the first. */
   boolean awaitsFirstClients() {
-    return state.round == 0 && state.registry.size() < policy.leastClients();
+    return state.rounds.number() == 0 && state.registry.size() < policy.leastClients();
   }
 
   /**
@@ -66,14 +74,14 @@ final class Eligibility {
    * clients are there.
    */
   Fit next() {
-    stages.followOrder(state.modelVersion);
+    stages.followOrder(state.modelVersion());
     if (state.registry.size() < policy.leastClients()
-        || stages.awaitsDecision(state.modelVersion)) {
+        || stages.awaitsDecision(state.modelVersion())) {
       return null;
     }
-    stages.applyDecisions(state.modelVersion);
+    stages.applyDecisions(state.modelVersion());
     int first = stages.current();
-    state.newestEligible = count(first);
+    newestCount = count(first);
     if (available() < policy.leastClients() || wouldWasteBudget()) {
       return null;
     }
@@ -90,7 +98,7 @@ final class Eligibility {
    */
   private boolean wouldWasteBudget() {
     return hasBudget()
-        && state.phase == CoordinatorState.Phase.PAUSED
+        && state.rounds.phase() == Phase.PAUSED
         && recordsFromClients() == recordsAtOpening;
   }
 
@@ -119,7 +127,7 @@ final class Eligibility {
 
   private Fit fit(StagePosition position, int stage, String note) {
     List<ClientCheckIn> eligible = of(stage);
-    state.newestEligible = eligible.size();
+    newestCount = eligible.size();
     recordsAtOpening = recordsFromClients();
     return new Fit(position, stage, cohort.requiredMemoryBytes(stage), eligible, note);
   }
@@ -194,7 +202,7 @@ final class Eligibility {
     }
     boolean worn =
         manifest.encryption() != null
-            && Math.max(state.updates, state.modelVersion * policy.updatesOfVersion())
+            && Math.max(state.model.updates(), state.modelVersion() * policy.updatesOfVersion())
                 >= Ciphers.of(manifest.encryption()).mostAdditions();
     return worn
         ? "the cipher takes no more additions: export the model, and begin a federation with it"

@@ -8,6 +8,8 @@ import anabranch.protocol.message.Draw;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.PlanExtras;
 import anabranch.protocol.model.ModelManifest;
+import anabranch.udf.round.lifecycle.OpenRound;
+import anabranch.udf.round.lifecycle.Phase;
 import anabranch.udf.round.update.Quartile;
 import anabranch.udf.round.update.Submission;
 import java.util.List;
@@ -29,15 +31,15 @@ record EvaluationRounds(
     if (policy.training().noise() != null) {
       return "no noise covers what clients measure";
     }
-    if (state.phase != CoordinatorState.Phase.LOADING) {
-      if (state.round == 0 && lacksClients()) {
+    if (state.rounds.phase() != Phase.LOADING) {
+      if (state.rounds.number() == 0 && lacksClients()) {
         return "the first clients are still awaited";
       }
       if (able().findAny().isEmpty()) {
         return "no client is here who answers and can hold the model";
       }
     }
-    state.control.evaluationWanted = true;
+    state.control.requestEvaluation();
     return "";
   }
 
@@ -51,7 +53,7 @@ record EvaluationRounds(
     }
     List<String> free = able().filter(client -> state.earlier.awaiting(client) == null).toList();
     if (free.isEmpty()) {
-      state.control.evaluatedVersion = state.modelVersion;
+      state.control.skipEvaluation(state.modelVersion());
       return false;
     }
     // The same clients each time, as far as they are there, so that versions can be compared.
@@ -66,19 +68,17 @@ record EvaluationRounds(
             .sorted()
             .toList();
     state.earlier.all().forEach(OpenRound::evaluationPassed);
-    state.round++;
-    state.phase = CoordinatorState.Phase.OPEN;
-    state.open =
+    state.rounds.begin(
         new OpenRound(
             plan(drawn),
             drawn,
             now,
-            state.modelVersion,
-            state.updates,
+            state.modelVersion(),
+            state.model.updates(),
             free.size(),
             policy.round().maxSamples(),
-            "evaluation of version " + state.modelVersion,
-            manifest);
+            "evaluation of version " + state.modelVersion(),
+            manifest));
     return true;
   }
 
@@ -94,14 +94,14 @@ record EvaluationRounds(
   }
 
   private boolean isDue() {
-    if (state.control.evaluationWanted) {
-      return policy.training().noise() == null && (state.round > 0 || !lacksClients());
+    if (state.control.wantsEvaluation()) {
+      return policy.training().noise() == null && (state.rounds.number() > 0 || !lacksClients());
     }
     EvaluationPolicy evaluation = policy.round().evaluation();
     return evaluation.isRegular()
-        && state.modelVersion != state.control.evaluatedVersion
-        && (state.phase == CoordinatorState.Phase.FINISHED
-            || state.modelVersion % evaluation.every() == 0 && !lacksClients());
+        && state.modelVersion() != state.control.evaluatedVersion()
+        && (state.rounds.phase() == Phase.FINISHED
+            || state.modelVersion() % evaluation.every() == 0 && !lacksClients());
   }
 
   /** Only the last stage's network is the model. */
@@ -114,14 +114,14 @@ record EvaluationRounds(
   }
 
   private Plan plan(List<String> drawn) {
+    long round = state.rounds.number() + 1;
     return new Plan(
-        PlanIds.next(
-            state.lastPlanId, state.incarnation, state.round, state.admitted, policy.settings()),
-        state.lastPlanId,
-        state.round,
+        state.rounds.planId(state.incarnation(), round, policy.settings()),
+        state.rounds.lastPlanId(),
+        round,
         drawn,
         new Assignment(List.of(), manifest.deployedBlocks(), stage(), 0, 0, requiredMemoryBytes()),
-        SplitMix64.longAt(policy.seed(), state.round),
+        SplitMix64.longAt(policy.seed(), round),
         policy.round().evaluation().deadline().toMillis(),
         PlanExtras.withRollbacks(policy.training(), state.rollbacks.get()),
         policy.encoding(),

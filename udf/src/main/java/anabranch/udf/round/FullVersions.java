@@ -2,7 +2,7 @@
 package anabranch.udf.round;
 
 import anabranch.protocol.message.BlockVersion;
-import anabranch.udf.round.CoordinatorState.Phase;
+import anabranch.udf.round.lifecycle.Phase;
 import anabranch.udf.version.Versions;
 import java.util.List;
 
@@ -12,7 +12,7 @@ record FullVersions(FederationPolicy policy, CoordinatorState state, Announcer a
   void publishIfDue(long now) {
     if (dueAt() <= now) {
       announcer.republish(
-          state.blocks.stream()
+          state.model.blocks().stream()
               .filter(block -> wholeDueAt(block) <= now)
               .map(BlockVersion::block)
               .toList(),
@@ -23,14 +23,14 @@ record FullVersions(FederationPolicy policy, CoordinatorState state, Announcer a
 
   /** When the next block has to be published whole. */
   long dueAt() {
-    return state.phase == Phase.LOADING
+    return state.rounds.phase() == Phase.LOADING
         ? Long.MAX_VALUE
-        : state.blocks.stream().mapToLong(this::wholeDueAt).min().orElse(Long.MAX_VALUE);
+        : state.model.blocks().stream().mapToLong(this::wholeDueAt).min().orElse(Long.MAX_VALUE);
   }
 
   /** The version of a pause and the last version must outlast their deltas, and the job. */
   private long wholeDueAt(BlockVersion block) {
-    boolean idle = state.phase == Phase.FINISHED || state.phase == Phase.PAUSED;
+    boolean idle = state.rounds.phase() == Phase.FINISHED || state.rounds.phase() == Phase.PAUSED;
     return Versions.wholeDueAt(block, idle ? null : policy.downlink());
   }
 }

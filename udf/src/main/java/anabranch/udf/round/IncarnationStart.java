@@ -4,10 +4,11 @@ package anabranch.udf.round;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.BlockVersion;
 import anabranch.protocol.message.ClientFeature;
+import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.RoundOutcome;
 import anabranch.protocol.model.ModelManifest;
-import anabranch.udf.round.CoordinatorState.Phase;
 import anabranch.udf.round.RoundClosing.Closed;
+import anabranch.udf.round.lifecycle.Phase;
 import anabranch.udf.version.ModelLoad;
 import anabranch.udf.version.ModelMissingException;
 import java.util.Collections;
@@ -31,65 +32,56 @@ record IncarnationStart(
 
   /** As {@link Coordinator#rewind}. */
   void rewind(List<Announcement> heads, long now) {
-    if (state.phase == Phase.LOADING) {
+    if (state.rounds.phase() == Phase.LOADING) {
       throw new ModelMissingException(
           "the savepoint is from before a model was loaded, so there is nothing to rewind to:"
               + " start without a savepoint");
     }
-    if (state.open != null) {
+    if (state.rounds.open() != null) {
       closing.expireAll(now);
     }
     closing.expireAllEarlier();
-    long completed = state.rollbacks.completedRounds(state.modelVersion);
-    state.rewind(heads, manifest.ring());
+    long completed = state.rollbacks.completedRounds(state.modelVersion());
+    state.rewind(heads, now);
     // Control variates are a sum of what clients keep, and clients treat a rewind as a rollback.
     if (state.registry.allDeclare(ClientFeature.ROLLBACK)) {
-      manifest.segments().forEach(state.orders::resetVariates);
+      manifest.segments().forEach(state.model.orders()::resetVariates);
     }
     Rollback.keepVariatesTogether(policy, state);
     takeNewVersionNumber(heads);
-    state.rollbacks.continueFrom(completed, state.modelVersion);
-    state.blocks =
-        state.blocks.stream()
-            .map(b -> new BlockVersion(b.block(), b.version(), b.issued(), b.digest(), now))
-            .toList();
+    state.rollbacks.continueFrom(completed, state.modelVersion());
     backoff.begin(now);
     announcer.republishAll(takeAbandoned("", now));
     ready.accept(now);
   }
 
-  /** Older weights come back under a new number, because a number always names the same weights. */
   private void takeNewVersionNumber(List<Announcement> heads) {
-    state.modelVersion =
-        1
-            + heads.stream()
-                .mapToLong(Announcement::modelVersion)
-                .reduce(state.modelVersion, Math::max);
-    state.stages.expectNoDecision(state.modelVersion);
+    state.model.renumberAfter(heads);
+    state.stages().expectNoDecision(state.modelVersion());
   }
 
   boolean readsModel(long now) {
-    boolean loading = state.phase == Phase.LOADING;
+    boolean loading = state.rounds.phase() == Phase.LOADING;
     if (loading) {
       // The topics are still being read: much may be old before the newest version comes.
-      state.waitUntil = now;
+      backoff.restartWait(now);
     }
     return loading;
   }
 
   void finishIfWhole(long now) {
-    ModelLoad.Choice newest = state.load.newestIfWhole();
+    ModelLoad.Choice newest = state.model.load().newestIfWhole();
     if (newest != null) {
       finishLoad(newest, "", now);
     }
   }
 
   void fallBack(boolean allowsLostRounds, long now) {
-    ModelLoad.Choice choice = state.load.best();
+    ModelLoad.Choice choice = state.model.load().best();
     if (choice == null) {
       throw new ModelMissingException(
           "the model topic has no whole version of every block: %s. Restore the topic, or initialise"
-                  .formatted(state.load.describe())
+                  .formatted(state.model.load().describe())
               + " a model under a new federation name with './anabranch model init'");
     }
     String loss = describeLoss(choice);
@@ -104,8 +96,8 @@ record IncarnationStart(
 
   /** Empty if the choice has the weights of the newest announcement. */
   private String describeLoss(ModelLoad.Choice choice) {
-    List<String> outdated = state.load.outdatedBlocks(choice);
-    Announcement newest = state.load.candidates().get(0);
+    List<String> outdated = state.model.load().outdatedBlocks(choice);
+    Announcement newest = state.model.load().candidates().get(0);
     return outdated.isEmpty()
         ? ""
         : ("model version %d cannot be rebuilt from the topics, because records of %d of its %d blocks"
@@ -117,7 +109,7 @@ record IncarnationStart(
                 newest.blocks().size(),
                 outdated.get(0),
                 range(newest.blocks().stream().map(BlockVersion::version).toList()),
-                range(state.load.loadedVersions(choice)));
+                range(state.model.load().loadedVersions(choice)));
   }
 
   private static String range(List<Long> versions) {
@@ -130,12 +122,11 @@ record IncarnationStart(
    * @param loss as from {@link #describeLoss}
    */
   private void finishLoad(ModelLoad.Choice choice, String loss, long now) {
-    List<Announcement> heads = state.load.candidates();
-    Announcement planned = state.load.newestWithPlan();
-    state.blocks = state.load.finish(choice, state.blocks, now, state.orders);
-    state.load = null;
-    state.modelVersion = (loss.isEmpty() ? heads.get(0) : choice.announcement()).modelVersion();
-    state.stages.begin(state.modelVersion, planned);
+    List<Announcement> heads = state.model.load().candidates();
+    Announcement planned = state.model.load().newestWithPlan();
+    state.model.finishLoad(
+        choice, (loss.isEmpty() ? heads.get(0) : choice.announcement()).modelVersion(), now);
+    state.stages().begin(state.modelVersion(), planned);
     backoff.begin(now);
     Closed abandoned = loss.isEmpty() ? takeAbandoned("", now) : reportLoss(loss, heads, now);
     if (!choice.notWhole().isEmpty()) {
@@ -144,9 +135,9 @@ record IncarnationStart(
       announcer.announce(abandoned);
     }
     ready.accept(now);
-    if (!state.control.answer.isEmpty()) {
+    if (!state.control.answer().isEmpty()) {
       announcer.repeat();
-      state.control.answer = "";
+      state.control.answerWith("");
     }
   }
 
@@ -156,14 +147,15 @@ record IncarnationStart(
     state.rollbacks.increment();
     String note =
         "rounds were lost (--allow-lost-rounds): %s. Version %d has the older weights"
-            .formatted(loss, state.modelVersion);
-    LoggerFactory.getLogger(IncarnationStart.class).warn("{}: {}", state.federation, note);
-    state.control.answer += note + "; ";
-    if (state.abandoned != null) {
-      return takeAbandoned(note, now);
+            .formatted(loss, state.modelVersion());
+    LoggerFactory.getLogger(IncarnationStart.class).warn("{}: {}", state.federation(), note);
+    state.control.answerWith(state.control.answer() + note + "; ");
+    Closed abandoned = takeAbandoned(note, now);
+    if (abandoned != null) {
+      return abandoned;
     }
     // Reports are keyed by round, so this one needs a number of its own.
-    state.round++;
+    state.rounds.skip();
     return closing.withoutResult(
         RoundOutcome.ABANDONED, null, state.registry.size(), note, now, now);
   }
@@ -173,11 +165,10 @@ record IncarnationStart(
    * its receipts: a client that sees a later one without them takes its update for lost.
    */
   private Closed takeAbandoned(String note, long now) {
-    Announcement abandoned = state.abandoned;
-    state.abandoned = null;
+    Plan abandoned = state.rounds.takeAbandoned();
     return abandoned == null
         ? null
         : closing.withoutResult(
-            RoundOutcome.ABANDONED, abandoned.plan(), state.registry.size(), note, now, now);
+            RoundOutcome.ABANDONED, abandoned, state.registry.size(), note, now, now);
   }
 }

@@ -12,8 +12,10 @@ import anabranch.protocol.privacy.KeyStream;
 import anabranch.protocol.privacy.Positions;
 import anabranch.udf.message.Fields;
 import anabranch.udf.message.Order;
+import anabranch.udf.round.lifecycle.OpenRound;
+import anabranch.udf.round.section.StateSection;
 import anabranch.udf.round.update.Submission;
-import java.io.DataInput;
+import java.io.DataInputStream;
 import java.io.DataOutput;
 import java.io.IOException;
 import java.util.List;
@@ -26,7 +28,7 @@ import java.util.stream.LongStream;
  * nor two sums under one: so it follows from a secret that is in a checkpoint before any client
  * sees the plan, and from the records in the sum.
  */
-final class JobNoise {
+final class JobNoise implements StateSection {
 
   /** Of the adaptive clip (Andrew et al., arXiv 1905.03871): where it aims, and how fast. */
   private static final double QUANTILE = 0.5;
@@ -140,15 +142,20 @@ final class JobNoise {
     return 1 / Math.sqrt(1 / (multiplier * multiplier) - 1 / (countDeviation * countDeviation));
   }
 
-  void write(DataOutput out) throws IOException {
+  @Override
+  public String name() {
+    return "noise";
+  }
+
+  @Override
+  public void write(DataOutput out) throws IOException {
     Fields.writeArray(secret, out);
     out.writeDouble(share);
   }
 
-  static JobNoise read(DataInput in) throws IOException {
-    JobNoise read = new JobNoise();
-    read.secret = Fields.readArray(in);
-    read.share = in.readDouble();
-    return read;
+  @Override
+  public void read(DataInputStream in) throws IOException {
+    secret = Fields.readArray(in);
+    share = in.readDouble();
   }
 }

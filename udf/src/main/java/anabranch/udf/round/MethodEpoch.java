@@ -5,9 +5,12 @@ import anabranch.protocol.message.MethodTerms;
 import anabranch.protocol.message.Mixing;
 import anabranch.protocol.message.TrainingSettings;
 import anabranch.udf.message.Fields;
+import anabranch.udf.round.lifecycle.OpenRound;
 import anabranch.udf.round.method.TrainingMethod.Continuity;
 import anabranch.udf.round.method.TrainingMethods;
-import java.io.DataInput;
+import anabranch.udf.round.section.StateSection;
+import anabranch.udf.round.section.StoredValues;
+import java.io.DataInputStream;
 import java.io.DataOutput;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
@@ -20,7 +23,7 @@ import java.util.TreeMap;
  * Rounds in a row that the same clients have completed with the same weights, none of them having
  * lost count.
  */
-final class MethodEpoch {
+final class MethodEpoch implements StateSection {
 
   private final Map<String, Long> weights = new TreeMap<>();
   private String settings = "";
@@ -89,21 +92,22 @@ final class MethodEpoch {
     return TrainingMethods.of(training).continuity();
   }
 
-  void write(DataOutput out) throws IOException {
-    Fields.writeArray(settings.getBytes(StandardCharsets.UTF_8), out);
-    out.writeLong(step);
-    out.writeInt(weights.size());
-    for (Map.Entry<String, Long> each : weights.entrySet()) {
-      out.writeUTF(each.getKey());
-      out.writeLong(each.getValue());
-    }
+  @Override
+  public String name() {
+    return "method-epoch";
   }
 
-  void read(DataInput in) throws IOException {
+  @Override
+  public void write(DataOutput out) throws IOException {
+    Fields.writeArray(settings.getBytes(StandardCharsets.UTF_8), out);
+    out.writeLong(step);
+    StoredValues.writeCounts(weights, out);
+  }
+
+  @Override
+  public void read(DataInputStream in) throws IOException {
     settings = new String(Fields.readArray(in), StandardCharsets.UTF_8);
     step = in.readLong();
-    for (int left = in.readInt(); left > 0; left--) {
-      weights.put(in.readUTF(), in.readLong());
-    }
+    weights.putAll(StoredValues.readCounts(in));
   }
 }

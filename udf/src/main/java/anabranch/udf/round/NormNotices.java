@@ -5,6 +5,7 @@ import anabranch.protocol.message.SiteNotice;
 import anabranch.udf.aggregation.rule.SummingRule;
 import anabranch.udf.round.clipping.Clippings;
 import anabranch.udf.round.clipping.Relative;
+import anabranch.udf.round.lifecycle.OpenRound;
 import anabranch.udf.round.update.NormLimits;
 import java.util.Locale;
 import java.util.stream.Collectors;

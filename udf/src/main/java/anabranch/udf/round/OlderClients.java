@@ -8,6 +8,7 @@ import anabranch.protocol.message.Plan;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Role;
 import anabranch.udf.round.ledger.Notes;
+import anabranch.udf.round.lifecycle.OpenRound;
 import java.util.List;
 import java.util.Set;
 

@@ -12,6 +12,7 @@ import anabranch.protocol.message.SiteNotice;
 import anabranch.udf.message.RecordHeader;
 import anabranch.udf.round.RoundPolicy.DiscardReporting;
 import anabranch.udf.round.ledger.Rejection;
+import anabranch.udf.round.lifecycle.OpenRound;
 import java.util.function.Consumer;
 
 /**
@@ -46,7 +47,7 @@ record Refusals(
 
   /** A skip can overtake the check-in of its session, which travels on another topic. */
   private void holdIfEarly(RecordHeader.Unusable header) {
-    OpenRound round = state.open;
+    OpenRound round = state.rounds.open();
     if (header.reason().equals(RecordHeader.Unusable.SKIPPED)
         && round != null
         && round.plan().planId() == header.planId()
@@ -57,7 +58,7 @@ record Refusals(
 
   /** Applies the skip that a client sent before the check-in of its new session arrived. */
   void sessionBegan(String clientId) {
-    RecordHeader.Unusable skip = state.open.lastSkips().remove(clientId);
+    RecordHeader.Unusable skip = state.rounds.open().lastSkips().remove(clientId);
     if (skip != null) {
       noteRefusal(clientId, skip.session(), skip.planId(), skip.reason(), skip.detail());
     }
@@ -103,7 +104,7 @@ record Refusals(
       return;
     }
     boolean skipped = reason.equals(RecordHeader.Unusable.SKIPPED);
-    OpenRound round = state.open;
+    OpenRound round = state.rounds.open();
     if (round != null && round.plan().planId() == planId && round.inCohort(clientId)) {
       round.refuse(clientId, skipped, state.registry);
     } else {

@@ -9,7 +9,9 @@ import anabranch.protocol.privacy.PrivacyLoss;
 import anabranch.udf.message.Layout;
 import anabranch.udf.privacy.PrivacyAccount;
 import anabranch.udf.privacy.PrivacyCaveat;
-import java.io.DataInput;
+import anabranch.udf.round.lifecycle.OpenRound;
+import anabranch.udf.round.section.StateSection;
+import java.io.DataInputStream;
 import java.io.DataOutput;
 import java.io.IOException;
 import java.util.Collection;
@@ -25,7 +27,7 @@ import java.util.stream.Stream;
  * The ledger of releases: what each client has spent of its privacy. Who leaves and comes back has
  * spent as much.
  */
-final class Releases {
+final class Releases implements StateSection {
 
   private static final int REMEMBERED = 4096;
 
@@ -62,14 +64,14 @@ final class Releases {
     }
     history.connect(policy);
     chargeRoundInProgress(state);
-    if (noise != null && spent.isEmpty() && round > unknown && state.modelVersion > 0) {
+    if (noise != null && spent.isEmpty() && round > unknown && state.modelVersion() > 0) {
       history.caveats.add(PrivacyCaveat.ROUNDS_WITHOUT_NOISE);
     }
   }
 
   /** Release 42278f1d charged the job's noise only when a round closed. */
   private void chargeRoundInProgress(CoordinatorState state) {
-    OpenRound open = state.open;
+    OpenRound open = state.rounds.open();
     if (open != null && JobNoise.isAskedForBy(open.plan()) && round < open.plan().round()) {
       Set<String> clients = new TreeSet<>(open.cohort());
       clients.addAll(open.submissions().keySet());
@@ -152,7 +154,13 @@ final class Releases {
         .orElse(0);
   }
 
-  void write(DataOutput out) throws IOException {
+  @Override
+  public String name() {
+    return "privacy-accounts";
+  }
+
+  @Override
+  public void write(DataOutput out) throws IOException {
     out.writeLong(round);
     out.writeLong(unknown);
     out.writeInt(spent.size());
@@ -167,18 +175,17 @@ final class Releases {
     }
   }
 
-  static Releases read(DataInput in) throws IOException {
-    Releases read = new Releases();
-    read.round = in.readLong();
-    read.unknown = in.readLong();
+  @Override
+  public void read(DataInputStream in) throws IOException {
+    round = in.readLong();
+    unknown = in.readLong();
     for (int left = in.readInt(); left > 0; left--) {
       String client = in.readUTF();
-      read.charged.put(client, in.readLong());
+      charged.put(client, in.readLong());
       PrivacyAccount account = Layout.of(PrivacyAccount.class).read(in);
-      read.spent.put(client, new PrivacyLoss(account.gaussian(), account.renyi()));
-      read.history.sources.addAll(account.sources());
-      read.history.caveats.addAll(account.caveats());
+      spent.put(client, new PrivacyLoss(account.gaussian(), account.renyi()));
+      history.sources.addAll(account.sources());
+      history.caveats.addAll(account.caveats());
     }
-    return read;
   }
 }

@@ -8,8 +8,6 @@ import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Segment;
 import anabranch.udf.aggregation.optimizer.ControlVariate;
 import anabranch.udf.message.RecordId;
-import anabranch.udf.round.update.RecentPulls;
-import anabranch.udf.version.Versions;
 
 /** Makes the values of an earlier version the next one: numbers never fall. */
 final class Rollback {
@@ -35,33 +33,32 @@ final class Rollback {
       CoordinatorState state,
       long now) {
     // Else a round may have taken the ring's slot since the operator has looked.
-    if (state.open != null
-        || command.sequence() != state.sequence
+    if (state.rounds.open() != null
+        || command.sequence() != state.sequence()
         || command.segments().size() != manifest.segments().size()) {
       return "the federation has moved on: try again";
     }
     boolean clientsForget = state.registry.allDeclare(ClientFeature.ROLLBACK);
     for (Segment segment : manifest.segments()) {
       RunCommand.Place place = command.segments().get(segment.index());
-      state.orders.rollBack(
-          segment,
-          new RecordId(
-              place.best() ? Topic.AVERAGE : Topic.MODEL,
-              place.partition(),
-              place.offset(),
-              place.checksum()),
-          clientsForget);
+      state
+          .model
+          .orders()
+          .rollBack(
+              segment,
+              new RecordId(
+                  place.best() ? Topic.AVERAGE : Topic.MODEL,
+                  place.partition(),
+                  place.offset(),
+                  place.checksum()),
+              clientsForget);
     }
-    state.blocks =
-        state.blocks.stream()
-            .map(block -> Versions.bumped(block, block.digest(), manifest.ring(), now))
-            .toList();
-    state.modelVersion++;
+    state.model.rollBack(now);
     state.rollbacks.increment();
     keepVariatesTogether(policy, state);
     state.innovation = null;
-    state.pulls = new RecentPulls();
-    state.stages.expectNoDecision(state.modelVersion);
+    state.pulls.clear();
+    state.stages().expectNoDecision(state.modelVersion());
     state.epoch.end();
     return "";
   }

@@ -19,6 +19,8 @@ import anabranch.protocol.model.Role;
 import anabranch.protocol.model.Segment;
 import anabranch.udf.message.Order;
 import anabranch.udf.round.ledger.Notes;
+import anabranch.udf.round.lifecycle.OpenRound;
+import anabranch.udf.round.lifecycle.Phase;
 import anabranch.udf.round.update.Contributions;
 import anabranch.udf.round.update.Submission;
 import anabranch.udf.version.DownlinkPolicy;
@@ -29,6 +31,7 @@ import java.util.BitSet;
 import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Map;
 import java.util.OptionalInt;
 import java.util.Set;
 import java.util.TreeMap;
@@ -47,13 +50,13 @@ final class RoundClosing {
    */
   record Closed(RoundReceipts receipts, RoundReport report, List<Integer> awaited) {}
 
-  private static final int MOST_DOUBLINGS = 30;
-
   private final ModelManifest manifest;
   private final FederationPolicy policy;
   private final CoordinatorState state;
   private final Admission admission;
   private final RoundReporter reporter;
+
+  private Map<String, Double> newestMetrics = Map.of();
 
   RoundClosing(
       ModelManifest manifest,
@@ -67,6 +70,11 @@ final class RoundClosing {
     this.reporter = new RoundReporter(policy, state);
   }
 
+  /** The weighted means of what the clients of the newest completed round reported. */
+  Map<String, Double> newestMetrics() {
+    return newestMetrics;
+  }
+
   /**
    * Has the updates of the open round compared with each other, if their selection waits for that.
    * Nothing more is admitted.
@@ -75,12 +83,12 @@ final class RoundClosing {
    *     #close}
    */
   boolean beginSelection(long now) {
-    OpenRound round = state.open;
+    OpenRound round = state.rounds.open();
     if (!policy.aggregation().selection().isOn() || round.completed() < policy.round().quorum()) {
       return false;
     }
     Plan plan = round.plan();
-    state.closed.add(plan.planId(), plan.round(), state.isRoundDue(policy));
+    state.rounds.defer(Phase.SELECTING, state.isRoundDue(policy));
     BitSet parameters = new BitSet();
     round.segments().stream()
         .filter(segment -> manifest.segments().get(segment).role() != Role.BUFFER)
@@ -96,12 +104,12 @@ final class RoundClosing {
    * @return whether openers are to be asked; {@link #close} follows when they have answered
    */
   boolean beginUnmasking() {
-    OpenRound round = state.open;
+    OpenRound round = state.rounds.open();
     if (policy.privacy().kind() != Protection.Kind.MASKED
         || round.completed() < policy.round().quorum()) {
       return false;
     }
-    state.closed.add(round.plan().planId(), round.plan().round(), state.isRoundDue(policy));
+    state.rounds.defer(Phase.UNMASKING, state.isRoundDue(policy));
     state.unmasking = new Unmasking(round);
     return true;
   }
@@ -113,27 +121,30 @@ final class RoundClosing {
       return "";
     }
     state.unmasking = null;
-    unmasking.end(state.orders, state.ledger, manifest);
+    unmasking.end(state.model.orders(), state.ledger, manifest);
     return unmasking.isOpened() ? "" : unmasking.note();
   }
 
   /** Asks the segments of whose part of the comparison nothing was heard. */
   void compare(long now) {
-    OpenRound round = state.open;
+    OpenRound round = state.rounds.open();
     state.comparison.ask();
     state.comparison.unheard().stream()
         .forEach(
             segment ->
-                state.orders.compare(
-                    segment,
-                    round.plan().planId(),
-                    round.complete().stream().map(update -> update.payloadOf(segment)).toList(),
-                    now));
+                state
+                    .model
+                    .orders()
+                    .compare(
+                        segment,
+                        round.plan().planId(),
+                        round.complete().stream().map(update -> update.payloadOf(segment)).toList(),
+                        now));
   }
 
   /** Gives every update the weight that the selection chooses. */
   void select() {
-    List<Submission> updates = state.open.complete();
+    List<Submission> updates = state.rounds.open().complete();
     long[] weights =
         policy
             .aggregation()
@@ -150,7 +161,7 @@ final class RoundClosing {
   /** Closes the open round, completed if the quorum was reached. */
   Closed close(long now) {
     admission.judgeAllEarly(now);
-    OpenRound round = state.open;
+    OpenRound round = state.rounds.open();
     Plan plan = round.plan();
     int completed = round.completed();
     boolean byQuota = state.isRoundDue(policy);
@@ -169,20 +180,24 @@ final class RoundClosing {
             : null;
     String shortStep = success ? ProtectedRanges.shortStep(plan, round.complete()) : "";
     int tooLarge = success ? settle(round) : 0;
-    state.admitted = new TreeMap<>();
+    Map<String, Long> admitted = new TreeMap<>();
     List<Receipt> receipts = new ArrayList<>();
     List<EarlierReceipt> earlier = new ArrayList<>();
     TreeMap<String, Submission> folded = new TreeMap<>();
     // Behind the last round there is none in which an answer could count.
     int mostStaleness =
-        success && state.control.endsWith(policy.round(), state.modelVersion + 1)
+        success && state.control.endsWith(policy.round(), state.modelVersion() + 1)
             ? 0
             : policy.round().trigger().mostStaleness();
     if (mostStaleness > 0) {
       round.awaited().addAll(stillAnswering(round));
     }
     reckonWithSilence(round, byQuota);
-    state.doublings = success ? Math.max(0, state.doublings - 1) : state.doublings + more(round);
+    if (success) {
+      state.backoff.shrinkCohort();
+    } else {
+      state.backoff.growCohort(more(round));
+    }
     round
         .submissions()
         .forEach(
@@ -197,7 +212,7 @@ final class RoundClosing {
               Outcome end = end(submission, success);
               if (end == Outcome.FOLDED) {
                 folded.put(client, submission);
-                state.admitted.put(client, submission.weight());
+                admitted.put(client, submission.weight());
               }
               if (submission.planId() == plan.planId()) {
                 receipts.add(new Receipt(client, end));
@@ -214,15 +229,16 @@ final class RoundClosing {
             : Contributions.NONE;
     if (success) {
       keepIfBest(plan, contributions, now);
-      state.modelVersion++;
-      state.updates += completed;
+      state.model.advance(completed);
       state.releases.folded(plan, folded.keySet());
-      state.stages.roundCompleted(
-          state.modelVersion,
-          plan.assignment().stage(),
-          contributions.nhsic(),
-          plan.training().batchSize());
-      state.newestMetrics = contributions.metrics();
+      state
+          .stages()
+          .roundCompleted(
+              state.modelVersion(),
+              plan.assignment().stage(),
+              contributions.nhsic(),
+              plan.training().batchSize());
+      newestMetrics = contributions.metrics();
       Double similarity = contributions.metrics().get(Contributions.SIMILARITY);
       state.work =
           similarity == null ? state.work : policy.round().work().next(state.work, similarity);
@@ -230,7 +246,7 @@ final class RoundClosing {
       new Averaging(manifest, policy, state).add();
       state.traffic.addAggregated(contributions.payloadBytes(), contributions.denseBytes());
     } else {
-      round.segments().stream().forEach(state.orders::discard);
+      round.segments().stream().forEach(state.model.orders()::discard);
     }
     if (!round.awaited().isEmpty()) {
       round.submissions().keySet().retainAll(round.awaited());
@@ -241,8 +257,7 @@ final class RoundClosing {
       expired.forEach(receipt -> letPass(receipt.clientId(), true));
     }
     earlier.addAll(expired);
-    state.lastRoundMillis = now - round.openedAt();
-    forgetOpen(byQuota);
+    state.rounds.close(admitted, byQuota, now);
     String clipped =
         tooLarge == 0
             ? ""
@@ -283,7 +298,7 @@ final class RoundClosing {
   /** Closes an evaluation round. Who still answers an earlier plan is awaited as before. */
   Closed closeEvaluation(long now) {
     admission.judgeAllEarly(now);
-    OpenRound round = state.open;
+    OpenRound round = state.rounds.open();
     Plan plan = round.plan();
     boolean byQuota = state.isRoundDue(policy);
     RoundOutcome outcome = outcome(round, round.completed());
@@ -300,11 +315,12 @@ final class RoundClosing {
       contributions =
           Contributions.of(round.submissions(), plan, manifest, /* similarity= */ false);
       keepIfBest(plan, contributions, now);
-      state.newestMetrics = new TreeMap<>(state.newestMetrics);
-      state.newestMetrics.putAll(contributions.metrics());
+      Map<String, Double> metrics = new TreeMap<>(newestMetrics);
+      metrics.putAll(contributions.metrics());
+      newestMetrics = metrics;
     }
-    state.control.evaluated(state.modelVersion);
-    forgetOpen(byQuota);
+    state.control.evaluated(state.modelVersion());
+    state.rounds.end(byQuota);
     String note = success && contributions.metrics().isEmpty() ? "no client holds out samples" : "";
     return new Closed(
         new RoundReceipts(plan.planId(), plan.round(), outcome, receipts, List.of(), false),
@@ -327,13 +343,6 @@ final class RoundClosing {
     receipts.sort(Comparator.comparing(Receipt::clientId));
   }
 
-  private void forgetOpen(boolean byQuota) {
-    Plan plan = state.open.plan();
-    state.closed.add(plan.planId(), plan.round(), byQuota);
-    state.lastPlanId = plan.planId();
-    state.open = null;
-  }
-
   /**
    * Whether what clients have measured in a round says which version is the best. Only the last
    * stage's network is the model, once it has been trained. Evaluations ask other clients than
@@ -342,7 +351,7 @@ final class RoundClosing {
   private boolean judges(Plan plan) {
     if (policy.round().evaluation().isRegular() && policy.round().trigger().mostStaleness() == 0) {
       return plan.evaluates()
-          && state.blocks.get(Collections.max(manifest.deployedBlocks())).version() > 0;
+          && state.model.blocks().get(Collections.max(manifest.deployedBlocks())).version() > 0;
     }
     return !plan.evaluates()
         && plan.assignment().stage() == policy.schedule().stages(manifest).size();
@@ -353,13 +362,16 @@ final class RoundClosing {
     if (judges(plan)) {
       OptionalInt slot =
           state.control.measured(
-              policy.round().stop(), state.modelVersion, contributions.metrics());
+              policy.round().stop(), state.modelVersion(), contributions.metrics());
       if (slot.isPresent() && manifest.encryption() == null) {
         manifest
             .segments()
             .forEach(
                 segment ->
-                    state.orders.publishBest(segment, state.modelVersion, slot.getAsInt(), now));
+                    state
+                        .model
+                        .orders()
+                        .publishBest(segment, state.modelVersion(), slot.getAsInt(), now));
       }
     }
   }
@@ -405,10 +417,7 @@ final class RoundClosing {
     int answers = state.isRoundLost(policy) ? round.stillPossible() : round.completed();
     // Where nobody answers, clients may be cut off. When they are back, not all need to train.
     boolean cutOff = answers == 0 && cohort >= CohortLimits.MOST_NAMED;
-    if (cohort >= round.eligible()
-        || answers >= policy.round().quorum()
-        || cutOff
-        || state.doublings >= MOST_DOUBLINGS) {
+    if (cohort >= round.eligible() || answers >= policy.round().quorum() || cutOff) {
       return 0;
     }
     return 2 * answers < policy.round().quorum() ? 2 : 1;
@@ -457,7 +466,7 @@ final class RoundClosing {
   private List<EarlierReceipt> expireEarlier(int mostStaleness) {
     List<EarlierReceipt> expired = new ArrayList<>();
     for (OpenRound earlier : state.earlier.all()) {
-      if (earlier.roundsTo(state.round + 1) > mostStaleness) {
+      if (earlier.roundsTo(state.rounds.number() + 1) > mostStaleness) {
         for (String client : List.copyOf(earlier.awaited())) {
           admission.giveUp(client);
           expired.add(new EarlierReceipt(client, earlier.plan().planId(), Outcome.EXPIRED));
@@ -471,9 +480,9 @@ final class RoundClosing {
   void expireAll(long now) {
     endUnmasking();
     admission.judgeAllEarly(now);
-    state.open.submissions().values().forEach(submission -> end(submission, false));
-    state.open.segments().stream().forEach(state.orders::discard);
-    forgetOpen(false);
+    state.rounds.open().submissions().values().forEach(submission -> end(submission, false));
+    state.rounds.open().segments().stream().forEach(state.model.orders()::discard);
+    state.rounds.end(false);
     state.comparison = null;
     expireAllEarlier();
   }
@@ -486,7 +495,7 @@ final class RoundClosing {
   }
 
   private RoundOutcome outcome(OpenRound round, int completed) {
-    if (completed >= round.quorum(policy.round())) {
+    if (completed >= round.quorum(policy.round().quorum())) {
       return round.plan().evaluates() ? RoundOutcome.EVALUATED : RoundOutcome.COMPLETED;
     }
     boolean othersHadTime =
@@ -511,35 +520,30 @@ final class RoundClosing {
   private List<Integer> publishVersions(OpenRound round, Mixing mixing, long now) {
     Plan plan = round.plan();
     DownlinkPolicy downlink = policy.downlink();
-    boolean last = state.control.endsWith(policy.round(), state.modelVersion);
+    boolean last = state.control.endsWith(policy.round(), state.modelVersion());
     Function<Segment, Order.Perturbation> noise =
         state.noise.close(round, manifest, policy.privacy().adaptiveClip());
     TreeSet<Integer> published = new TreeSet<>(plan.assignment().trainBlocks());
-    List<BlockVersion> versions = new ArrayList<>(state.blocks);
     for (int block : plan.assignment().trainBlocks()) {
-      BlockVersion old = versions.get(block);
-      BlockVersion next =
-          Versions.next(old, manifest.ring(), downlink, last || state.control.paused, now);
-      versions.set(block, next);
-      state.orders.close(
-          manifest.segmentsOf(block),
-          next,
-          old.version(),
+      state.model.step(
+          Versions.next(
+              state.model.blocks().get(block),
+              manifest.ring(),
+              downlink,
+              last || state.control.isPaused(),
+              now),
           mixing.damped() ? mixing.ofBlock(round.shareOf(manifest.segmentsOf(block))) : mixing,
-          noise,
-          state.sequence + 1);
+          noise);
     }
     if (last) {
       // What was not trained is left whole as well: nobody will be there to do it later.
-      for (BlockVersion block : List.copyOf(versions)) {
+      for (BlockVersion block : List.copyOf(state.model.blocks())) {
         if (!block.isWhole()) {
           published.add(block.block());
-          versions.set(block.block(), Versions.whole(block, downlink));
-          state.orders.republish(manifest.segmentsOf(block.block()), block, state.sequence + 1);
+          state.model.publishInFull(block.block(), downlink);
         }
       }
     }
-    state.blocks = versions;
     return List.copyOf(published);
   }
 
@@ -553,8 +557,8 @@ final class RoundClosing {
     List<EarlierReceipt> earlier = expireEarlier(policy.round().trigger().mostStaleness());
     RoundReport report =
         reporter.report(
-            state.round,
-            state.stages.current(),
+            state.rounds.number(),
+            state.stages().current(),
             outcome,
             Notes.join(note, state.notices.close(Set.of())),
             plan,
@@ -568,7 +572,7 @@ final class RoundClosing {
             null);
     long planId = plan == null ? 0 : plan.planId();
     return new Closed(
-        new RoundReceipts(planId, state.round, outcome, List.of(), earlier, false),
+        new RoundReceipts(planId, state.rounds.number(), outcome, List.of(), earlier, false),
         report,
         List.of());
   }

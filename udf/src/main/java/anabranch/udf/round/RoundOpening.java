@@ -18,6 +18,7 @@ import anabranch.udf.aggregation.Bands;
 import anabranch.udf.message.RoundTerms;
 import anabranch.udf.privacy.PrivacyPolicy;
 import anabranch.udf.round.ledger.Notes;
+import anabranch.udf.round.lifecycle.OpenRound;
 import anabranch.udf.round.update.Quartile;
 import anabranch.udf.stage.Spans;
 import anabranch.udf.stage.curriculum.Curriculum;
@@ -51,11 +52,11 @@ final class RoundOpening {
    */
   OpenRound open(Eligibility.Fit fit, long now) {
     List<ClientCheckIn> eligible = fit.eligible();
-    Stage stage = state.stages.stage(fit.stage());
+    Stage stage = state.stages().stage(fit.stage());
     List<Integer> trained = stage.trainBlocks();
     Curriculum.Weights weights =
-        state.stages.weights(fit.stage(), state.rollbacks.completedRounds(state.modelVersion));
-    long round = state.round + 1;
+        state.stages().weights(fit.stage(), state.rollbacks.completedRounds(state.modelVersion()));
+    long round = state.rounds.number() + 1;
     long seed = roundSeed(round);
     int wanted = wanted(eligible, now);
     int affordable = mostAnswering(fit) - state.earlier.clients();
@@ -78,13 +79,12 @@ final class RoundOpening {
     List<Span> divided =
         spans.divide(
             cohort.stream().mapToLong(id -> state.registry.get(id).memoryBytes()),
-            state.modelVersion);
+            state.modelVersion());
     ProtectedRanges ranges = new ProtectedRanges(manifest, policy, state, trained, cohort);
     Plan plan =
         new Plan(
-            PlanIds.next(
-                state.lastPlanId, state.incarnation, round, state.admitted, policy.settings()),
-            state.lastPlanId,
+            state.rounds.planId(state.incarnation(), round, policy.settings()),
+            state.rounds.lastPlanId(),
             round,
             drawn.draw() == null ? cohort : List.of(),
             new Assignment(
@@ -113,7 +113,7 @@ final class RoundOpening {
             // Who hides an update weighs it, and has to come to the weight that it has here.
             policy.privacy().kind().hides() ? maxWeight : policy.round().maxSamples(),
             drawn.draw(),
-            policy.cohort().restMillis(eligible.size(), state.lastRoundMillis),
+            policy.cohort().restMillis(eligible.size(), state.rounds.lastRoundMillis()),
             policy.privacy().forPlan(totalWeight(cohort, maxWeight)));
     String clamped =
         affordable < wanted
@@ -126,8 +126,8 @@ final class RoundOpening {
         plan,
         cohort,
         now,
-        state.modelVersion,
-        state.updates,
+        state.modelVersion(),
+        state.model.updates(),
         eligible.size(),
         maxWeight,
         Notes.join(
@@ -160,7 +160,7 @@ final class RoundOpening {
     }
     if (state.innovation == null) {
       // A rollback must not reuse the numbers that clients have stored from the undone rounds.
-      state.innovation = first.inIncarnation(state.incarnation + (int) state.rollbacks.get());
+      state.innovation = first.inIncarnation(state.incarnation() + (int) state.rollbacks.get());
     }
     return state.innovation.in(training);
   }
@@ -170,9 +170,9 @@ final class RoundOpening {
    * break it is the places that are free: who has taken longer than a round may has lost its own.
    */
   private int wanted(List<ClientCheckIn> eligible, long now) {
-    long drawn = (long) policy.cohort().drawn(eligible.size()) << state.doublings;
+    long drawn = (long) policy.cohort().drawn(eligible.size()) << state.backoff.doublings();
     if (policy.round().trigger().isContinuous()) {
-      long places = (long) policy.cohort().drawn(Integer.MAX_VALUE) << state.doublings;
+      long places = (long) policy.cohort().drawn(Integer.MAX_VALUE) << state.backoff.doublings();
       drawn =
           Math.max(1, places - state.earlier.clients(now - policy.round().deadline().toMillis()));
     }
@@ -195,7 +195,8 @@ final class RoundOpening {
   }
 
   private int announceable(List<ClientCheckIn> eligible) {
-    return CohortLimits.isNamed(policy, policy.cohort().drawn(eligible.size()) << state.doublings)
+    return CohortLimits.isNamed(
+            policy, policy.cohort().drawn(eligible.size()) << state.backoff.doublings())
         ? CohortLimits.announceable(eligible)
         : Integer.MAX_VALUE;
   }
@@ -221,16 +222,18 @@ final class RoundOpening {
           .segmentsOf(grid.block())
           .forEach(
               segment ->
-                  state.orders.begin(segment, terms, policy.aggregation().rule(segment.role())));
+                  state
+                      .model
+                      .orders()
+                      .begin(segment, terms, policy.aggregation().rule(segment.role())));
     }
   }
 
   /** Whether the open plan was made under this configuration, which its id tells. */
   boolean madeOpenPlan() {
-    Plan plan = state.open.plan();
+    Plan plan = state.rounds.open().plan();
     return plan.planId()
-        == PlanIds.next(
-            state.lastPlanId, state.incarnation, plan.round(), state.admitted, policy.settings());
+        == state.rounds.planId(state.incarnation(), plan.round(), policy.settings());
   }
 
   /**
@@ -261,7 +264,7 @@ final class RoundOpening {
         state.earlier.all().stream().flatMap(round -> round.awaited().stream());
     long doubled =
         (long) policy.updatesOfVersion()
-            << (policy.round().trigger().mostStaleness() == 0 ? state.doublings : 0);
+            << (policy.round().trigger().mostStaleness() == 0 ? state.backoff.doublings() : 0);
     return Stream.concat(cohort.stream(), awaited)
         .map(state.registry::get)
         .filter(Objects::nonNull)

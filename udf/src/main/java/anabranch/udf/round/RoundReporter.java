@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.round;
 
-import anabranch.protocol.message.Ledger;
 import anabranch.protocol.message.Mixing;
 import anabranch.protocol.message.Noise;
 import anabranch.protocol.message.Plan;
@@ -11,6 +10,7 @@ import anabranch.protocol.message.RoundReport.Cohort;
 import anabranch.protocol.message.RoundReport.PlanSummary;
 import anabranch.protocol.message.RoundReport.Timing;
 import anabranch.udf.round.ledger.Notes;
+import anabranch.udf.round.lifecycle.OpenRound;
 import anabranch.udf.round.update.Contributions;
 import java.time.Instant;
 
@@ -33,7 +33,7 @@ record RoundReporter(FederationPolicy policy, CoordinatorState state) {
         plan,
         new Cohort(
             round.eligible(),
-            round.quorum(policy.round()),
+            round.quorum(policy.round().quorum()),
             CohortLimits.reportable(round.cohort()),
             state.earlier.clients()),
         new Timing(
@@ -61,11 +61,11 @@ record RoundReporter(FederationPolicy policy, CoordinatorState state) {
     String withdrawal = noise == null ? "" : state.releases.history.withdrawal();
     return new RoundReport(
         policy.federation(),
-        state.incarnation,
+        state.incarnation(),
         round,
         stage,
         outcome,
-        state.modelVersion,
+        state.modelVersion(),
         Notes.join(note, withdrawal.isEmpty() ? "" : "epsilon is withdrawn: " + withdrawal),
         PlanSummary.of(plan),
         cohort,
@@ -81,19 +81,12 @@ record RoundReporter(FederationPolicy policy, CoordinatorState state) {
         null,
         // Readers that do not know the claim must not show a withdrawn ε either.
         withdrawal.isEmpty() ? epsilon : null,
-        takeLedger(),
-        state.reported,
+        state.ledger.takeUnreported(),
+        state.ledger.toLedger(),
         noise == null ? null : state.releases.history.claim(epsilon, noise.delta()));
   }
 
   private static Instant ifKnown(long millis) {
     return millis == 0 ? null : Instant.ofEpochMilli(millis);
-  }
-
-  private Ledger takeLedger() {
-    Ledger total = state.ledger.toLedger();
-    Ledger sinceLast = total.minus(state.reported);
-    state.reported = total;
-    return sinceLast;
   }
 }

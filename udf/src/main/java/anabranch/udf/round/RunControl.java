@@ -3,19 +3,21 @@ package anabranch.udf.round;
 
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.RunCommand;
-import java.io.DataInput;
+import anabranch.udf.round.lifecycle.RollbackCount;
+import anabranch.udf.round.section.StateSection;
+import java.io.DataInputStream;
 import java.io.DataOutput;
 import java.io.IOException;
 import java.util.Map;
 import java.util.OptionalInt;
 
 /** What operators have said of the run, and how far it is from its end. */
-final class RunControl {
+final class RunControl implements StateSection {
 
   static final String PAUSED = "by an operator, until './anabranch resume'";
   private static final String FINISHED = "an operator has finished it";
 
-  boolean paused;
+  private boolean paused;
   private boolean finished;
 
   /** Commands for announcements before this one were an earlier job's. */
@@ -37,16 +39,16 @@ final class RunControl {
   private int bestSlot;
 
   /** Whether an operator waits for an evaluation round. */
-  boolean evaluationWanted;
+  private boolean evaluationWanted;
 
   /** The newest version that has had its evaluation round, or needs none. */
-  long evaluatedVersion;
+  private long evaluatedVersion;
 
   /** The newest version that was held against the best. */
   private long judgedVersion = -1;
 
   /** To a command, for the announcement that is being drafted. */
-  String answer = "";
+  private String answer = "";
 
   private final RollbackCount rollbacks;
 
@@ -107,6 +109,36 @@ final class RunControl {
     return rollbacks.completedRounds(modelVersion);
   }
 
+  boolean isPaused() {
+    return paused;
+  }
+
+  String answer() {
+    return answer;
+  }
+
+  /** Sets what the next announcements tell the operator, until it is replaced. */
+  void answerWith(String text) {
+    answer = text;
+  }
+
+  boolean wantsEvaluation() {
+    return evaluationWanted;
+  }
+
+  void requestEvaluation() {
+    evaluationWanted = true;
+  }
+
+  long evaluatedVersion() {
+    return evaluatedVersion;
+  }
+
+  /** No client can evaluate this version now. An operator's request remains. */
+  void skipEvaluation(long modelVersion) {
+    evaluatedVersion = modelVersion;
+  }
+
   void evaluated(long modelVersion) {
     evaluatedVersion = modelVersion;
     evaluationWanted = false;
@@ -162,7 +194,13 @@ final class RunControl {
         : paused ? "paused after this round " + PAUSED : "";
   }
 
-  void write(DataOutput out) throws IOException {
+  @Override
+  public String name() {
+    return "control";
+  }
+
+  @Override
+  public void write(DataOutput out) throws IOException {
     out.writeBoolean(paused);
     out.writeBoolean(finished);
     out.writeLong(since);
@@ -179,7 +217,8 @@ final class RunControl {
     out.writeLong(judgedVersion);
   }
 
-  void read(DataInput in) throws IOException {
+  @Override
+  public void read(DataInputStream in) throws IOException {
     paused = in.readBoolean();
     finished = in.readBoolean();
     since = in.readLong();

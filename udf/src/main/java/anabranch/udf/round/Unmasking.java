@@ -12,6 +12,7 @@ import anabranch.protocol.privacy.Tickets;
 import anabranch.udf.message.OrderBook;
 import anabranch.udf.message.RecordHeader;
 import anabranch.udf.round.ledger.LedgerBook;
+import anabranch.udf.round.lifecycle.OpenRound;
 import anabranch.udf.round.update.Submission;
 import java.io.DataInput;
 import java.io.DataOutput;

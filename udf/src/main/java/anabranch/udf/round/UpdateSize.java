@@ -2,11 +2,9 @@
 package anabranch.udf.round;
 
 import anabranch.protocol.codec.EncodingSettings;
-import anabranch.protocol.codec.SegmentTransform;
-import anabranch.protocol.codec.TransformCode;
 import anabranch.protocol.model.ModelManifest;
-import anabranch.protocol.model.Role;
 import anabranch.protocol.model.Segment;
+import anabranch.udf.round.update.PayloadLimit;
 import java.util.List;
 
 /** How large an update may be: what bounds the payloads that wait. */
@@ -16,14 +14,7 @@ public final class UpdateSize {
 
   /** Payload bytes of one segment: buffers travel as dense float32 whatever the encoding. */
   public static long most(ModelManifest manifest, Segment segment, EncodingSettings encoding) {
-    if (segment.role() == Role.BUFFER) {
-      return EncodingSettings.DENSE_F32.maxBytes(segment.length());
-    }
-    // The seed has no influence on the number of coefficients.
-    TransformCode transform = encoding.transformation().code(0);
-    return encoding
-        .ofBlock(manifest, segment.block())
-        .maxBytes(SegmentTransform.of(transform, manifest, segment).coefficients());
+    return PayloadLimit.of(manifest, segment, encoding);
   }
 
   /** Payload bytes of an update of some blocks. */

@@ -4,6 +4,7 @@ package anabranch.udf.round;
 import anabranch.protocol.message.Mixing;
 import anabranch.protocol.message.SiteNotice;
 import anabranch.udf.round.ledger.SiteNotices;
+import anabranch.udf.round.lifecycle.OpenRound;
 import anabranch.udf.round.update.Submission;
 import anabranch.udf.round.weighting.UpdateWeighting;
 import anabranch.udf.round.weighting.WeightingPolicy;

@@ -12,7 +12,8 @@ import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.RoundOutcome;
 import anabranch.protocol.privacy.PrivacyLoss;
 import anabranch.udf.privacy.PrivacyPolicy;
-import anabranch.udf.round.CoordinatorState.Phase;
+import anabranch.udf.round.lifecycle.OpenRound;
+import anabranch.udf.round.lifecycle.Phase;
 import anabranch.udf.round.trigger.FedBuff;
 import anabranch.udf.testkit.ControlPlane;
 import anabranch.udf.testkit.PolicyBuilder;
@@ -124,7 +125,7 @@ class PrivacyBudgetTest {
     for (int i = 0; i < 50; i++) {
       plane.passDeadline();
     }
-    assertThat(state().phase).isEqualTo(Phase.PAUSED);
+    assertThat(state().rounds.phase()).isEqualTo(Phase.PAUSED);
 
     CLIENTS.forEach(plane::checkIn);
     runToTheEnd();
@@ -142,14 +143,14 @@ class PrivacyBudgetTest {
     plane.checkIn("a", 80);
     plane.checkIn("b", 80);
 
-    for (int round = 0; round < 100 && state().open != null; round++) {
+    for (int round = 0; round < 100 && state().rounds.open() != null; round++) {
       assertThat(plane.plan().cohort()).containsExactly("a", "b");
       plane.answer("a");
       plane.answer("b");
     }
 
-    assertThat(state().modelVersion).isPositive();
-    assertThat(state().phase).isEqualTo(Phase.FINISHED);
+    assertThat(state().modelVersion()).isPositive();
+    assertThat(state().rounds.phase()).isEqualTo(Phase.FINISHED);
   }
 
   @Test
@@ -200,8 +201,8 @@ class PrivacyBudgetTest {
   }
 
   private void runToTheEnd() {
-    for (int step = 0; step < 200 && state().phase != Phase.FINISHED; step++) {
-      OpenRound round = state().open;
+    for (int step = 0; step < 200 && state().rounds.phase() != Phase.FINISHED; step++) {
+      OpenRound round = state().rounds.open();
       if (round == null) {
         CLIENTS.forEach(plane::checkIn);
         plane.pass(Duration.ofSeconds(10));
@@ -211,11 +212,11 @@ class PrivacyBudgetTest {
       round.cohort().stream()
           .filter(client -> hasBudget(client, round.plan()))
           .forEach(client -> send(client, round.plan()));
-      if (state().open == round) {
+      if (state().rounds.open() == round) {
         plane.passDeadline();
       }
     }
-    assertThat(state().phase).isEqualTo(Phase.FINISHED);
+    assertThat(state().rounds.phase()).isEqualTo(Phase.FINISHED);
     assertThat(plane.announcement().stateReason()).contains("noise.epsilon");
   }
 

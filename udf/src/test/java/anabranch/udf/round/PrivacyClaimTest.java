@@ -173,7 +173,7 @@ class PrivacyClaimTest {
 
   /** Restores under another policy between two rounds, and waits for the next one. */
   private void reconfigure(FederationPolicy policy) {
-    if (plane.coordinator().state().open != null) {
+    if (plane.coordinator().state().rounds.open() != null) {
       plane.passDeadline();
     }
     plane = plane.twin(policy);
@@ -182,7 +182,7 @@ class PrivacyClaimTest {
   }
 
   private RoundReport playRound() {
-    Plan plan = plane.coordinator().state().open.plan();
+    Plan plan = plane.coordinator().state().rounds.open().plan();
     CLIENTS.forEach(client -> plane.receive(answer(client, plan).header(offset++)));
     return plane.lastReport();
   }

@@ -25,7 +25,7 @@ import anabranch.udf.message.Order;
 import anabranch.udf.message.RecordHeader;
 import anabranch.udf.message.RecordId;
 import anabranch.udf.privacy.PrivacyPolicy;
-import anabranch.udf.round.CoordinatorState.Phase;
+import anabranch.udf.round.lifecycle.Phase;
 import anabranch.udf.round.selection.Krum;
 import anabranch.udf.testkit.ControlPlane;
 import anabranch.udf.testkit.Models;
@@ -106,7 +106,7 @@ class ReleasedCoordinatorStateTest {
   @Test
   void openRoundKeepsFoldedAndPartialUpdates() throws IOException {
     restore("open", Phase.OPEN, PLAIN);
-    assertThat(state().open.completed()).isEqualTo(1);
+    assertThat(state().rounds.open().completed()).isEqualTo(1);
 
     plane.receive(update("b").part(1, 2, 2, 3, 4).header(offset++));
     answerAll("c");
@@ -121,7 +121,7 @@ class ReleasedCoordinatorStateTest {
 
     // Only the stored products, of segments 0 and 3, tell the updates apart.
     for (int segment : List.of(2, 4)) {
-      plane.receive(compared(state().open.plan().planId(), segment, 0, 0, 0, 0, 0));
+      plane.receive(compared(state().rounds.open().plan().planId(), segment, 0, 0, 0, 0, 0));
     }
 
     assertThat(plane.lastReport().outcome()).isEqualTo(RoundOutcome.COMPLETED);
@@ -147,7 +147,7 @@ class ReleasedCoordinatorStateTest {
   void pausedStaysPausedUntilItIsResumed() throws IOException {
     restore("paused", Phase.PAUSED, PLAIN);
     plane.pass(Duration.ofMinutes(10));
-    assertThat(state().open).isNull();
+    assertThat(state().rounds.open()).isNull();
 
     plane.receive(command(state(), RunCommand.Action.RESUME, 0));
     answerAll("a", "b", "c");
@@ -175,7 +175,7 @@ class ReleasedCoordinatorStateTest {
     assertThat(state().registry.allDeclare(ClientFeature.BUFFER_RANGE)).isTrue();
     assertThat(state().grids.keepsEarlierGrid(policy)).isFalse();
 
-    plane.receive(answer("b", state().open.plan()).header(offset++));
+    plane.receive(answer("b", state().rounds.open().plan()).header(offset++));
     assertThat(plane.reports()).as("d may still send again").isEmpty();
     plane.pass(Duration.ofSeconds(2));
 
@@ -189,7 +189,7 @@ class ReleasedCoordinatorStateTest {
 
   private void restore(String name, Phase phase, FederationPolicy policy) throws IOException {
     plane = open(name, policy);
-    assertThat(state().phase).isEqualTo(phase);
+    assertThat(state().rounds.phase()).isEqualTo(phase);
     plane.coordinator().resumeAfterRestore(plane.now());
   }
 
@@ -224,7 +224,7 @@ class ReleasedCoordinatorStateTest {
   }
 
   private UpdateBuilder update(String client) {
-    return answer(client, state().open.plan()).samples(samples(client));
+    return answer(client, state().rounds.open().plan()).samples(samples(client));
   }
 
   private void answerAll(String... clients) {
@@ -249,7 +249,7 @@ class ReleasedCoordinatorStateTest {
   static RecordHeader command(CoordinatorState state, RunCommand.Action action, long number) {
     return new RecordHeader.Commanded(
         new RecordId(Topic.CONTROL, 0, 0, 0),
-        new RunCommand(state.sequence, action, number, List.of()));
+        new RunCommand(state.sequence(), action, number, List.of()));
   }
 
   /** The Gram matrix of updates that have one element each. */
@@ -267,7 +267,7 @@ class ReleasedCoordinatorStateTest {
   static RecordHeader.Answer openerAnswer(CoordinatorState state, int opener, long offset) {
     long session = Tickets.session(state.unmasking.tickets());
     return new RecordHeader.Answer(
-        opener, answer("opener", state.open.plan()).session(session).header(offset));
+        opener, answer("opener", state.rounds.open().plan()).session(session).header(offset));
   }
 
   private static PrivacyPolicy masked() {

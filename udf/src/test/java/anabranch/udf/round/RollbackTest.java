@@ -114,7 +114,7 @@ class RollbackTest {
     command(RunCommand.Action.RESUME, 0);
     ControlPlane running = ControlPlane.fresh(POLICY, List.of(plane.announcement()));
     assertThat(paused.coordinator().state().rollbacks.get()).isEqualTo(1);
-    assertThat(paused.coordinator().state().control.paused).isTrue();
+    assertThat(paused.coordinator().state().control.isPaused()).isTrue();
     assertThat(running.coordinator().state().rollbacks.get()).isEqualTo(1);
   }
 

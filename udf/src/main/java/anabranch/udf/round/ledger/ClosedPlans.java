@@ -2,14 +2,15 @@
 package anabranch.udf.round.ledger;
 
 import anabranch.protocol.message.Outcome;
-import java.io.DataInput;
+import anabranch.udf.round.section.StateSection;
+import java.io.DataInputStream;
 import java.io.DataOutput;
 import java.io.IOException;
 import java.util.ArrayDeque;
 import java.util.Deque;
 
 /** The last closed plans, so that what comes for them is told late or surplus, not unknown. */
-public final class ClosedPlans {
+public final class ClosedPlans implements StateSection {
 
   /** How many are remembered; what answers an older one is judged by its round number. */
   private static final int CAPACITY = 64;
@@ -49,6 +50,12 @@ public final class ClosedPlans {
     return !plans.isEmpty() && round < plans.getLast().round();
   }
 
+  @Override
+  public String name() {
+    return "closed-plans";
+  }
+
+  @Override
   public void write(DataOutput out) throws IOException {
     out.writeInt(plans.size());
     for (Closed closed : plans) {
@@ -58,12 +65,11 @@ public final class ClosedPlans {
     }
   }
 
-  public static ClosedPlans read(DataInput in) throws IOException {
-    ClosedPlans read = new ClosedPlans();
+  @Override
+  public void read(DataInputStream in) throws IOException {
     int size = in.readInt();
     for (int i = 0; i < size; i++) {
-      read.plans.addLast(new Closed(in.readLong(), in.readLong(), in.readBoolean()));
+      plans.addLast(new Closed(in.readLong(), in.readLong(), in.readBoolean()));
     }
-    return read;
   }
 }

@@ -3,7 +3,8 @@ package anabranch.udf.round.ledger;
 
 import anabranch.udf.message.Layout;
 import anabranch.udf.message.RecordHeader;
-import java.io.DataInput;
+import anabranch.udf.round.section.StateSection;
+import java.io.DataInputStream;
 import java.io.DataOutput;
 import java.io.IOException;
 import java.util.ArrayList;
@@ -15,7 +16,7 @@ import java.util.function.Predicate;
  * its check-in first, but the job reads the two topics independently of each other, so the update
  * may be here a moment earlier.
  */
-public final class EarlyUpdates {
+public final class EarlyUpdates implements StateSection {
 
   /** How long the check-in may take. */
   public static final long PATIENCE_MILLIS = 2_000;
@@ -54,6 +55,12 @@ public final class EarlyUpdates {
     return taken;
   }
 
+  @Override
+  public String name() {
+    return "early-updates";
+  }
+
+  @Override
   public void write(DataOutput out) throws IOException {
     out.writeInt(updates.size());
     for (Early early : updates) {
@@ -62,11 +69,10 @@ public final class EarlyUpdates {
     }
   }
 
-  public static EarlyUpdates read(DataInput in) throws IOException {
-    EarlyUpdates read = new EarlyUpdates();
+  @Override
+  public void read(DataInputStream in) throws IOException {
     for (int left = in.readInt(); left > 0; left--) {
-      read.updates.add(new Early(Layout.of(RecordHeader.Update.class).read(in), in.readLong()));
+      updates.add(new Early(Layout.of(RecordHeader.Update.class).read(in), in.readLong()));
     }
-    return read;
   }
 }

@@ -3,19 +3,23 @@ package anabranch.udf.round.ledger;
 
 import anabranch.protocol.message.Ledger;
 import anabranch.protocol.message.Outcome;
-import java.io.DataInput;
+import anabranch.udf.message.Layout;
+import anabranch.udf.round.section.StateSection;
+import java.io.DataInputStream;
 import java.io.DataOutput;
 import java.io.IOException;
+import java.util.Arrays;
 
 /**
  * Counts every consumed update record once: open at first or ended at once, and an open one ends
  * later. {@link Ledger#balances()} holds between any two calls.
  */
-public final class LedgerBook {
+public final class LedgerBook implements StateSection {
 
   private final long[] ended = new long[Outcome.values().length];
   private long received;
   private long open;
+  private Ledger reported = Ledger.EMPTY;
 
   /** A record has come and waits for its update or its round. */
   public void open() {
@@ -53,10 +57,32 @@ public final class LedgerBook {
         open);
   }
 
+  /** The counts since the last call, for a round report. */
+  public Ledger takeUnreported() {
+    Ledger total = toLedger();
+    Ledger sinceLast = total.minus(reported);
+    reported = total;
+    return sinceLast;
+  }
+
+  /** Starts counting for a new incarnation. */
+  public void reset() {
+    Arrays.fill(ended, 0);
+    received = 0;
+    open = 0;
+    reported = Ledger.EMPTY;
+  }
+
   private long count(Outcome outcome) {
     return ended[outcome.ordinal()];
   }
 
+  @Override
+  public String name() {
+    return "ledger";
+  }
+
+  @Override
   public void write(DataOutput out) throws IOException {
     out.writeLong(received);
     out.writeLong(open);
@@ -64,16 +90,17 @@ public final class LedgerBook {
     for (long count : ended) {
       out.writeLong(count);
     }
+    Layout.of(Ledger.class).write(reported, out);
   }
 
-  public static LedgerBook read(DataInput in) throws IOException {
-    LedgerBook read = new LedgerBook();
-    read.received = in.readLong();
-    read.open = in.readLong();
+  @Override
+  public void read(DataInputStream in) throws IOException {
+    received = in.readLong();
+    open = in.readLong();
     int outcomes = in.readInt();
     for (int i = 0; i < outcomes; i++) {
-      read.ended[i] = in.readLong();
+      ended[i] = in.readLong();
     }
-    return read;
+    reported = Layout.of(Ledger.class).read(in);
   }
 }

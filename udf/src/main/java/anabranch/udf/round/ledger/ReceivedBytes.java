@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.round.ledger;
 
-import java.io.DataInput;
+import anabranch.udf.round.section.StateSection;
+import java.io.DataInputStream;
 import java.io.DataOutput;
 import java.io.IOException;
 
 /** Bytes that came in, since the incarnation began. */
-public final class ReceivedBytes {
+public final class ReceivedBytes implements StateSection {
 
   /** Bytes of all consumed update records, key and value. */
   private long recordBytes;
@@ -36,6 +37,14 @@ public final class ReceivedBytes {
     return sinceLast;
   }
 
+  /** Starts counting for a new incarnation. */
+  public void reset() {
+    recordBytes = 0;
+    reportedRecordBytes = 0;
+    payloadBytes = 0;
+    denseBytes = 0;
+  }
+
   public long recordBytes() {
     return recordBytes;
   }
@@ -48,6 +57,12 @@ public final class ReceivedBytes {
     return denseBytes;
   }
 
+  @Override
+  public String name() {
+    return "traffic";
+  }
+
+  @Override
   public void write(DataOutput out) throws IOException {
     out.writeLong(recordBytes);
     out.writeLong(reportedRecordBytes);
@@ -55,12 +70,11 @@ public final class ReceivedBytes {
     out.writeLong(denseBytes);
   }
 
-  public static ReceivedBytes read(DataInput in) throws IOException {
-    ReceivedBytes read = new ReceivedBytes();
-    read.recordBytes = in.readLong();
-    read.reportedRecordBytes = in.readLong();
-    read.payloadBytes = in.readLong();
-    read.denseBytes = in.readLong();
-    return read;
+  @Override
+  public void read(DataInputStream in) throws IOException {
+    recordBytes = in.readLong();
+    reportedRecordBytes = in.readLong();
+    payloadBytes = in.readLong();
+    denseBytes = in.readLong();
   }
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.round.update;
 
-import java.io.DataInput;
+import anabranch.udf.round.section.StateSection;
+import java.io.DataInputStream;
 import java.io.DataOutput;
 import java.io.IOException;
 import java.util.ArrayDeque;
@@ -14,7 +15,7 @@ import java.util.stream.DoubleStream;
  * How hard the newest updates pulled at the model, weight times norm. Where a version may be made
  * of one update, there is nobody beside it to compare it with.
  */
-public final class RecentPulls {
+public final class RecentPulls implements StateSection {
 
   private static final int CAPACITY = 64;
 
@@ -33,6 +34,10 @@ public final class RecentPulls {
     }
   }
 
+  public void clear() {
+    newest.clear();
+  }
+
   DoubleStream ofChanges() {
     return each(Pull::changes);
   }
@@ -45,6 +50,12 @@ public final class RecentPulls {
     return newest.stream().mapToDouble(part);
   }
 
+  @Override
+  public String name() {
+    return "recent-norms";
+  }
+
+  @Override
   public void write(DataOutput out) throws IOException {
     out.writeInt(newest.size());
     for (Pull pull : newest) {
@@ -53,11 +64,10 @@ public final class RecentPulls {
     }
   }
 
-  public static RecentPulls read(DataInput in) throws IOException {
-    RecentPulls read = new RecentPulls();
+  @Override
+  public void read(DataInputStream in) throws IOException {
     for (int left = in.readInt(); left > 0; left--) {
-      read.newest.addLast(new Pull(in.readDouble(), in.readDouble()));
+      newest.addLast(new Pull(in.readDouble(), in.readDouble()));
     }
-    return read;
   }
 }

@@ -10,7 +10,7 @@ import java.io.DataInputStream;
 import java.io.DataOutput;
 import java.io.DataOutputStream;
 import java.io.IOException;
-import java.util.List;
+import java.util.Map;
 import org.junit.jupiter.api.Test;
 
 class StateSectionsTest {
@@ -45,14 +45,21 @@ class StateSectionsTest {
 
   private static StateSections of(Counter... counters) {
     StateSections sections = new StateSections();
-    List.of(counters).forEach(sections::add);
+    for (Counter counter : counters) {
+      long value = counter.value;
+      counter.value = Long.MIN_VALUE;
+      sections.add(counter);
+      counter.value = value;
+    }
     return sections;
   }
 
   private static void copy(StateSections from, StateSections to) throws IOException {
     ByteArrayOutputStream bytes = new ByteArrayOutputStream();
     from.write(new DataOutputStream(bytes));
-    to.read(new DataInputStream(new ByteArrayInputStream(bytes.toByteArray())));
+    to.read(
+        StateSections.split(new DataInputStream(new ByteArrayInputStream(bytes.toByteArray()))),
+        () -> true);
   }
 
   @Test
@@ -75,7 +82,7 @@ class StateSectionsTest {
 
   @Test
   void truncatedSectionIsNamed() {
-    assertThatThrownBy(() -> copy(of(new Counter("a", 7, 0)), of(new Counter("a", 0, 1))))
+    assertThatThrownBy(() -> of(new Counter("a", 0, 1)).read(Map.of("a", new byte[7]), () -> true))
         .hasMessageContaining("section 'a'");
   }
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.udf.round;
+package anabranch.udf.round.lifecycle;
 
 import anabranch.protocol.codec.TransformCode;
 import anabranch.protocol.message.Plan;
@@ -9,6 +9,7 @@ import anabranch.protocol.model.Segment;
 import anabranch.udf.message.RecordHeader;
 import anabranch.udf.round.registry.ClientRegistry;
 import anabranch.udf.round.trigger.RoundTrigger;
+import anabranch.udf.round.update.PayloadLimit;
 import anabranch.udf.round.update.Submission;
 import java.io.DataInput;
 import java.io.DataOutput;
@@ -26,7 +27,7 @@ import java.util.TreeSet;
 /**
  * A round whose plan is open, or was and may still be answered: who was drawn, and what has come.
  */
-final class OpenRound {
+public final class OpenRound {
 
   private final Plan plan;
   private final long openedAt;
@@ -78,7 +79,7 @@ final class OpenRound {
    * @param note for the report
    * @param manifest of the model
    */
-  OpenRound(
+  public OpenRound(
       Plan plan,
       Collection<String> cohort,
       long openedAt,
@@ -100,7 +101,7 @@ final class OpenRound {
     for (int block : plan.assignment().trainBlocks()) {
       for (Segment segment : manifest.segmentsOf(block)) {
         segments.set(segment.index());
-        bytes += UpdateSize.most(manifest, segment, plan.encoding());
+        bytes += PayloadLimit.of(manifest, segment, plan.encoding());
       }
     }
     // Hidden values have one length, which was checked with their record.
@@ -116,112 +117,112 @@ final class OpenRound {
   }
 
   /** What the parameters of its updates are coefficients of. */
-  TransformCode transform() {
+  public TransformCode transform() {
     return plan.encoding().transformation().code(plan.seed());
   }
 
-  Plan plan() {
+  public Plan plan() {
     return plan;
   }
 
-  long openedAt() {
+  public long openedAt() {
     return openedAt;
   }
 
   /** Version of the model that its clients start from. */
-  long baseVersion() {
+  public long baseVersion() {
     return baseVersion;
   }
 
   /** Updates that had gone into that model. */
-  long baseUpdates() {
+  public long baseUpdates() {
     return baseUpdates;
   }
 
-  int eligible() {
+  public int eligible() {
     return eligible;
   }
 
-  long maxWeight() {
+  public long maxWeight() {
     return maxWeight;
   }
 
-  String note() {
+  public String note() {
     return note;
   }
 
   /** When clients could read the plan, 0 while they cannot. */
-  long visibleAt() {
+  public long visibleAt() {
     return visibleAt;
   }
 
-  void visible(long now) {
+  public void visible(long now) {
     if (visibleAt == 0) {
       visibleAt = now;
     }
   }
 
-  long firstUpdateAt() {
+  public long firstUpdateAt() {
     return firstUpdateAt;
   }
 
-  void updateCame(long now) {
+  public void updateCame(long now) {
     if (firstUpdateAt == 0) {
       firstUpdateAt = now;
     }
   }
 
-  void evaluationPassed() {
+  public void evaluationPassed() {
     evaluations++;
   }
 
   /** Rounds from this to a later one, without evaluations: they make no answer older. */
-  long roundsTo(long round) {
+  public long roundsTo(long round) {
     return round - plan.round() - evaluations;
   }
 
   /** An outage does not count against the deadline. */
-  void delay(long millis) {
+  public void delay(long millis) {
     if (visibleAt != 0) {
       visibleAt += millis;
     }
   }
 
   /** Answers without which it fails: of an evaluation, which changes nothing, most will do. */
-  int quorum(RoundPolicy policy) {
-    return plan.evaluates() ? Math.min(policy.quorum(), cohort.size() / 2 + 1) : policy.quorum();
+  public int quorum(int configured) {
+    return plan.evaluates() ? Math.min(configured, cohort.size() / 2 + 1) : configured;
   }
 
   /** Segments of the trained blocks. */
-  BitSet segments() {
+  public BitSet segments() {
     return segments;
   }
 
   /** The segments that an update may have: those of the trained blocks, or of one span. */
-  Set<BitSet> answers() {
+  public Set<BitSet> answers() {
     return answers;
   }
 
   /** Payload bytes that an update may have. */
-  long maxUpdateBytes() {
+  public long maxUpdateBytes() {
     return maxUpdateBytes;
   }
 
   /** Who may answer, in order. */
-  Set<String> cohort() {
+  public Set<String> cohort() {
     return cohort;
   }
 
-  boolean inCohort(String clientId) {
+  public boolean inCohort(String clientId) {
     return cohort.contains(clientId);
   }
 
-  TreeMap<String, Submission> submissions() {
+  public TreeMap<String, Submission> submissions() {
     return submissions;
   }
 
   /** Clients of the cohort from which something was refused. */
-  Set<String> refused() {
+  public Set<String> refused() {
     return refused;
   }
 
@@ -230,7 +231,7 @@ final class OpenRound {
    *
    * @param skipped if not, a valid copy of the record may still follow
    */
-  void refuse(String clientId, boolean skipped, ClientRegistry registry) {
+  public void refuse(String clientId, boolean skipped, ClientRegistry registry) {
     refused.add(clientId);
     if (skipped) {
       retrying.remove(clientId);
@@ -242,7 +243,7 @@ final class OpenRound {
   }
 
   /** Each cohort member's latest skip, whatever its session; not stored. */
-  Map<String, RecordHeader.Unusable> lastSkips() {
+  public Map<String, RecordHeader.Unusable> lastSkips() {
     return lastSkips;
   }
 
@@ -257,7 +258,7 @@ final class OpenRound {
   }
 
   /** Stops waiting for refused clients to send again. */
-  void stopWaitingForRetries(ClientRegistry registry) {
+  public void stopWaitingForRetries(ClientRegistry registry) {
     List<String> clients = List.copyOf(retrying);
     retrying.clear();
     declined.addAll(clients);
@@ -265,7 +266,7 @@ final class OpenRound {
   }
 
   /** The updates that it has, and those that its cohort may still send. */
-  int stillPossible() {
+  public int stillPossible() {
     return cohort.size() - declined.size() + joined;
   }
 
@@ -274,22 +275,22 @@ final class OpenRound {
    *
    * @param answering clients that still answer earlier plans
    */
-  boolean cannotReachQuorum(RoundPolicy policy, int answering) {
-    return !plan.evaluates() && stillPossible() + answering < policy.quorum();
+  public boolean cannotReachQuorum(int quorum, int answering) {
+    return !plan.evaluates() && stillPossible() + answering < quorum;
   }
 
   /** Once it is closed: clients whose answers may still count in a later round. */
-  Set<String> awaited() {
+  public Set<String> awaited() {
     return awaited;
   }
 
   /** The updates that are complete, in the order of client ids. */
-  List<Submission> complete() {
+  public List<Submission> complete() {
     return submissions.values().stream().filter(Submission::complete).toList();
   }
 
   /** Of the weight of the complete updates, what those have that bring a block; 0 to 1. */
-  double shareOf(List<Segment> block) {
+  public double shareOf(List<Segment> block) {
     int[] indices = block.stream().mapToInt(Segment::index).toArray();
     List<Submission> updates = complete();
     return (double)
@@ -301,14 +302,14 @@ final class OpenRound {
   }
 
   /** Number of updates that are complete. */
-  int completed() {
+  public int completed() {
     return completed;
   }
 
   /**
    * @param own whether it answers the plan of this round
    */
-  void updateCompleted(boolean own) {
+  public void updateCompleted(boolean own) {
     completed++;
     joined += own ? 0 : 1;
   }
@@ -317,7 +318,7 @@ final class OpenRound {
    * A client has begun a new session. Where the plan does not name it, it cannot know that it was
    * drawn before, and nothing is awaited of it.
    */
-  void sessionBegan(String clientId) {
+  public void sessionBegan(String clientId) {
     if (refused.remove(clientId)) {
       retrying.remove(clientId);
       declined.remove(clientId);
@@ -331,13 +332,13 @@ final class OpenRound {
   }
 
   /** Finds out who of the cohort is waited for. */
-  void reckonWithAll(ClientRegistry registry) {
+  public void reckonWithAll(ClientRegistry registry) {
 
     cohort.forEach(client -> reckonWith(client, registry));
   }
 
   /** Something of a client was judged: it may be waited for now, or no longer. */
-  void heardOf(String clientId, ClientRegistry registry) {
+  public void heardOf(String clientId, ClientRegistry registry) {
     boolean doubted =
         unexpected.contains(clientId)
             || retrying.contains(clientId)
@@ -348,7 +349,7 @@ final class OpenRound {
   }
 
   /** The same of one client of the cohort. */
-  void reckonWith(String clientId, ClientRegistry registry) {
+  public void reckonWith(String clientId, ClientRegistry registry) {
     Submission submission = submissions.get(clientId);
     boolean answered = submission != null && submission.complete();
     boolean answers = submission != null || !registry.silent().isDoubted(clientId);
@@ -366,18 +367,16 @@ final class OpenRound {
   /**
    * Whether it closes before the deadline.
    *
-   * @param doublings of its cohort: as many more are waited for, else those would decide the model
-   *     that answer fastest
+   * @param wanted the cohort size with its doublings: as many are waited for, else those would
+   *     decide the model that answer fastest
    * @param answering clients that still answer earlier plans
    */
-  boolean isDue(FederationPolicy policy, int doublings, int answering) {
-    int quorum = policy.round().quorum();
-    long wanted = (long) policy.cohort().size() << doublings;
+  public boolean isDue(RoundTrigger trigger, int quorum, long wanted, int answering) {
     int expected = cohort.size() - unexpected.size();
     if (plan.evaluates()) {
       return completed >= expected;
     }
-    if (policy.round().trigger().isContinuous()) {
+    if (trigger.isContinuous()) {
       expected += joined + answering;
     }
     expected = (int) Math.min(wanted, expected);
@@ -385,10 +384,10 @@ final class OpenRound {
     // Whoever has left may come back in time, so a round is not failed for departures alone.
     return known
         && completed >= quorum
-        && policy.round().trigger().isDue(new RoundTrigger.Progress(completed, expected, quorum));
+        && trigger.isDue(new RoundTrigger.Progress(completed, expected, quorum));
   }
 
-  void write(DataOutput out) throws IOException {
+  public void write(DataOutput out) throws IOException {
     if (plan.draw() != null) {
       writeIds(cohort, out);
     }
@@ -410,7 +409,7 @@ final class OpenRound {
     }
   }
 
-  static OpenRound read(Plan plan, ModelManifest manifest, DataInput in) throws IOException {
+  public static OpenRound read(Plan plan, ModelManifest manifest, DataInput in) throws IOException {
     OpenRound read =
         new OpenRound(
             plan,

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.udf.round;
+package anabranch.udf.round.lifecycle;
 
 import anabranch.udf.round.section.StateSection;
 import java.io.DataInputStream;
@@ -12,7 +12,7 @@ import java.util.function.Supplier;
  * Limits how long the open round waits for a client after rejecting one of its records. A valid
  * copy may follow a damaged one, but only soon: clients do not train a plan twice.
  */
-final class RetryWindow implements StateSection {
+public final class RetryWindow implements StateSection {
   private static final long MILLIS = 2_000;
 
   private final Supplier<OpenRound> open;
@@ -21,19 +21,19 @@ final class RetryWindow implements StateSection {
   /**
    * @param open gives the open round, or null
    */
-  RetryWindow(Supplier<OpenRound> open) {
+  public RetryWindow(Supplier<OpenRound> open) {
     this.open = open;
   }
 
   /** A record of a client has arrived in the open round. */
-  void heardOf(String clientId, long now) {
+  public void heardOf(String clientId, long now) {
     if (open.get().retrying().contains(clientId)) {
       lastHeardAt = now;
     }
   }
 
   /** When the open round stops waiting, or {@link Long#MAX_VALUE}. */
-  long endsAt() {
+  public long endsAt() {
     return open.get() == null || open.get().retrying().isEmpty()
         ? Long.MAX_VALUE
         : lastHeardAt + MILLIS;

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.udf.round;
+package anabranch.udf.round.lifecycle;
 
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.udf.message.Layout;
-import java.io.DataInput;
+import anabranch.udf.round.section.StateSection;
+import java.io.DataInputStream;
 import java.io.DataOutput;
 import java.io.IOException;
 import java.util.ArrayList;
@@ -12,27 +13,32 @@ import java.util.Iterator;
 import java.util.List;
 
 /** Closed rounds whose plans some clients may still answer, oldest first. */
-final class EarlierRounds {
+public final class EarlierRounds implements StateSection {
 
   private final List<OpenRound> rounds = new ArrayList<>();
+  private final ModelManifest manifest;
 
-  void add(OpenRound round) {
+  public EarlierRounds(ModelManifest manifest) {
+    this.manifest = manifest;
+  }
+
+  public void add(OpenRound round) {
     rounds.add(round);
   }
 
   /** Those that are still waited for; a copy, so that answers may end them meanwhile. */
-  List<OpenRound> all() {
+  public List<OpenRound> all() {
     return List.copyOf(rounds);
   }
 
   /** The round of a plan, if it still waits for this client's answer; else null. */
-  OpenRound awaiting(String clientId, long planId) {
+  public OpenRound awaiting(String clientId, long planId) {
     OpenRound round = awaiting(clientId);
     return round == null || round.plan().planId() != planId ? null : round;
   }
 
   /** The round that waits for a client's answer, or null: it is one at most. */
-  OpenRound awaiting(String clientId) {
+  public OpenRound awaiting(String clientId) {
     for (OpenRound round : rounds) {
       if (round.awaited().contains(clientId)) {
         return round;
@@ -42,7 +48,7 @@ final class EarlierRounds {
   }
 
   /** Number of clients that are waited for. */
-  int clients() {
+  public int clients() {
     return rounds.stream().mapToInt(round -> round.awaited().size()).sum();
   }
 
@@ -51,7 +57,7 @@ final class EarlierRounds {
    *
    * @param since in milliseconds since 1970
    */
-  int clients(long since) {
+  public int clients(long since) {
     return rounds.stream()
         .filter(round -> round.visibleAt() == 0 || round.visibleAt() >= since)
         .mapToInt(round -> round.awaited().size())
@@ -59,7 +65,7 @@ final class EarlierRounds {
   }
 
   /** Nothing more is expected of a client. */
-  void forget(String clientId) {
+  public void forget(String clientId) {
     for (Iterator<OpenRound> each = rounds.iterator(); each.hasNext(); ) {
       OpenRound round = each.next();
       if (round.awaited().remove(clientId) && round.awaited().isEmpty()) {
@@ -68,7 +74,13 @@ final class EarlierRounds {
     }
   }
 
-  void write(DataOutput out) throws IOException {
+  @Override
+  public String name() {
+    return "earlier-rounds";
+  }
+
+  @Override
+  public void write(DataOutput out) throws IOException {
     out.writeInt(rounds.size());
     for (OpenRound round : rounds) {
       Layout.of(Plan.class).write(round.plan(), out);
@@ -76,12 +88,11 @@ final class EarlierRounds {
     }
   }
 
-  static EarlierRounds read(ModelManifest manifest, DataInput in) throws IOException {
-    EarlierRounds read = new EarlierRounds();
+  @Override
+  public void read(DataInputStream in) throws IOException {
     int size = in.readInt();
     for (int i = 0; i < size; i++) {
-      read.rounds.add(OpenRound.read(Layout.of(Plan.class).read(in), manifest, in));
+      rounds.add(OpenRound.read(Layout.of(Plan.class).read(in), manifest, in));
     }
-    return read;
   }
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.udf.round;
+package anabranch.udf.round.lifecycle;
 
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.BlockVersion;
@@ -11,12 +11,12 @@ import java.io.IOException;
 import java.util.List;
 
 /** Which run the coordinator's state belongs to. See {@link RunStart}. */
-final class RunIdentity implements StateSection {
+public final class RunIdentity implements StateSection {
 
   /** 0 in state from a release that did not store it. */
   private long started;
 
-  void enter(RunStart start) {
+  public void enter(RunStart start) {
     if (!start.equals(RunStart.UNKNOWN)) {
       started = start.at();
     }
@@ -28,7 +28,8 @@ final class RunIdentity implements StateSection {
    * @param blocks of the state
    * @param heads the newest announcements, newest first
    */
-  boolean continuesWith(RunStart start, List<BlockVersion> blocks, List<Announcement> heads) {
+  public boolean continuesWith(
+      RunStart start, List<BlockVersion> blocks, List<Announcement> heads) {
     if (start.restored() || heads.stream().anyMatch(head -> sharesAVersion(head, blocks))) {
       return true;
     }

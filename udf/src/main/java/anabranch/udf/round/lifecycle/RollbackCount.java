@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.udf.round;
+package anabranch.udf.round.lifecycle;
 
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.PlanExtras;
@@ -15,7 +15,7 @@ import java.util.regex.Pattern;
  * Counts rollbacks and rewinds. Clients discard what they derived from the undone rounds when the
  * count changes, and the versions that rollbacks publish do not count against the round limit.
  */
-final class RollbackCount implements StateSection {
+public final class RollbackCount implements StateSection {
   private static final Pattern IN_REASON = Pattern.compile("rollbacks so far: ([0-9]{1,18})");
 
   private long count;
@@ -23,11 +23,11 @@ final class RollbackCount implements StateSection {
   /** Rounds that rewinds have undone. Their version numbers stay taken, but they are repeated. */
   private long rewound;
 
-  long get() {
+  public long get() {
     return count;
   }
 
-  void increment() {
+  public void increment() {
     count++;
   }
 
@@ -35,33 +35,33 @@ final class RollbackCount implements StateSection {
    * Takes back the last {@link #increment} as far as clients see it, so that they keep their state.
    * The version still does not count as a round.
    */
-  void hideLast() {
+  public void hideLast() {
     count--;
     rewound++;
   }
 
   /** Whether any version was published by a rollback or a rewind. */
-  boolean hasHappened() {
+  public boolean hasHappened() {
     return count > 0 || rewound > 0;
   }
 
   /** The rounds behind a model version that count against the round limit. */
-  long completedRounds(long modelVersion) {
+  public long completedRounds(long modelVersion) {
     return modelVersion - count - rewound;
   }
 
   /** A rewind has published the model after so many rounds under this version number. */
-  void continueFrom(long completedRounds, long modelVersion) {
+  public void continueFrom(long completedRounds, long modelVersion) {
     rewound = modelVersion - count - completedRounds;
   }
 
   /** Announces the count while no plan does, so that a job started without state can recover it. */
-  String forStateReason(String reason) {
+  public String forStateReason(String reason) {
     return Notes.join(count == 0 ? "" : "rollbacks so far: " + count, reason);
   }
 
   /** Continues from the count in the newest announcement. */
-  void inherit(Announcement head) {
+  public void inherit(Announcement head) {
     Matcher inReason = IN_REASON.matcher(head.stateReason());
     if (head.plan() != null) {
       count = Math.max(count, PlanExtras.rollbacks(head.plan()));
