@@ -2,8 +2,9 @@
 package anabranch.udf.privacy;
 
 import anabranch.protocol.message.Noise;
-import anabranch.udf.round.FederationPolicy;
+import anabranch.protocol.message.TrainingSettings;
 import anabranch.udf.stage.curriculum.AdaptiveCurriculum;
+import anabranch.udf.stage.curriculum.Curriculum;
 import java.util.EnumSet;
 import java.util.Set;
 
@@ -24,6 +25,18 @@ public enum PrivacyCaveat {
       true,
       "noise.by changed between protecting records (training) and whole clients (job, clients)");
 
+  /** The part of a federation's policy from which caveats follow. */
+  public interface Settings {
+    TrainingSettings training();
+
+    PrivacyPolicy privacy();
+
+    Curriculum curriculum();
+
+    /** Whether {@code stop.metric} is set. */
+    boolean stopsByMetric();
+  }
+
   private final boolean withdraws;
   private final String reason;
 
@@ -42,7 +55,7 @@ public enum PrivacyCaveat {
   }
 
   /** The caveats that follow from a configuration alone. */
-  public static Set<PrivacyCaveat> of(FederationPolicy policy) {
+  public static Set<PrivacyCaveat> of(Settings policy) {
     Set<PrivacyCaveat> caveats = EnumSet.noneOf(PrivacyCaveat.class);
     Noise noise = policy.training().noise();
     if (noise == null) {
@@ -56,7 +69,7 @@ public enum PrivacyCaveat {
     if (policy.privacy().kind().hides()) {
       caveats.add(CLIPPED_BY_CLIENTS);
     }
-    if (policy.round().stop().metric() != null) {
+    if (policy.stopsByMetric()) {
       caveats.add(STOP_METRIC);
     }
     if (policy.curriculum() instanceof AdaptiveCurriculum adaptive

@@ -18,11 +18,14 @@ import anabranch.protocol.model.Role;
 import anabranch.protocol.privacy.MaskedBuffers;
 import anabranch.udf.message.RecordHeader;
 import anabranch.udf.message.RecordId;
+import anabranch.udf.round.RoundPolicy.DiscardReporting;
 import anabranch.udf.round.clipping.ByNorm;
 import anabranch.udf.round.clipping.Clipping;
+import anabranch.udf.round.feature.DifferentialPrivacy;
 import anabranch.udf.round.ledger.Rejection;
 import anabranch.udf.round.lifecycle.OpenRound;
 import anabranch.udf.round.lifecycle.Phase;
+import anabranch.udf.round.notice.Refusals;
 import anabranch.udf.round.update.AgedUpdates;
 import anabranch.udf.round.update.NormLimits;
 import anabranch.udf.round.update.Submission;
@@ -55,7 +58,17 @@ final class Admission {
     this.state = state;
     this.aged = policy.agedUpdates();
     this.output = output;
-    this.refusals = new Refusals(topics, state, output, this::giveUp);
+    this.refusals =
+        new Refusals(
+            topics,
+            state.rounds,
+            state.earlier,
+            state.registry,
+            state.ledger,
+            state.traffic,
+            state.notices,
+            output::reject,
+            this::giveUp);
   }
 
   /** Judges a record that decodes, or waits for the check-in that it may have overtaken. */
@@ -77,7 +90,7 @@ final class Admission {
   /** Takes a part of an opener's answer if it is wanted; more answer than are needed. */
   void receive(RecordHeader.Answer answer) {
     state.traffic.addRecord(answer.update().size());
-    if (state.unmasking != null && state.unmasking.take(answer)) {
+    if (state.features.masking().take(answer)) {
       state.ledger.open();
     } else {
       state.ledger.end(Outcome.SURPLUS);
@@ -138,9 +151,10 @@ final class Admission {
       tell(update, outcome);
     }
     if (outcome == Outcome.SURPLUS) {
-      refusals.leaveUnused(update, Outcome.SURPLUS, policy.round().surplus());
+      refusals.leaveUnused(
+          update, Outcome.SURPLUS, policy.round().surplus() == DiscardReporting.RECORD);
     } else if (outcome == Outcome.LATE) {
-      refusals.leaveUnused(update, Outcome.LATE, policy.round().late());
+      refusals.leaveUnused(update, Outcome.LATE, policy.round().late() == DiscardReporting.RECORD);
     } else if (update.round() > state.rounds.number()) {
       refusals.reject(
           update,
@@ -217,7 +231,8 @@ final class Admission {
           update.parts(),
           manifest.segments().size());
     } else if (submission != null && submission.has(update.part())) {
-      refusals.leaveUnused(update, Outcome.DUPLICATE, policy.round().duplicate());
+      refusals.leaveUnused(
+          update, Outcome.DUPLICATE, policy.round().duplicate() == DiscardReporting.RECORD);
     } else if (submission != null && !submission.agreesWith(update)) {
       refusals.reject(
           update, Rejection.PARTS_INCONSISTENT, "parts or samples differ from an earlier part");
@@ -451,7 +466,7 @@ final class Admission {
   /** The job's noise is made for the clip of the open plan. */
   private Clipping clipping() {
     Plan plan = state.rounds.open().plan();
-    return JobNoise.isAskedForBy(plan)
+    return DifferentialPrivacy.isAddedByJob(plan)
         ? new ByNorm(plan.training().noise().clip())
         : policy.aggregation().clipping();
   }

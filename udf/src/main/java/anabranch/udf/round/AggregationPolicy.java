@@ -6,6 +6,7 @@ import anabranch.udf.aggregation.GridMode;
 import anabranch.udf.aggregation.optimizer.ServerOptimizer;
 import anabranch.udf.aggregation.rule.AggregationRule;
 import anabranch.udf.aggregation.rule.Median;
+import anabranch.udf.aggregation.rule.SummingRule;
 import anabranch.udf.round.clipping.Clipping;
 import anabranch.udf.round.selection.Selection;
 import anabranch.udf.round.weighting.WeightingPolicy;
@@ -49,6 +50,14 @@ public record AggregationPolicy(
       Selection selection,
       boolean damping) {
     this(rule, optimizer, clipping, selection, damping, GridMode.AUTO);
+  }
+
+  /** Whether nothing limits what a single update does to the model. */
+  boolean isUnguarded() {
+    return !clipping.isOn()
+        && !selection.isOn()
+        && rule instanceof SummingRule summing
+        && summing.isLinear();
   }
 
   /**

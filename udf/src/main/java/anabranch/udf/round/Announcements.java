@@ -60,6 +60,6 @@ final class Announcements {
             + (state.rounds.open() == null ? state.rollbacks.forStateReason(reason) : reason),
         state.rounds.open() == null ? null : state.rounds.open().plan(),
         receipts,
-        state.unmasking == null ? List.of() : state.unmasking.tickets());
+        state.features.masking().tickets());
   }
 }

@@ -4,7 +4,6 @@ package anabranch.udf.round;
 import anabranch.protocol.message.BlockVersion;
 import anabranch.protocol.message.RoundReceipts;
 import anabranch.protocol.model.Digest;
-import anabranch.protocol.model.ModelManifest;
 import anabranch.udf.message.PendingAnnouncement;
 import anabranch.udf.round.RoundClosing.Closed;
 import anabranch.udf.round.lifecycle.Phase;
@@ -17,19 +16,17 @@ import java.util.stream.Stream;
 /** Drafts announcements, each with the next sequence number. */
 final class Announcer {
 
-  private final ModelManifest manifest;
   private final FederationPolicy policy;
   private final Digest manifestDigest;
   private final CoordinatorState state;
   private final Consumer<PendingAnnouncement> output;
 
   Announcer(
-      ModelManifest manifest,
       FederationPolicy policy,
       Digest manifestDigest,
       CoordinatorState state,
       Consumer<PendingAnnouncement> output) {
-    this.manifest = manifest;
+
     this.policy = policy;
     this.manifestDigest = manifestDigest;
     this.state = state;
@@ -92,7 +89,7 @@ final class Announcer {
     blocks.forEach(block -> state.model.publishInFull(block, policy.downlink()));
     if (!blocks.isEmpty()) {
       // What has cost these blocks their records may have cost the average its own.
-      new Averaging(manifest, policy, state).publish();
+      state.features.averaging().publish();
     }
     if (closed != null) {
       state.rounds.announced(closed.receipts());

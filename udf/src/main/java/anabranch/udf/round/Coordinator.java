@@ -15,7 +15,7 @@ import anabranch.udf.message.Order;
 import anabranch.udf.message.PendingAnnouncement;
 import anabranch.udf.message.RecordHeader;
 import anabranch.udf.round.RoundClosing.Closed;
-import anabranch.udf.round.ledger.Notes;
+import anabranch.udf.round.feature.DeferringFeature;
 import anabranch.udf.round.lifecycle.OpenRound;
 import anabranch.udf.round.lifecycle.Phase;
 import anabranch.udf.round.registry.FirstClients;
@@ -23,6 +23,7 @@ import anabranch.udf.stage.Spans;
 import anabranch.udf.version.ModelMissingException;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.function.ToLongFunction;
 import java.util.stream.LongStream;
 
@@ -52,9 +53,6 @@ public final class Coordinator {
   /** When no segment has come for this long, a load falls back to an older version. */
   static final long LOAD_TIMEOUT_MILLIS = 60_000;
 
-  /** Segments whose part of a comparison is overdue by this long are asked again. */
-  static final long COMPARISON_TIMEOUT_MILLIS = 60_000;
-
   private final ModelManifest manifest;
   private final FederationPolicy policy;
   private final CoordinatorState state;
@@ -66,6 +64,7 @@ public final class Coordinator {
   private final Announcer announcer;
   private final FullVersions fullVersions;
   private final RoundBackoff backoff;
+  private final RunHalt halt;
   private final IncarnationStart start;
   private final FirstClients firstClients = new FirstClients();
 
@@ -105,13 +104,15 @@ public final class Coordinator {
             policy.curriculum(),
             state.modelVersion(),
             state.rounds.open() == null);
+    state.features.connect(policy.forFeatures());
     eligibility = new Eligibility(policy, cohort, state);
     admission = new Admission(manifest, policy, state, output);
     opening = new RoundOpening(manifest, policy, spans, state);
     closing = new RoundClosing(manifest, policy, state, admission);
     evaluations = new EvaluationRounds(manifest, policy, cohort, state);
-    announcer = new Announcer(manifest, policy, manifestDigest, state, output::draft);
+    announcer = new Announcer(policy, manifestDigest, state, output::draft);
     fullVersions = new FullVersions(policy, state, announcer);
+    halt = new RunHalt(manifest, policy, state, eligibility, closing);
     backoff = state.backoff;
     backoff.connect(policy.round());
     start =
@@ -154,9 +155,7 @@ public final class Coordinator {
       }
     } else if (header instanceof RecordHeader.Answer answer) {
       admission.receive(answer);
-      if (state.rounds.phase() == Phase.UNMASKING && state.unmasking.isComplete()) {
-        end(now);
-      }
+      endIfReady(now);
     } else if (header instanceof RecordHeader.Unusable unusable) {
       admission.refusals.refuse(unusable);
       if (state.rounds.phase() == Phase.OPEN && unusable.session() != 0) {
@@ -205,10 +204,8 @@ public final class Coordinator {
       }
       openIfPossible(now);
     } else if (header instanceof RecordHeader.Compared compared) {
-      if (state.rounds.phase() == Phase.SELECTING) {
-        state.comparison.take(compared.part());
-        endIfSelected(now);
-      }
+      state.features.selection().take(compared.part());
+      endIfReady(now);
     } else if (header instanceof RecordHeader.Committed committed) {
       takeProof(committed.proof(), now);
     } else if (header instanceof RecordHeader.Commanded commanded) {
@@ -244,9 +241,7 @@ public final class Coordinator {
       case OPEN ->
           (state.rounds.open().visibleAt() == 0 ? now : state.rounds.open().visibleAt())
               + deadline();
-      case SELECTING -> state.comparison.answeredAt(now) + COMPARISON_TIMEOUT_MILLIS;
-      case UNMASKING ->
-          state.unmasking.askedAt(now) + policy.privacy().openingDeadline().toMillis();
+      case SELECTING, UNMASKING -> waiting().orElseThrow().timeoutAt(now);
       // Behind the backoff only a check-in can bring the clients that are missing.
       case PAUSED -> state.backoff.until() > now ? state.backoff.until() : Long.MAX_VALUE;
       case FINISHED -> Long.MAX_VALUE;
@@ -296,13 +291,8 @@ public final class Coordinator {
           close(now);
         }
       }
-      case SELECTING -> {
-        if (now >= state.comparison.answeredAt(now) + COMPARISON_TIMEOUT_MILLIS) {
-          closing.compare(now);
-        }
-      }
-      case UNMASKING -> {
-        if (now >= phaseWakesAt(now)) {
+      case SELECTING, UNMASKING -> {
+        if (now >= phaseWakesAt(now) && waiting().orElseThrow().onTimeout(now)) {
           end(now);
         }
       }
@@ -341,9 +331,8 @@ public final class Coordinator {
 
   /** All that was announced can be read, the open plan too. */
   public void visible(long now) {
-    if (state.rounds.phase() == Phase.UNMASKING) {
-      state.unmasking.visible(now);
-    } else if (state.rounds.phase() == Phase.OPEN) {
+    waiting().ifPresent(feature -> feature.onVisible(now));
+    if (state.rounds.phase() == Phase.OPEN) {
       state.rounds.open().visible(now);
       closeIfDue(now);
     }
@@ -356,9 +345,7 @@ public final class Coordinator {
    */
   public void committed(long sequence, long now) {
     state.model.commits().expect(sequence, now);
-    if (state.rounds.phase() == Phase.SELECTING) {
-      state.comparison.checkpoint(now);
-    }
+    waiting().ifPresent(feature -> feature.onCheckpoint(now));
   }
 
   /** Continues after a restore. */
@@ -463,7 +450,7 @@ public final class Coordinator {
     if (open) {
       abandon(what, now);
     } else {
-      state.epoch.end();
+      state.features.onRecordLost();
       admission.refusals.reportLoss(record, what);
     }
   }
@@ -495,7 +482,7 @@ public final class Coordinator {
       return false;
     }
     Phase before = state.rounds.phase();
-    boolean halts = before == Phase.FINISHED || halts(now);
+    boolean halts = before == Phase.FINISHED || halt.halts(now);
     if (evaluations.openIfDue(now)) {
       return true;
     }
@@ -509,6 +496,7 @@ public final class Coordinator {
     state.stages().skipTo(fit.position());
     admission.giveUpBeyond(opening.mostAnswering(fit) - policy.round().quorum());
     state.rounds.begin(opening.open(fit, now));
+    state.features.onOpen(state.rounds.open());
     state.control.roundBegins(now);
     state.rounds.open().cohort().forEach(admission::giveUp);
     if (state.registry.silent().size() > 0) {
@@ -516,22 +504,6 @@ public final class Coordinator {
     }
     admission.joinComplete();
     return true;
-  }
-
-  /** Between two rounds: finishes or pauses, if there is a reason to. */
-  private boolean halts(long now) {
-    String reason =
-        Notes.join(
-            eligibility.whyFinished(manifest),
-            state.control.whyFinished(policy.round().stop(), now));
-    if (!reason.isEmpty()) {
-      state.rounds.finish(reason);
-      closing.expireAllEarlier();
-      new Averaging(manifest, policy, state).publish();
-    } else if (state.control.isPaused()) {
-      state.rounds.enter(Phase.PAUSED);
-    }
-    return state.rounds.phase() == Phase.FINISHED || state.control.isPaused();
   }
 
   private void obey(RunCommand command, long now) {
@@ -572,18 +544,20 @@ public final class Coordinator {
       backoff.begin(now);
       open(now);
       announcer.announce(closed);
-    } else if (closing.beginSelection(now)) {
-      endIfSelected(now);
-    } else if (closing.beginUnmasking()) {
-      announcer.announce(null);
-    } else {
+    } else if (!closing.defer(now) || waiting().orElseThrow().isComplete()) {
       end(now);
+    } else if (waiting().orElseThrow().isAnnounced()) {
+      announcer.announce(null);
     }
   }
 
-  private void endIfSelected(long now) {
-    if (state.comparison.isComplete()) {
-      closing.select();
+  /** The feature for which the open round waits before it closes, if there is one. */
+  private Optional<DeferringFeature> waiting() {
+    return state.features.waitingIn(state.rounds.phase());
+  }
+
+  private void endIfReady(long now) {
+    if (waiting().filter(DeferringFeature::isComplete).isPresent()) {
       end(now);
     }
   }
@@ -596,7 +570,7 @@ public final class Coordinator {
       open(now);
     } else {
       backoff.beginAfterFailure(now);
-      if (halts(now)) {
+      if (halt.halts(now)) {
         evaluations.openIfDue(now);
       }
     }

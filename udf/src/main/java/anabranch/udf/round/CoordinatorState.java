@@ -3,10 +3,12 @@ package anabranch.udf.round;
 
 import anabranch.protocol.Bytes;
 import anabranch.protocol.message.Announcement;
-import anabranch.protocol.message.InnovationTerms;
 import anabranch.protocol.message.RunStart;
 import anabranch.protocol.model.Digest;
 import anabranch.protocol.model.ModelManifest;
+import anabranch.udf.message.NewerStateException;
+import anabranch.udf.round.feature.FeatureContext;
+import anabranch.udf.round.feature.RoundFeatures;
 import anabranch.udf.round.ledger.ClosedPlans;
 import anabranch.udf.round.ledger.EarlyUpdates;
 import anabranch.udf.round.ledger.LedgerBook;
@@ -22,7 +24,6 @@ import anabranch.udf.round.lifecycle.RunIdentity;
 import anabranch.udf.round.registry.ClientRegistry;
 import anabranch.udf.round.section.StateSection;
 import anabranch.udf.round.section.StateSections;
-import anabranch.udf.round.section.StoredValues;
 import anabranch.udf.round.update.RecentPulls;
 import anabranch.udf.stage.StageProgress;
 import anabranch.udf.state.Places;
@@ -66,16 +67,7 @@ public final class CoordinatorState {
   final RunControl control;
   final RoundBackoff backoff;
   final RoundGrids grids;
-  // FEATURES
-  final Releases releases = sections.add(new Releases());
-  final JobNoise noise = sections.add(new JobNoise());
-  final MethodEpoch epoch = sections.add(new MethodEpoch());
-  final UnmaskingSupport unmaskingSupport = new UnmaskingSupport();
-  UpdateComparison comparison;
-  Unmasking unmasking;
-  InnovationTerms innovation;
-  double work = 1;
-  // END
+  final RoundFeatures features;
 
   private final RunIdentity run;
   private StageProgress stages = new StageProgress();
@@ -99,48 +91,18 @@ public final class CoordinatorState {
     grids = sections.add(new RoundGrids());
     run = sections.add(new RunIdentity());
     sections.add(StateSection.of("stages", out -> stages.write(out), this::readStages));
-    // FEATURES
-    sections.add(
-        StateSection.of(
-            "local-work",
-            out -> out.writeDouble(work),
-            in -> {
-              work = in.readDouble();
-            }));
-    sections.add(
-        StateSection.of(
-            "innovation",
-            out -> StoredValues.writeNullable(InnovationTerms.class, innovation, out),
-            in -> {
-              innovation = StoredValues.readNullable(InnovationTerms.class, in);
-            }));
-    sections.add(
-        StateSection.of(
-            "selection",
-            out -> {
-              out.writeBoolean(comparison != null);
-              if (comparison != null) {
-                comparison.write(out);
-              }
-            },
-            in -> {
-              comparison = in.readBoolean() ? UpdateComparison.read(in) : null;
-            }));
-    sections.add(
-        StateSection.of(
-            "masking",
-            out -> {
-              out.writeBoolean(unmasking != null);
-              if (unmasking != null) {
-                unmasking.write(out);
-              }
-              unmaskingSupport.write(out);
-            },
-            in -> {
-              unmasking = in.readBoolean() ? Unmasking.read(rounds.open(), in) : null;
-              unmaskingSupport.read(in);
-            }));
-    // END
+    features =
+        new RoundFeatures(
+            new FeatureContext(
+                manifest,
+                model,
+                rounds::open,
+                earlier::awaited,
+                rollbacks::get,
+                registry,
+                ledger,
+                notices),
+            sections);
   }
 
   private void readStages(DataInput in) throws IOException {
@@ -178,7 +140,7 @@ public final class CoordinatorState {
       ModelManifest manifest, List<Announcement> heads, long now) {
     CoordinatorState state = new CoordinatorState(manifest);
     state.model.beginLoad(heads);
-    state.unmaskingSupport.assumeWideBuffers();
+    state.features.masking().assumeWideBuffers();
     state.inherit(heads);
     state.backoff.restartWait(now);
     return state;
@@ -187,7 +149,7 @@ public final class CoordinatorState {
   /** Continues after everything that an earlier job announced. */
   private void inherit(List<Announcement> heads) {
     rounds.inherit(heads);
-    releases.inherit(rounds.number());
+    features.privacy().inherit(rounds.number());
     control.inherit(heads.get(0));
     rollbacks.inherit(heads.get(0));
   }
@@ -202,8 +164,7 @@ public final class CoordinatorState {
     model.rewind(heads.get(0), now);
     inherit(heads);
     rollbacks.increment();
-    innovation = null;
-    epoch.end();
+    features.onRollback();
     stages.expectNoDecision(model.version());
     ledger.reset();
     traffic.reset();
@@ -332,9 +293,13 @@ public final class CoordinatorState {
   public static CoordinatorState read(ModelManifest manifest, byte[] bytes) throws IOException {
     DataInputStream in = new DataInputStream(new ByteArrayInputStream(bytes));
     int format = in.readInt();
-    if (format < OLDEST_FORMAT || format > FORMAT) {
+    if (format > FORMAT) {
+      throw new NewerStateException(
+          "coordinator state has format %d, this release reads up to %d".formatted(format, FORMAT));
+    }
+    if (format < OLDEST_FORMAT) {
       throw new IOException(
-          "coordinator state of format %d, this release reads %d to %d: use the release that wrote it"
+          "coordinator state has format %d, this release reads %d to %d: see docs/upgrading.md"
               .formatted(format, OLDEST_FORMAT, FORMAT));
     }
     CoordinatorState state = new CoordinatorState(manifest);

@@ -4,6 +4,7 @@ package anabranch.udf.round;
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.privacy.Ciphers;
+import anabranch.udf.round.feature.DifferentialPrivacy;
 import anabranch.udf.round.ledger.Notes;
 import anabranch.udf.round.lifecycle.Phase;
 import anabranch.udf.stage.StagePosition;
@@ -36,6 +37,7 @@ final class Eligibility {
   private final CohortPolicy cohort;
   private final CoordinatorState state;
   private final StageProgress stages;
+  private final DifferentialPrivacy privacy;
 
   /** The value of {@link #recordsFromClients} when the latest round was opened. */
   private long recordsAtOpening = -1;
@@ -50,8 +52,7 @@ final class Eligibility {
     this.policy = policy;
     this.state = state;
     this.stages = state.stages();
-    state.releases.connect(policy, state);
-    state.noise.connect(state.releases.history::withdrawal);
+    this.privacy = state.features.privacy();
   }
 
   /** The eligible clients when the coordinator last tried to open a plan. */
@@ -187,9 +188,7 @@ final class Eligibility {
   /** Who has the memory for a stage, and the privacy to spend. */
   private List<ClientCheckIn> able(int stage) {
     List<ClientCheckIn> able = state.registry.eligible(cohort.requiredMemoryBytes(stage));
-    return hasBudget()
-        ? able.stream().filter(client -> state.releases.allows(client, policy.training())).toList()
-        : able;
+    return hasBudget() ? able.stream().filter(privacy::allows).toList() : able;
   }
 
   /** Why no round can follow though enough clients are there; else empty. */
@@ -212,9 +211,7 @@ final class Eligibility {
   /** A newcomer for whom a single round costs too much must not end the federation. */
   private long everAble() {
     return state.registry.eligible(cohort.requiredMemoryBytes(stages.current())).stream()
-        .filter(
-            client ->
-                state.releases.hasSpent(client) || state.releases.allows(client, policy.training()))
+        .filter(client -> privacy.hasSpent(client) || privacy.allows(client))
         .count();
   }
 

@@ -9,12 +9,26 @@ import anabranch.protocol.message.TrainingSettings;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Role;
 import anabranch.udf.aggregation.MagnitudeBounds;
+import anabranch.udf.aggregation.optimizer.ServerOptimizer;
+import anabranch.udf.aggregation.rule.AggregationRule;
 import anabranch.udf.aggregation.rule.SummingRule;
+import anabranch.udf.choice.Capability;
+import anabranch.udf.choice.Declaration;
+import anabranch.udf.privacy.PrivacyCaveat;
+import anabranch.udf.privacy.PrivacyDeclarations;
 import anabranch.udf.privacy.PrivacyPolicy;
 import anabranch.udf.privacy.UpdateReader;
+import anabranch.udf.round.clipping.Clipping;
+import anabranch.udf.round.feature.FeatureSettings;
+import anabranch.udf.round.method.TrainingMethod;
 import anabranch.udf.round.method.TrainingMethods;
+import anabranch.udf.round.sampling.ClientSampling;
+import anabranch.udf.round.selection.Selection;
+import anabranch.udf.round.staleness.StalenessDiscount;
 import anabranch.udf.round.trigger.RoundTrigger;
 import anabranch.udf.round.update.AgedUpdates;
+import anabranch.udf.round.weighting.UpdateWeighting;
+import anabranch.udf.round.work.LocalWork;
 import anabranch.udf.stage.MemoryUse;
 import anabranch.udf.stage.Spans;
 import anabranch.udf.stage.StageSchedule;
@@ -68,7 +82,7 @@ public record FederationPolicy(
     MemoryUse memory,
     AveragePolicy average,
     PrivacyPolicy privacy)
-    implements Serializable {
+    implements Serializable, PrivacyCaveat.Settings {
 
   /** Clients that must have checked in before a round opens. */
   int leastClients() {
@@ -82,6 +96,25 @@ public record FederationPolicy(
    */
   long weight(long samples) {
     return round.trigger().mixing() > 0 || noisesClients() ? 1 : cohort.sampling().weight(samples);
+  }
+
+  FeatureSettings forFeatures() {
+    return new FeatureSettings(
+        settings,
+        training,
+        bounds,
+        privacy,
+        PrivacyCaveat.of(this),
+        aggregation.selection(),
+        aggregation.weighting(),
+        cohort.sampling(),
+        round.work(),
+        average);
+  }
+
+  @Override
+  public boolean stopsByMetric() {
+    return round.stop().metric() != null;
   }
 
   AgedUpdates agedUpdates() {
@@ -137,17 +170,31 @@ public record FederationPolicy(
    */
   public Optional<String> needsWholeUpdates() {
     return Stream.of(
-            Map.entry("protection.kind", privacy.kind().hides()),
-            Map.entry("noise.by", noisesClients()),
-            Map.entry(MethodTerms.KEY, !MethodTerms.nameIn(training).isEmpty()),
-            Map.entry("aggregation.rule", !(aggregation.rule() instanceof SummingRule)),
-            Map.entry("aggregation.selection", aggregation.selection().isOn()),
-            Map.entry("aggregation.weighting", aggregation.weighting().isOn()),
-            Map.entry("cohort.sampling", cohort.sampling().firstInnovation() != null),
-            Map.entry("round.trigger", round.trigger().mixing() > 0),
-            Map.entry("round.staleness.normalized", round.staleness().normalized()),
-            Map.entry("training.adaptation", round.work().isAdaptive()))
-        .filter(Map.Entry::getValue)
+            Map.entry("protection.kind", PrivacyDeclarations.of(privacy.kind())),
+            Map.entry(
+                "noise.by",
+                training.noise() == null
+                    ? Declaration.NONE
+                    : PrivacyDeclarations.of(training.noise().by())),
+            Map.entry(MethodTerms.KEY, TrainingMethod.declarationOf(TrainingMethods.of(training))),
+            Map.entry("aggregation.rule", AggregationRule.declarationOf(aggregation.rule())),
+            Map.entry("aggregation.selection", Selection.declarationOf(aggregation.selection())),
+            Map.entry(
+                "aggregation.weighting",
+                UpdateWeighting.declarationOf(aggregation.weighting().method())),
+            Map.entry(
+                "aggregation.optimizer", ServerOptimizer.declarationOf(aggregation.optimizer())),
+            Map.entry("aggregation.clipping", Clipping.declarationOf(aggregation.clipping())),
+            Map.entry("cohort.sampling", ClientSampling.declarationOf(cohort.sampling())),
+            Map.entry("round.trigger", RoundTrigger.declarationOf(round.trigger())),
+            Map.entry(
+                "round.staleness.discount",
+                StalenessDiscount.declarationOf(round.staleness().discount())),
+            Map.entry(
+                "round.staleness.normalized",
+                Declaration.NONE.needingIf(round.staleness().normalized(), Capability.SAME_BLOCKS)),
+            Map.entry("training.adaptation", LocalWork.declarationOf(round.work())))
+        .filter(entry -> entry.getValue().needs().contains(Capability.SAME_BLOCKS))
         .map(Map.Entry::getKey)
         .findFirst();
   }

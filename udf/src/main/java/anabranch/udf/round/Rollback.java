@@ -56,10 +56,10 @@ final class Rollback {
     state.model.rollBack(now);
     state.rollbacks.increment();
     keepVariatesTogether(policy, state);
-    state.innovation = null;
+
     state.pulls.clear();
     state.stages().expectNoDecision(state.modelVersion());
-    state.epoch.end();
+    state.features.onRollback();
     return "";
   }
 }

@@ -7,7 +7,6 @@ import anabranch.protocol.message.MethodTerms;
 import anabranch.protocol.message.Mixing;
 import anabranch.protocol.message.Outcome;
 import anabranch.protocol.message.Plan;
-import anabranch.protocol.message.Protection;
 import anabranch.protocol.message.Receipt;
 import anabranch.protocol.message.RoundOutcome;
 import anabranch.protocol.message.RoundReceipts;
@@ -15,25 +14,30 @@ import anabranch.protocol.message.RoundReport;
 import anabranch.protocol.message.RoundReport.Cohort;
 import anabranch.protocol.message.RoundReport.Timing;
 import anabranch.protocol.model.ModelManifest;
-import anabranch.protocol.model.Role;
 import anabranch.protocol.model.Segment;
 import anabranch.udf.message.Order;
+import anabranch.udf.round.feature.DeferringFeature;
+import anabranch.udf.round.feature.DifferentialPrivacy;
+import anabranch.udf.round.feature.ProtectedRanges;
+import anabranch.udf.round.feature.RoundFeature;
 import anabranch.udf.round.ledger.Notes;
 import anabranch.udf.round.lifecycle.OpenRound;
-import anabranch.udf.round.lifecycle.Phase;
+import anabranch.udf.round.notice.NormNotices;
+import anabranch.udf.round.notice.OlderClients;
 import anabranch.udf.round.update.Contributions;
 import anabranch.udf.round.update.Submission;
 import anabranch.udf.version.DownlinkPolicy;
 import anabranch.udf.version.Versions;
 import java.time.Instant;
 import java.util.ArrayList;
-import java.util.BitSet;
 import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.Set;
+import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.Function;
@@ -55,6 +59,7 @@ final class RoundClosing {
   private final CoordinatorState state;
   private final Admission admission;
   private final RoundReporter reporter;
+  private final OlderClients olderClients;
 
   private Map<String, Double> newestMetrics = Map.of();
 
@@ -68,6 +73,13 @@ final class RoundClosing {
     this.state = state;
     this.admission = admission;
     this.reporter = new RoundReporter(policy, state);
+    this.olderClients =
+        new OlderClients(
+            manifest,
+            state.registry,
+            state.notices,
+            state.rollbacks,
+            policy.cohort().sampling().firstInnovation() != null);
   }
 
   /** The weighted means of what the clients of the newest completed round reported. */
@@ -75,115 +87,33 @@ final class RoundClosing {
     return newestMetrics;
   }
 
-  /**
-   * Has the updates of the open round compared with each other, if their selection waits for that.
-   * Nothing more is admitted.
-   *
-   * @return whether it was so; {@link #select} follows when the comparison is complete, then {@link
-   *     #close}
-   */
-  boolean beginSelection(long now) {
+  /** Lets a feature make the open round wait, and returns whether one does. */
+  boolean defer(long now) {
     OpenRound round = state.rounds.open();
-    if (!policy.aggregation().selection().isOn() || round.completed() < policy.round().quorum()) {
+    if (round.completed() < policy.round().quorum()) {
       return false;
     }
-    Plan plan = round.plan();
-    state.rounds.defer(Phase.SELECTING, state.isRoundDue(policy));
-    BitSet parameters = new BitSet();
-    round.segments().stream()
-        .filter(segment -> manifest.segments().get(segment).role() != Role.BUFFER)
-        .forEach(parameters::set);
-    state.comparison = new UpdateComparison(plan.planId(), round.completed(), parameters);
-    compare(now);
-    return true;
+    Optional<DeferringFeature> waiting = state.features.defer(round, now);
+    waiting.ifPresent(feature -> state.rounds.defer(feature.phase(), state.isRoundDue(policy)));
+    return waiting.isPresent();
   }
 
-  /**
-   * Settles whose updates are in a masked sum. Nothing more is admitted.
-   *
-   * @return whether openers are to be asked; {@link #close} follows when they have answered
-   */
-  boolean beginUnmasking() {
-    OpenRound round = state.rounds.open();
-    if (policy.privacy().kind() != Protection.Kind.MASKED
-        || round.completed() < policy.round().quorum()) {
-      return false;
-    }
-    state.rounds.defer(Phase.UNMASKING, state.isRoundDue(policy));
-    state.unmasking = new Unmasking(round);
-    return true;
-  }
-
-  /** Returns why the masks stay on, if there are any that do; else empty. */
-  private String endUnmasking() {
-    Unmasking unmasking = state.unmasking;
-    if (unmasking == null) {
-      return "";
-    }
-    state.unmasking = null;
-    unmasking.end(state.model.orders(), state.ledger, manifest);
-    return unmasking.isOpened() ? "" : unmasking.note();
-  }
-
-  /** Asks the segments of whose part of the comparison nothing was heard. */
-  void compare(long now) {
-    OpenRound round = state.rounds.open();
-    state.comparison.ask();
-    state.comparison.unheard().stream()
-        .forEach(
-            segment ->
-                state
-                    .model
-                    .orders()
-                    .compare(
-                        segment,
-                        round.plan().planId(),
-                        round.complete().stream().map(update -> update.payloadOf(segment)).toList(),
-                        now));
-  }
-
-  /** Gives every update the weight that the selection chooses. */
-  void select() {
-    List<Submission> updates = state.rounds.open().complete();
-    long[] weights =
-        policy
-            .aggregation()
-            .selection()
-            .choose(
-                state.comparison.products(),
-                updates.stream().mapToLong(Submission::weight).toArray());
-    for (int i = 0; i < weights.length; i++) {
-      updates.get(i).select(weights[i]);
-    }
-    state.comparison = null;
-  }
-
-  /** Closes the open round, completed if the quorum was reached. */
+  /** Closes the open round, completed if the quorum was reached and no feature objects. */
   Closed close(long now) {
     admission.judgeAllEarly(now);
     OpenRound round = state.rounds.open();
     Plan plan = round.plan();
-    int completed = round.completed();
     boolean byQuota = state.isRoundDue(policy);
     boolean lost = state.isRoundLost(policy);
-    state.unmaskingSupport.learnFrom(state.unmasking);
-    String unopened = endUnmasking();
-    RoundOutcome outcome = unopened.isEmpty() ? outcome(round, completed) : RoundOutcome.NOT_OPENED;
-    Weighting weighting = new Weighting(policy.aggregation().weighting(), state.notices);
-    String gap = outcome == RoundOutcome.COMPLETED ? weighting.compute(round) : "";
-    gap = outcome == RoundOutcome.COMPLETED && gap.isEmpty() ? state.epoch.close(round) : gap;
-    outcome = gap.isEmpty() ? outcome : RoundOutcome.ABANDONED;
+    RoundOutcome byCount = outcome(round, round.completed());
+    Optional<RoundFeature.Failure> failure =
+        state.features.beforeClose(round, byCount == RoundOutcome.COMPLETED);
+    RoundOutcome outcome = failure.map(RoundFeature.Failure::outcome).orElse(byCount);
     boolean success = outcome == RoundOutcome.COMPLETED;
-    Mixing mixing =
-        success
-            ? weighting.apply(round, mix(round)).withDamping(policy.aggregation().damping())
-            : null;
+    Mixing mixing = success ? mix(round) : null;
     String shortStep = success ? ProtectedRanges.shortStep(plan, round.complete()) : "";
-    int tooLarge = success ? settle(round) : 0;
-    Map<String, Long> admitted = new TreeMap<>();
-    List<Receipt> receipts = new ArrayList<>();
-    List<EarlierReceipt> earlier = new ArrayList<>();
-    TreeMap<String, Submission> folded = new TreeMap<>();
+    String clipped = success ? settle(round) : "";
+
     // Behind the last round there is none in which an answer could count.
     int mostStaleness =
         success && state.control.endsWith(policy.round(), state.modelVersion() + 1)
@@ -198,101 +128,126 @@ final class RoundClosing {
     } else {
       state.backoff.growCohort(more(round));
     }
-    round
-        .submissions()
-        .forEach(
-            (client, submission) -> {
-              if (success && !submission.complete()) {
-                admission.takeBack(submission);
-              }
-              submission.holdBack();
-              if (round.awaited().contains(client)) {
-                return;
-              }
-              Outcome end = end(submission, success);
-              if (end == Outcome.FOLDED) {
-                folded.put(client, submission);
-                admitted.put(client, submission.weight());
-              }
-              if (submission.planId() == plan.planId()) {
-                receipts.add(new Receipt(client, end));
-              } else {
-                earlier.add(new EarlierReceipt(client, submission.planId(), end));
-              }
-            });
-    round.awaited().forEach(client -> receipts.add(new Receipt(client, Outcome.AWAITED)));
-    addRefused(round, receipts);
-    List<Integer> awaited = List.of();
-    Contributions contributions =
-        success
-            ? Contributions.of(folded, plan, manifest, policy.similarity())
-            : Contributions.NONE;
+    Endings endings = endUpdates(round, success);
+
+    Contributions contributions = Contributions.NONE;
+    List<Integer> published = List.of();
     if (success) {
-      keepIfBest(plan, contributions, now);
-      state.model.advance(completed);
-      state.releases.folded(plan, folded.keySet());
-      state
-          .stages()
-          .roundCompleted(
-              state.modelVersion(),
-              plan.assignment().stage(),
-              contributions.nhsic(),
-              plan.training().batchSize());
-      newestMetrics = contributions.metrics();
-      Double similarity = contributions.metrics().get(Contributions.SIMILARITY);
-      state.work =
-          similarity == null ? state.work : policy.round().work().next(state.work, similarity);
-      awaited = publishVersions(round, mixing, now);
-      new Averaging(manifest, policy, state).add();
-      state.traffic.addAggregated(contributions.payloadBytes(), contributions.denseBytes());
+      contributions = Contributions.of(endings.folded(), plan, manifest, policy.similarity());
+      published = commit(round, mixing, contributions, now);
     } else {
       round.segments().stream().forEach(state.model.orders()::discard);
     }
+    endings.earlier().addAll(carryOver(round, mostStaleness));
+    state.rounds.close(endings.weights(), byQuota, now);
+
+    String note =
+        Notes.join(
+            clipped,
+            state.notices.close(endings.folded().keySet()),
+            olderClients.note(round, outcome == RoundOutcome.QUORUM_MISSED && !lost),
+            failure.map(RoundFeature.Failure::note).orElse(""),
+            shortStep,
+            alarms(contributions));
+    return new Closed(
+        new RoundReceipts(
+            plan.planId(),
+            plan.round(),
+            outcome,
+            endings.receipts(),
+            endings.earlier(),
+            plan.draw() != null),
+        reporter.report(round, outcome, note, contributions, mixing, now),
+        published);
+  }
+
+  /** What became of the updates of a round. */
+  private record Endings(
+      List<Receipt> receipts, List<EarlierReceipt> earlier, SortedMap<String, Submission> folded) {
+
+    Map<String, Long> weights() {
+      Map<String, Long> weights = new TreeMap<>();
+      folded.forEach((client, update) -> weights.put(client, update.weight()));
+      return weights;
+    }
+  }
+
+  private Endings endUpdates(OpenRound round, boolean success) {
+    Endings endings = new Endings(new ArrayList<>(), new ArrayList<>(), new TreeMap<>());
+    for (Map.Entry<String, Submission> entry : round.submissions().entrySet()) {
+      String client = entry.getKey();
+      Submission submission = entry.getValue();
+      if (success && !submission.complete()) {
+        admission.takeBack(submission);
+      }
+      submission.holdBack();
+      if (round.awaited().contains(client)) {
+        continue;
+      }
+      Outcome end = end(submission, success);
+      if (end == Outcome.FOLDED) {
+        endings.folded().put(client, submission);
+      }
+      if (submission.planId() == round.plan().planId()) {
+        endings.receipts().add(new Receipt(client, end));
+      } else {
+        endings.earlier().add(new EarlierReceipt(client, submission.planId(), end));
+      }
+    }
+    round.awaited().forEach(client -> endings.receipts().add(new Receipt(client, Outcome.AWAITED)));
+    addRefused(round, endings.receipts());
+    return endings;
+  }
+
+  /** Makes the next version, and returns the blocks of which something is published. */
+  private List<Integer> commit(
+      OpenRound round, Mixing mixing, Contributions contributions, long now) {
+    Plan plan = round.plan();
+    keepIfBest(plan, contributions, now);
+    state.model.advance(round.completed());
+    state
+        .stages()
+        .roundCompleted(
+            state.modelVersion(),
+            plan.assignment().stage(),
+            contributions.nhsic(),
+            plan.training().batchSize());
+    newestMetrics = contributions.metrics();
+    boolean last = state.control.endsWith(policy.round(), state.modelVersion());
+    List<Integer> published = publishVersions(round, mixing, last, now);
+    state.features.onCommit(new RoundFeature.Commit(round, contributions.metrics(), last));
+    state.traffic.addAggregated(contributions.payloadBytes(), contributions.denseBytes());
+    return published;
+  }
+
+  /** Keeps waiting for answers that can still count, and returns receipts for those that cannot. */
+  private List<EarlierReceipt> carryOver(OpenRound round, int mostStaleness) {
     if (!round.awaited().isEmpty()) {
       round.submissions().keySet().retainAll(round.awaited());
       state.earlier.add(round);
     }
     List<EarlierReceipt> expired = expireEarlier(mostStaleness);
-    if (completed > 0) {
+    if (round.completed() > 0) {
       expired.forEach(receipt -> letPass(receipt.clientId(), true));
     }
-    earlier.addAll(expired);
-    state.rounds.close(admitted, byQuota, now);
-    String clipped =
-        tooLarge == 0
-            ? ""
-            : "%d of %d updates scaled down by aggregation.clipping: too large beside the others"
-                .formatted(tooLarge, completed);
-    RoundReport report =
-        reporter.report(
-            round,
-            outcome,
-            Notes.join(
-                clipped,
-                state.notices.close(folded.keySet()),
-                new OlderClients(manifest, policy, state)
-                    .note(round, outcome == RoundOutcome.QUORUM_MISSED && !lost),
-                unopened,
-                gap,
-                shortStep,
-                alarms(contributions)),
-            contributions,
-            mixing,
-            now);
-    return new Closed(
-        new RoundReceipts(
-            plan.planId(), plan.round(), outcome, receipts, earlier, plan.draw() != null),
-        report,
-        awaited);
+    return expired;
   }
 
-  /** Applies clipping and reports it; returns how many updates were too large beside the others. */
-  private int settle(OpenRound round) {
-    NormNotices notices = new NormNotices(policy, state);
-    notices.addOutliers(round);
+  /** Applies clipping, tells the affected sites, and returns a note for the report. */
+  private String settle(OpenRound round) {
+    NormNotices notices = new NormNotices(state.notices);
+    if (policy.aggregation().isUnguarded()) {
+      notices.addOutliers(round, state.pulls);
+    }
     int tooLarge = admission.settle(round.complete());
-    notices.addClipped(round);
-    return tooLarge;
+    // The job's noise does not cover who was clipped.
+    if (!DifferentialPrivacy.isAddedByJob(round.plan())) {
+      notices.addClipped(round, policy.aggregation().clipping());
+    }
+    return tooLarge == 0
+        ? ""
+        : "%d of %d updates scaled down by aggregation.clipping: too large beside the others"
+            .formatted(tooLarge, round.completed());
   }
 
   /** Closes an evaluation round. Who still answers an earlier plan is awaited as before. */
@@ -391,20 +346,12 @@ final class RoundClosing {
         .orElse("");
   }
 
-  /** How far the updates move the model, and what the clients of the next round are told. */
+  /** How far the updates move the model. */
   private Mixing mix(OpenRound round) {
-    List<Submission> updates = round.complete();
-    if (state.innovation == null) {
-      return MethodEpoch.mixing(round.plan().training())
-          .orElseGet(() -> policy.agedUpdates().mix(updates));
-    }
-    double recalled = state.innovation.recalled();
-    state.innovation =
-        policy
-            .cohort()
-            .sampling()
-            .nextInnovation(state.innovation, updates.stream().map(Submission::metrics).toList());
-    return new Mixing(1, 0, recalled);
+    return state
+        .features
+        .mix(round, () -> policy.agedUpdates().mix(round.complete()))
+        .withDamping(policy.aggregation().damping());
   }
 
   /**
@@ -478,12 +425,11 @@ final class RoundClosing {
 
   /** Ends the open round without a trace in the model. */
   void expireAll(long now) {
-    endUnmasking();
+    state.features.onAbort();
     admission.judgeAllEarly(now);
     state.rounds.open().submissions().values().forEach(submission -> end(submission, false));
     state.rounds.open().segments().stream().forEach(state.model.orders()::discard);
     state.rounds.end(false);
-    state.comparison = null;
     expireAllEarlier();
   }
 
@@ -517,12 +463,10 @@ final class RoundClosing {
   }
 
   /** Returns the blocks of which something is published. */
-  private List<Integer> publishVersions(OpenRound round, Mixing mixing, long now) {
+  private List<Integer> publishVersions(OpenRound round, Mixing mixing, boolean last, long now) {
     Plan plan = round.plan();
     DownlinkPolicy downlink = policy.downlink();
-    boolean last = state.control.endsWith(policy.round(), state.modelVersion());
-    Function<Segment, Order.Perturbation> noise =
-        state.noise.close(round, manifest, policy.privacy().adaptiveClip());
+    Function<Segment, Order.Perturbation> noise = state.features.privacy().perturb(round);
     TreeSet<Integer> published = new TreeSet<>(plan.assignment().trainBlocks());
     for (int block : plan.assignment().trainBlocks()) {
       state.model.step(

@@ -12,6 +12,7 @@ import anabranch.protocol.privacy.Masks;
 import anabranch.udf.aggregation.Bands;
 import anabranch.udf.aggregation.FixedPointGrid;
 import anabranch.udf.aggregation.GridMode;
+import anabranch.udf.round.feature.ProtectedRanges;
 import anabranch.udf.round.section.StateSection;
 import java.io.DataInputStream;
 import java.io.DataOutput;

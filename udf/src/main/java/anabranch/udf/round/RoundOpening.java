@@ -5,7 +5,6 @@ import anabranch.protocol.codec.SplitMix64;
 import anabranch.protocol.message.Assignment;
 import anabranch.protocol.message.BlockGrid;
 import anabranch.protocol.message.ClientCheckIn;
-import anabranch.protocol.message.InnovationTerms;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.PlanExtras;
 import anabranch.protocol.message.Protection;
@@ -17,6 +16,7 @@ import anabranch.protocol.privacy.MaskedBuffers;
 import anabranch.udf.aggregation.Bands;
 import anabranch.udf.message.RoundTerms;
 import anabranch.udf.privacy.PrivacyPolicy;
+import anabranch.udf.round.feature.ProtectedRanges;
 import anabranch.udf.round.ledger.Notes;
 import anabranch.udf.round.lifecycle.OpenRound;
 import anabranch.udf.round.update.Quartile;
@@ -80,7 +80,12 @@ final class RoundOpening {
         spans.divide(
             cohort.stream().mapToLong(id -> state.registry.get(id).memoryBytes()),
             state.modelVersion());
-    ProtectedRanges ranges = new ProtectedRanges(manifest, policy, state, trained, cohort);
+    ProtectedRanges ranges = state.features.masking().ranges(trained, cohort);
+    TrainingSettings training =
+        state.grids.declare(
+            ranges.in(PlanExtras.withRollbacks(policy.training(), state.rollbacks.get())),
+            policy,
+            contributions);
     Plan plan =
         new Plan(
             state.rounds.planId(state.incarnation(), round, policy.settings()),
@@ -97,12 +102,7 @@ final class RoundOpening {
                 divided),
             seed,
             policy.round().deadline().toMillis(),
-            state.noise.begin(
-                state.epoch.begin(
-                    state.grids.declare(ranges.in(training()), policy, contributions),
-                    cohort,
-                    policy.settings()),
-                policy.privacy().adaptiveClip()),
+            state.features.addTerms(training, cohort),
             policy.encoding(),
             trained.stream()
                 .map(
@@ -121,7 +121,6 @@ final class RoundOpening {
                 .formatted(wanted, affordable)
             : "";
     begin(plan, state.grids.bands(policy, contributions));
-    state.releases.drawn(plan, cohort.stream().map(state.registry::get));
     return new OpenRound(
         plan,
         cohort,
@@ -144,25 +143,6 @@ final class RoundOpening {
     List<Integer> beyond =
         divided.isEmpty() ? List.of() : spans.beyond(divided.get(0).requiredMemoryBytes());
     return beyond.isEmpty() ? "" : "nobody of the cohort has the memory for the blocks " + beyond;
-  }
-
-  private TrainingSettings training() {
-    TrainingSettings training =
-        PlanExtras.withRollbacks(
-            policy.round().work().isAdaptive()
-                ? policy.training().less(state.work)
-                : policy.training(),
-            state.rollbacks.get());
-    InnovationTerms first = policy.cohort().sampling().firstInnovation();
-    if (first == null) {
-      state.innovation = null;
-      return training;
-    }
-    if (state.innovation == null) {
-      // A rollback must not reuse the numbers that clients have stored from the undone rounds.
-      state.innovation = first.inIncarnation(state.incarnation() + (int) state.rollbacks.get());
-    }
-    return state.innovation.in(training);
   }
 
   /**
@@ -241,7 +221,7 @@ final class RoundOpening {
    *     of a quorum
    */
   static void requireComparableQuorum(ModelManifest manifest, FederationPolicy policy) {
-    ProtectedRanges.requireRoomForQuorum(manifest, policy);
+    ProtectedRanges.requireRoomForQuorum(manifest, policy.round().quorum());
     int comparable = CohortLimits.comparable(manifest, policy.aggregation());
     if (comparable < policy.round().quorum()) {
       throw new IllegalArgumentException(
@@ -260,8 +240,7 @@ final class RoundOpening {
     if (manifest.encryption() == null) {
       return 0;
     }
-    Stream<String> awaited =
-        state.earlier.all().stream().flatMap(round -> round.awaited().stream());
+    Stream<String> awaited = state.earlier.awaited().stream();
     long doubled =
         (long) policy.updatesOfVersion()
             << (policy.round().trigger().mostStaleness() == 0 ? state.backoff.doublings() : 0);

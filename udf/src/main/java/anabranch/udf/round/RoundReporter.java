@@ -2,13 +2,14 @@
 package anabranch.udf.round;
 
 import anabranch.protocol.message.Mixing;
-import anabranch.protocol.message.Noise;
 import anabranch.protocol.message.Plan;
+import anabranch.protocol.message.PrivacyClaim;
 import anabranch.protocol.message.RoundOutcome;
 import anabranch.protocol.message.RoundReport;
 import anabranch.protocol.message.RoundReport.Cohort;
 import anabranch.protocol.message.RoundReport.PlanSummary;
 import anabranch.protocol.message.RoundReport.Timing;
+import anabranch.udf.round.feature.DifferentialPrivacy;
 import anabranch.udf.round.ledger.Notes;
 import anabranch.udf.round.lifecycle.OpenRound;
 import anabranch.udf.round.update.Contributions;
@@ -56,9 +57,9 @@ record RoundReporter(FederationPolicy policy, CoordinatorState state) {
       Timing timing,
       Contributions contributions,
       Mixing mixing) {
-    Noise noise = policy.training().noise();
-    Double epsilon = state.releases.epsilon(policy.training());
-    String withdrawal = noise == null ? "" : state.releases.history.withdrawal();
+    DifferentialPrivacy privacy = state.features.privacy();
+    String withdrawal = privacy.withdrawal();
+    PrivacyClaim claim = privacy.claim();
     return new RoundReport(
         policy.federation(),
         state.incarnation(),
@@ -80,10 +81,10 @@ record RoundReporter(FederationPolicy policy, CoordinatorState state) {
         null,
         null,
         // Readers that do not know the claim must not show a withdrawn ε either.
-        withdrawal.isEmpty() ? epsilon : null,
+        withdrawal.isEmpty() ? privacy.epsilon() : null,
         state.ledger.takeUnreported(),
         state.ledger.toLedger(),
-        noise == null ? null : state.releases.history.claim(epsilon, noise.delta()));
+        claim);
   }
 
   private static Instant ifKnown(long millis) {

@@ -16,6 +16,7 @@ import anabranch.protocol.message.Protection;
 import anabranch.protocol.message.RoundReport;
 import anabranch.udf.message.Order;
 import anabranch.udf.privacy.PrivacyPolicy;
+import anabranch.udf.round.feature.JobNoise;
 import anabranch.udf.stage.curriculum.AdaptiveCurriculum;
 import anabranch.udf.stage.curriculum.Curriculum;
 import anabranch.udf.testkit.ControlPlane;

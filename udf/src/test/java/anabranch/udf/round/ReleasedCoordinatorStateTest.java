@@ -265,7 +265,7 @@ class ReleasedCoordinatorStateTest {
   }
 
   static RecordHeader.Answer openerAnswer(CoordinatorState state, int opener, long offset) {
-    long session = Tickets.session(state.unmasking.tickets());
+    long session = Tickets.session(state.features.masking().tickets());
     return new RecordHeader.Answer(
         opener, answer("opener", state.rounds.open().plan()).session(session).header(offset));
   }

@@ -47,6 +47,11 @@ public final class EarlierRounds implements StateSection {
     return null;
   }
 
+  /** The clients that may still answer. */
+  public List<String> awaited() {
+    return rounds.stream().flatMap(round -> round.awaited().stream()).toList();
+  }
+
   /** Number of clients that are waited for. */
   public int clients() {
     return rounds.stream().mapToInt(round -> round.awaited().size()).sum();

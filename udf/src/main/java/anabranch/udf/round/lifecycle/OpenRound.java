@@ -21,13 +21,14 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.TreeSet;
 
 /**
  * A round whose plan is open, or was and may still be answered: who was drawn, and what has come.
  */
-public final class OpenRound {
+public final class OpenRound implements RoundView {
 
   private final Plan plan;
   private final long openedAt;
@@ -116,11 +117,12 @@ public final class OpenRound {
     }
   }
 
-  /** What the parameters of its updates are coefficients of. */
+  @Override
   public TransformCode transform() {
     return plan.encoding().transformation().code(plan.seed());
   }
 
+  @Override
   public Plan plan() {
     return plan;
   }
@@ -193,12 +195,12 @@ public final class OpenRound {
     return plan.evaluates() ? Math.min(configured, cohort.size() / 2 + 1) : configured;
   }
 
-  /** Segments of the trained blocks. */
+  @Override
   public BitSet segments() {
     return segments;
   }
 
-  /** The segments that an update may have: those of the trained blocks, or of one span. */
+  @Override
   public Set<BitSet> answers() {
     return answers;
   }
@@ -208,7 +210,7 @@ public final class OpenRound {
     return maxUpdateBytes;
   }
 
-  /** Who may answer, in order. */
+  @Override
   public Set<String> cohort() {
     return cohort;
   }
@@ -284,9 +286,16 @@ public final class OpenRound {
     return awaited;
   }
 
-  /** The updates that are complete, in the order of client ids. */
+  @Override
   public List<Submission> complete() {
     return submissions.values().stream().filter(Submission::complete).toList();
+  }
+
+  @Override
+  public SortedMap<String, Submission> completeByClient() {
+    SortedMap<String, Submission> complete = new TreeMap<>(submissions);
+    complete.values().removeIf(submission -> !submission.complete());
+    return complete;
   }
 
   /** Of the weight of the complete updates, what those have that bring a block; 0 to 1. */
@@ -301,7 +310,7 @@ public final class OpenRound {
         / updates.stream().mapToLong(Submission::weight).sum();
   }
 
-  /** Number of updates that are complete. */
+  @Override
   public int completed() {
     return completed;
   }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.udf.round;
+package anabranch.udf.round.feature;
 
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.Noise;
@@ -9,12 +9,11 @@ import anabranch.protocol.privacy.PrivacyLoss;
 import anabranch.udf.message.Layout;
 import anabranch.udf.privacy.PrivacyAccount;
 import anabranch.udf.privacy.PrivacyCaveat;
-import anabranch.udf.round.lifecycle.OpenRound;
+import anabranch.udf.round.lifecycle.RoundView;
 import anabranch.udf.round.section.StateSection;
 import java.io.DataInputStream;
 import java.io.DataOutput;
 import java.io.IOException;
-import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -51,10 +50,10 @@ final class Releases implements StateSection {
   private final Map<String, Long> charged = new HashMap<>();
 
   /** Applies the configuration, and corrects accounts that release 42278f1d stored. */
-  void connect(FederationPolicy policy, CoordinatorState state) {
+  void connect(FeatureSettings policy, FeatureContext context, boolean clipHasAdapted) {
     Noise noise = policy.training().noise();
     if (noise != null) {
-      boolean adaptive = policy.privacy().adaptiveClip() || state.noise.hasAdapted();
+      boolean adaptive = policy.privacy().adaptiveClip() || clipHasAdapted;
       unknownCost = policy.privacy().adaptiveClip() ? JobNoise.LEGACY_ADAPTIVE_COST : 1;
       if (history.sources.isEmpty() && !spent.isEmpty()) {
         double cost = adaptive ? JobNoise.LEGACY_ADAPTIVE_COST : 1;
@@ -63,19 +62,19 @@ final class Releases implements StateSection {
       }
     }
     history.connect(policy);
-    chargeRoundInProgress(state);
-    if (noise != null && spent.isEmpty() && round > unknown && state.modelVersion() > 0) {
+    chargeRoundInProgress(context);
+    if (noise != null && spent.isEmpty() && round > unknown && context.model().version() > 0) {
       history.caveats.add(PrivacyCaveat.ROUNDS_WITHOUT_NOISE);
     }
   }
 
   /** Release 42278f1d charged the job's noise only when a round closed. */
-  private void chargeRoundInProgress(CoordinatorState state) {
-    OpenRound open = state.rounds.open();
+  private void chargeRoundInProgress(FeatureContext context) {
+    RoundView open = context.openRound().get();
     if (open != null && JobNoise.isAskedForBy(open.plan()) && round < open.plan().round()) {
       Set<String> clients = new TreeSet<>(open.cohort());
-      clients.addAll(open.submissions().keySet());
-      state.earlier.all().forEach(earlier -> clients.addAll(earlier.awaited()));
+      clients.addAll(open.completeByClient().keySet());
+      clients.addAll(context.awaited().get());
       clients.forEach(client -> charge(client, 1, open.plan().training()));
       history.roundOpened(open.plan().training().noise());
       round = open.plan().round();
@@ -127,9 +126,9 @@ final class Releases implements StateSection {
     }
   }
 
-  /** A version was made from the updates of these clients. */
-  void folded(Plan plan, Collection<String> clients) {
-    if (plan.training().noise() == null && !clients.isEmpty()) {
+  /** A version was made from the updates that answered a plan. */
+  void folded(Plan plan) {
+    if (plan.training().noise() == null) {
       history.caveats.add(PrivacyCaveat.ROUNDS_WITHOUT_NOISE);
     }
   }

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.udf.round;
+package anabranch.udf.round.feature;
 
 import anabranch.protocol.message.MethodTerms;
 import anabranch.protocol.message.Mixing;
+import anabranch.protocol.message.RoundOutcome;
 import anabranch.protocol.message.TrainingSettings;
 import anabranch.udf.message.Fields;
-import anabranch.udf.round.lifecycle.OpenRound;
+import anabranch.udf.round.lifecycle.RoundView;
 import anabranch.udf.round.method.TrainingMethod.Continuity;
 import anabranch.udf.round.method.TrainingMethods;
 import anabranch.udf.round.section.StateSection;
@@ -18,37 +19,61 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
+import java.util.function.Supplier;
 
 /**
  * Rounds in a row that the same clients have completed with the same weights, none of them having
  * lost count.
  */
-final class MethodEpoch implements StateSection {
+final class MethodEpoch implements RoundFeature, StateSection {
 
   private final Map<String, Long> weights = new TreeMap<>();
   private String settings = "";
   private long step;
+  private String configured;
+
+  @Override
+  public void connect(FeatureSettings features) {
+    configured = features.text();
+  }
 
   /** What a plan for this cohort says: with other clients or settings the next epoch begins. */
-  TrainingSettings begin(TrainingSettings training, List<String> cohort, String now) {
-    if (!settings.equals(now)
+  @Override
+  public TrainingSettings addTerms(TrainingSettings training, List<String> cohort) {
+    if (!settings.equals(configured)
         || cohort.size() != weights.size()
         || !weights.keySet().containsAll(cohort)) {
       end();
     }
-    settings = now;
+    settings = configured;
     return continuity(training) == Continuity.NONE
         ? training
         : training.withExtra(MethodTerms.STEP, Long.toString(step));
   }
 
-  void end() {
+  @Override
+  public void onRollback() {
+    end();
+  }
+
+  @Override
+  public void onRecordLost() {
+    end();
+  }
+
+  @Override
+  public Optional<Failure> beforeClose(RoundView round, boolean succeeding) {
+    String gap = succeeding ? close(round) : "";
+    return gap.isEmpty() ? Optional.empty() : Optional.of(new Failure(RoundOutcome.ABANDONED, gap));
+  }
+
+  private void end() {
     weights.clear();
     step = 0;
   }
 
   /** Takes a round that has its quorum; returns why it is void all the same, or nothing. */
-  String close(OpenRound round) {
+  private String close(RoundView round) {
     Continuity continuity = continuity(round.plan().training());
     if (continuity == Continuity.NONE) {
       return "";
@@ -56,12 +81,10 @@ final class MethodEpoch implements StateSection {
     long planned = MethodTerms.of(round.plan().training()).step();
     Map<String, Long> inStep = new TreeMap<>();
     round
-        .submissions()
+        .completeByClient()
         .forEach(
             (client, update) -> {
-              if (update.complete()
-                  && (planned == 0
-                      || update.metrics().getOrDefault(MethodTerms.STEP, 0.0) == planned)) {
+              if (planned == 0 || update.metrics().getOrDefault(MethodTerms.STEP, 0.0) == planned) {
                 inStep.put(client, update.weight());
               }
             });
@@ -82,10 +105,12 @@ final class MethodEpoch implements StateSection {
   }
 
   /** How the sum of innovations goes on, where there is one; 0 would say that there is none. */
-  static Optional<Mixing> mixing(TrainingSettings training) {
+  @Override
+  public Mixing mix(RoundView round, Supplier<Mixing> next) {
+    TrainingSettings training = round.plan().training();
     return continuity(training) == Continuity.SUMMED
-        ? Optional.of(new Mixing(1, 0, MethodTerms.of(training).step() == 0 ? Double.MIN_VALUE : 1))
-        : Optional.empty();
+        ? new Mixing(1, 0, MethodTerms.of(training).step() == 0 ? Double.MIN_VALUE : 1)
+        : next.get();
   }
 
   private static Continuity continuity(TrainingSettings training) {

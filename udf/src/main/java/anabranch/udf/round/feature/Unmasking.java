@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.udf.round;
+package anabranch.udf.round.feature;
 
 import anabranch.protocol.message.Outcome;
 import anabranch.protocol.message.Plan;
@@ -12,7 +12,7 @@ import anabranch.protocol.privacy.Tickets;
 import anabranch.udf.message.OrderBook;
 import anabranch.udf.message.RecordHeader;
 import anabranch.udf.round.ledger.LedgerBook;
-import anabranch.udf.round.lifecycle.OpenRound;
+import anabranch.udf.round.lifecycle.RoundView;
 import anabranch.udf.round.update.Submission;
 import java.io.DataInput;
 import java.io.DataOutput;
@@ -28,7 +28,7 @@ import java.util.stream.Stream;
 /** A masked round whose contributors are settled, and what its openers have answered. */
 final class Unmasking {
 
-  private final OpenRound round;
+  private final RoundView round;
 
   /** By opener. */
   private final TreeMap<Integer, Submission> answers = new TreeMap<>();
@@ -39,7 +39,7 @@ final class Unmasking {
    */
   private long visibleAt;
 
-  Unmasking(OpenRound round) {
+  Unmasking(RoundView round) {
     this.round = round;
   }
 
@@ -173,7 +173,7 @@ final class Unmasking {
     }
   }
 
-  static Unmasking read(OpenRound round, DataInput in) throws IOException {
+  static Unmasking read(RoundView round, DataInput in) throws IOException {
     Unmasking read = new Unmasking(round);
     for (int left = in.readInt(); left > 0; left--) {
       read.answers.put(in.readInt(), Submission.read(in));

@@ -1,32 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.udf.round;
+package anabranch.udf.round.notice;
 
 import anabranch.protocol.message.SiteNotice;
-import anabranch.udf.aggregation.rule.SummingRule;
+import anabranch.udf.round.clipping.Clipping;
 import anabranch.udf.round.clipping.Clippings;
 import anabranch.udf.round.clipping.Relative;
+import anabranch.udf.round.ledger.SiteNotices;
 import anabranch.udf.round.lifecycle.OpenRound;
 import anabranch.udf.round.update.NormLimits;
+import anabranch.udf.round.update.RecentPulls;
 import java.util.Locale;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /** Reports the updates of a round that were clipped, or that are much larger than the others. */
-record NormNotices(FederationPolicy policy, CoordinatorState state) {
+public record NormNotices(SiteNotices notices) {
   private static final Relative OUT_OF_LINE = new Relative(30);
 
-  /** Reports what relative clipping would have scaled down, if nothing guards against it. */
-  void addOutliers(OpenRound round) {
-    AggregationPolicy aggregation = policy.aggregation();
-    boolean unguarded =
-        !aggregation.clipping().isOn()
-            && !aggregation.selection().isOn()
-            && aggregation.rule() instanceof SummingRule rule
-            && rule.isLinear();
-    if (!unguarded) {
-      return;
-    }
-    NormLimits limits = NormLimits.of(OUT_OF_LINE, round.complete(), state.pulls);
+  /** Reports what relative clipping would have scaled down. */
+  public void addOutliers(OpenRound round, RecentPulls pulls) {
+    NormLimits limits = NormLimits.of(OUT_OF_LINE, round.complete(), pulls);
     round
         .submissions()
         .forEach(
@@ -35,7 +28,7 @@ record NormNotices(FederationPolicy policy, CoordinatorState state) {
                   update.complete()
                       ? Math.min(limits.scale(update), limits.bufferScale(update))
                       : 1;
-              if (scale < 1 && !state.notices.has(client, SiteNotice.Kind.CAPPED)) {
+              if (scale < 1 && !notices.has(client, SiteNotice.Kind.CAPPED)) {
                 add(
                     round,
                     client,
@@ -46,11 +39,8 @@ record NormNotices(FederationPolicy policy, CoordinatorState state) {
             });
   }
 
-  /** Reports clipping, except under the job's noise, which does not cover who was clipped. */
-  void addClipped(OpenRound round) {
-    if (JobNoise.isAskedForBy(round.plan())) {
-      return;
-    }
+  /** Reports the updates that were scaled down. */
+  public void addClipped(OpenRound round, Clipping clipping) {
     round
         .submissions()
         .forEach(
@@ -71,13 +61,13 @@ record NormNotices(FederationPolicy policy, CoordinatorState state) {
                     client,
                     SiteNotice.Kind.CLIPPED,
                     "update clipped: aggregation.clipping %s multiplied its %s"
-                        .formatted(Clippings.ALL.format(policy.aggregation().clipping()), parts));
+                        .formatted(Clippings.ALL.format(clipping), parts));
               }
             });
   }
 
   private void add(OpenRound round, String client, SiteNotice.Kind kind, String message) {
-    state.notices.add(new SiteNotice(round.plan().round(), client, kind, message));
+    notices.add(new SiteNotice(round.plan().round(), client, kind, message));
   }
 
   private static String rounded(double value) {

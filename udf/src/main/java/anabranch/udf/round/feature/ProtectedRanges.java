@@ -1,9 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.udf.round;
+package anabranch.udf.round.feature;
 
-import anabranch.protocol.message.ClientFeature;
 import anabranch.protocol.message.Plan;
-import anabranch.protocol.message.Protection;
 import anabranch.protocol.message.TrainingSettings;
 import anabranch.protocol.model.Encryption;
 import anabranch.protocol.model.ModelManifest;
@@ -16,37 +14,26 @@ import java.util.List;
 import java.util.Locale;
 
 /** Chooses how a masked or encrypted round encodes buffers, and explains the limits that apply. */
-final class ProtectedRanges {
+public final class ProtectedRanges {
 
   private final boolean sitesSupportWide;
   private final boolean wide;
   private final Integer maxExponent;
   private final String ignoredSetting;
 
-  /**
-   * @param trained the blocks that the round trains
-   */
   ProtectedRanges(
       ModelManifest manifest,
-      FederationPolicy policy,
-      CoordinatorState state,
-      List<Integer> trained,
-      List<String> cohort) {
-    sitesSupportWide =
-        policy.privacy().kind() == Protection.Kind.MASKED
-            && trained.stream()
-                .flatMap(block -> manifest.segmentsOf(block).stream())
-                .anyMatch(segment -> segment.role() == Role.BUFFER)
-            && cohort.stream()
-                .map(state.registry::get)
-                .allMatch(ClientFeature.BUFFER_RANGE::isDeclaredBy);
-    wide = sitesSupportWide && state.unmaskingSupport.hasWideBuffers();
+      FeatureSettings policy,
+      boolean sitesSupportWide,
+      boolean serversSupportWide) {
+    this.sitesSupportWide = sitesSupportWide;
+    wide = sitesSupportWide && serversSupportWide;
     maxExponent = policy.privacy().bufferMaxExponent();
     ignoredSetting = ignoredSetting(manifest, policy);
   }
 
   /** Names a configured range that an encrypted model was not created with, if there is one. */
-  private static String ignoredSetting(ModelManifest manifest, FederationPolicy policy) {
+  private static String ignoredSetting(ModelManifest manifest, FeatureSettings policy) {
     Encryption encryption = manifest.encryption();
     if (encryption == null) {
       return "";
@@ -64,17 +51,17 @@ final class ProtectedRanges {
   }
 
   /** Whether buffers use the wide masked encoding and not their block's grid. */
-  boolean masksWideBuffers() {
+  public boolean masksWideBuffers() {
     return wide;
   }
 
   /** Adds the request for the wide encoding, if the round uses it. */
-  TrainingSettings in(TrainingSettings training) {
+  public TrainingSettings in(TrainingSettings training) {
     return wide ? MaskedBuffers.request(training, maxExponent) : training;
   }
 
   /** A note for the round report. Sites that lack a feature are reported elsewhere. */
-  String note() {
+  public String note() {
     return sitesSupportWide && !wide
         ? "buffers use the single-word encoding until enough unmasking servers have shown that"
             + " they support the wide one"
@@ -82,7 +69,7 @@ final class ProtectedRanges {
   }
 
   /** The number of updates that one version of the model can add up. */
-  static int maxUpdates(ModelManifest manifest) {
+  public static int maxUpdates(ModelManifest manifest) {
     return manifest.encryption() != null && manifest.encryption().bufferMaxExponent().isPresent()
         ? EncryptedBuffers.MAX_UPDATES
         : Integer.MAX_VALUE;
@@ -91,16 +78,16 @@ final class ProtectedRanges {
   /**
    * @throws IllegalArgumentException if a version cannot hold as many updates as the quorum
    */
-  static void requireRoomForQuorum(ModelManifest manifest, FederationPolicy policy) {
-    if (policy.round().quorum() > maxUpdates(manifest)) {
+  public static void requireRoomForQuorum(ModelManifest manifest, int quorum) {
+    if (quorum > maxUpdates(manifest)) {
       throw new IllegalArgumentException(
           "round.quorum is %d, but an encrypted model with buffers takes at most %d updates in a round"
-              .formatted(policy.round().quorum(), maxUpdates(manifest)));
+              .formatted(quorum, maxUpdates(manifest)));
     }
   }
 
   /** A note for an encrypted round whose updates do not have the weight that sites divided by. */
-  static String shortStep(Plan plan, List<Submission> updates) {
+  public static String shortStep(Plan plan, List<Submission> updates) {
     long planned = plan.protectionOrPlain().totalWeight();
     long weight = updates.stream().mapToLong(Submission::weight).sum();
     return planned == 0 || weight == planned

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.udf.round;
+package anabranch.udf.round.notice;
 
 import anabranch.protocol.Bytes;
 import anabranch.protocol.Topic;
@@ -10,9 +10,14 @@ import anabranch.protocol.message.Outcome;
 import anabranch.protocol.message.RejectedRecord;
 import anabranch.protocol.message.SiteNotice;
 import anabranch.udf.message.RecordHeader;
-import anabranch.udf.round.RoundPolicy.DiscardReporting;
+import anabranch.udf.round.ledger.LedgerBook;
+import anabranch.udf.round.ledger.ReceivedBytes;
 import anabranch.udf.round.ledger.Rejection;
+import anabranch.udf.round.ledger.SiteNotices;
+import anabranch.udf.round.lifecycle.EarlierRounds;
 import anabranch.udf.round.lifecycle.OpenRound;
+import anabranch.udf.round.lifecycle.RoundLifecycle;
+import anabranch.udf.round.registry.ClientRegistry;
 import java.util.function.Consumer;
 
 /**
@@ -20,20 +25,28 @@ import java.util.function.Consumer;
  *
  * @param giveUp stops waiting for a client's answer to an earlier plan
  */
-record Refusals(
-    Topics topics, CoordinatorState state, Coordinator.Output output, Consumer<String> giveUp) {
+public record Refusals(
+    Topics topics,
+    RoundLifecycle rounds,
+    EarlierRounds earlier,
+    ClientRegistry registry,
+    LedgerBook ledger,
+    ReceivedBytes traffic,
+    SiteNotices notices,
+    Consumer<RejectedRecord> rejected,
+    Consumer<String> giveUp) {
 
   /** Counts a record that could not be used; one that is no update is only reported. */
-  void refuse(RecordHeader.Unusable header) {
+  public void refuse(RecordHeader.Unusable header) {
     boolean update = header.id().topic() == Topic.UPDATES;
     if (update) {
       holdIfEarly(header);
-      state.traffic.addRecord(header.size());
-      state.ledger.end(Outcome.REJECTED);
+      traffic.addRecord(header.size());
+      ledger.end(Outcome.REJECTED);
       noteRefusal(
           header.clientId(), header.session(), header.planId(), header.reason(), header.detail());
     }
-    output.reject(
+    rejected.accept(
         new RejectedRecord(
             header.reason(),
             header.detail(),
@@ -47,7 +60,7 @@ record Refusals(
 
   /** A skip can overtake the check-in of its session, which travels on another topic. */
   private void holdIfEarly(RecordHeader.Unusable header) {
-    OpenRound round = state.rounds.open();
+    OpenRound round = rounds.open();
     if (header.reason().equals(RecordHeader.Unusable.SKIPPED)
         && round != null
         && round.plan().planId() == header.planId()
@@ -57,16 +70,16 @@ record Refusals(
   }
 
   /** Applies the skip that a client sent before the check-in of its new session arrived. */
-  void sessionBegan(String clientId) {
-    RecordHeader.Unusable skip = state.rounds.open().lastSkips().remove(clientId);
+  public void sessionBegan(String clientId) {
+    RecordHeader.Unusable skip = rounds.open().lastSkips().remove(clientId);
     if (skip != null) {
       noteRefusal(clientId, skip.session(), skip.planId(), skip.reason(), skip.detail());
     }
   }
 
   /** Tells of an admitted record that could not be folded everywhere. */
-  void reportLoss(MissingRecord record, String detail) {
-    output.reject(
+  public void reportLoss(MissingRecord record, String detail) {
+    rejected.accept(
         new RejectedRecord(
             Rejection.GONE.name(),
             detail + ", and its round had ended: segments that lacked it stay as they were",
@@ -78,16 +91,17 @@ record Refusals(
             Bytes.EMPTY));
   }
 
-  void leaveUnused(RecordHeader.Update update, Outcome outcome, DiscardReporting treatment) {
-    state.ledger.end(outcome);
-    state.registry.answered(update.clientId());
-    if (treatment == DiscardReporting.RECORD) {
+  public void leaveUnused(RecordHeader.Update update, Outcome outcome, boolean reported) {
+    ledger.end(outcome);
+    registry.answered(update.clientId());
+    if (reported) {
       report(update, outcome.name(), "plan %x".formatted(update.planId()));
     }
   }
 
-  void reject(RecordHeader.Update update, Rejection reason, String detail, Object... arguments) {
-    state.ledger.end(Outcome.REJECTED);
+  public void reject(
+      RecordHeader.Update update, Rejection reason, String detail, Object... arguments) {
+    ledger.end(Outcome.REJECTED);
     noteRefusal(
         update.clientId(),
         update.session(),
@@ -98,17 +112,18 @@ record Refusals(
   }
 
   /** Whoever speaks in a client's name without its session must not mark it as refused. */
-  void noteRefusal(String clientId, long session, long planId, String reason, String detail) {
-    ClientCheckIn client = clientId == null ? null : state.registry.get(clientId);
+  public void noteRefusal(
+      String clientId, long session, long planId, String reason, String detail) {
+    ClientCheckIn client = clientId == null ? null : registry.get(clientId);
     if (client == null || client.session() != session) {
       return;
     }
     boolean skipped = reason.equals(RecordHeader.Unusable.SKIPPED);
-    OpenRound round = state.rounds.open();
+    OpenRound round = rounds.open();
     if (round != null && round.plan().planId() == planId && round.inCohort(clientId)) {
-      round.refuse(clientId, skipped, state.registry);
+      round.refuse(clientId, skipped, registry);
     } else {
-      round = state.earlier.awaiting(clientId, planId);
+      round = earlier.awaiting(clientId, planId);
       if (round == null) {
         return;
       }
@@ -116,7 +131,7 @@ record Refusals(
       giveUp.accept(clientId);
     }
     long number = round.plan().round();
-    state.notices.add(
+    notices.add(
         skipped
             ? new SiteNotice(
                 number, clientId, SiteNotice.Kind.SKIPPED, "skipped the round: " + detail)
@@ -128,7 +143,7 @@ record Refusals(
   }
 
   private void report(RecordHeader.Update update, String reason, String detail) {
-    output.reject(
+    rejected.accept(
         new RejectedRecord(
             reason,
             detail,

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.udf.round;
+package anabranch.udf.round.notice;
 
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.ClientFeature;
@@ -8,27 +8,35 @@ import anabranch.protocol.message.Plan;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Role;
 import anabranch.udf.round.ledger.Notes;
+import anabranch.udf.round.ledger.SiteNotices;
 import anabranch.udf.round.lifecycle.OpenRound;
+import anabranch.udf.round.lifecycle.RollbackCount;
+import anabranch.udf.round.registry.ClientRegistry;
 import java.util.List;
 import java.util.Set;
 
 /** Names the cohort members that lack a feature which would have mattered in a round. */
-record OlderClients(ModelManifest manifest, FederationPolicy policy, CoordinatorState state) {
+public record OlderClients(
+    ModelManifest manifest,
+    ClientRegistry registry,
+    SiteNotices notices,
+    RollbackCount rollbacks,
+    boolean sendInnovations) {
   private static final int MAX_NAMED = 5;
 
   /** The text for the round's report; empty if there is nothing to say. */
-  String note(OpenRound round, boolean missedDeadline) {
+  public String note(OpenRound round, boolean missedDeadline) {
     Plan plan = round.plan();
     boolean keepsState =
         plan.encoding().errorFeedback()
-            || state.innovation != null
+            || sendInnovations
             || !MethodTerms.nameIn(plan.training()).isEmpty();
     boolean hiddenBuffers =
-        policy.privacy().kind().hides()
+        plan.protectionOrPlain().kind().hides()
             && round.segments().stream()
                 .anyMatch(segment -> manifest.segments().get(segment).role() == Role.BUFFER);
     Set<String> everyone = round.cohort();
-    Set<String> uninformed = state.notices.affectedSites();
+    Set<String> uninformed = notices.affectedSites();
     if (missedDeadline) {
       everyone.stream()
           .filter(client -> !round.submissions().containsKey(client))
@@ -41,7 +49,7 @@ record OlderClients(ModelManifest manifest, FederationPolicy policy, Coordinator
             "protected buffers use the narrow range, and those sites clamp values beyond it"),
         lacking(
             ClientFeature.ROLLBACK,
-            keepsState && state.rollbacks.hasHappened() ? everyone : Set.of(),
+            keepsState && rollbacks.hasHappened() ? everyone : Set.of(),
             "residuals and method state from before the rollback are still in use"),
         lacking(
             ClientFeature.SKIP_REPORTS,
@@ -52,7 +60,7 @@ record OlderClients(ModelManifest manifest, FederationPolicy policy, Coordinator
   private String lacking(ClientFeature feature, Set<String> clients, String consequence) {
     List<String> older =
         clients.stream()
-            .map(state.registry::get)
+            .map(registry::get)
             .filter(client -> client != null && !feature.isDeclaredBy(client))
             .map(ClientCheckIn::clientId)
             .toList();

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.udf.round;
+package anabranch.udf.round.feature;
 
 import anabranch.protocol.Bytes;
 import anabranch.protocol.message.Noise;
@@ -12,7 +12,7 @@ import anabranch.protocol.privacy.KeyStream;
 import anabranch.protocol.privacy.Positions;
 import anabranch.udf.message.Fields;
 import anabranch.udf.message.Order;
-import anabranch.udf.round.lifecycle.OpenRound;
+import anabranch.udf.round.lifecycle.RoundView;
 import anabranch.udf.round.section.StateSection;
 import anabranch.udf.round.update.Submission;
 import java.io.DataInputStream;
@@ -28,7 +28,7 @@ import java.util.stream.LongStream;
  * nor two sums under one: so it follows from a secret that is in a checkpoint before any client
  * sees the plan, and from the records in the sum.
  */
-final class JobNoise implements StateSection {
+public final class JobNoise implements StateSection {
 
   /** Of the adaptive clip (Andrew et al., arXiv 1905.03871): where it aims, and how fast. */
   private static final double QUANTILE = 0.5;
@@ -36,7 +36,7 @@ final class JobNoise implements StateSection {
   private static final double RATE = 0.2;
 
   /** Deviation of the count of norms in units of z, at which the sum needs 15 % more noise. */
-  static final double COUNT_NOISE = 2;
+  public static final double COUNT_NOISE = 2;
 
   /**
    * What an adaptive round of release 42278f1d really cost, in units of the 1/z² that it was
@@ -94,7 +94,7 @@ final class JobNoise implements StateSection {
 
   /** What is added to each segment of a round that is completed; null where nothing is. */
   Function<Segment, Order.Perturbation> close(
-      OpenRound round, ModelManifest manifest, boolean adaptive) {
+      RoundView round, ModelManifest manifest, boolean adaptive) {
     Plan plan = round.plan();
     if (!isAskedForBy(plan)) {
       return segment -> null;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.udf.round;
+package anabranch.udf.round.feature;
 
 import anabranch.protocol.message.Noise;
 import anabranch.protocol.message.PrivacyClaim;
@@ -23,8 +23,9 @@ final class PrivacyHistory {
   /** Caveats of the current configuration, which become permanent with its first round. */
   private Set<PrivacyCaveat> configured = Set.of();
 
-  void connect(FederationPolicy policy) {
-    configured = PrivacyCaveat.of(policy);
+  void connect(FeatureSettings policy) {
+    configured = EnumSet.noneOf(PrivacyCaveat.class);
+    configured.addAll(policy.caveats());
     Noise noise = policy.training().noise();
     if (noise != null
         && sources.stream().anyMatch(by -> (by != Noise.By.TRAINING) != noise.protectsClients())) {

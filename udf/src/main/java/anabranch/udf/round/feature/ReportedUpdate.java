@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.udf.round;
+package anabranch.udf.round.feature;
 
 import anabranch.protocol.message.TrainingSettings;
 import anabranch.udf.round.update.Submission;

@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.udf.round.feature;
+
+import anabranch.protocol.message.Mixing;
+import anabranch.protocol.message.TrainingSettings;
+import anabranch.udf.round.lifecycle.Phase;
+import anabranch.udf.round.lifecycle.RoundView;
+import anabranch.udf.round.section.StateSections;
+import java.util.List;
+import java.util.Optional;
+import java.util.function.Supplier;
+
+/** Calls all features in a fixed order, and registers their stored sections. */
+public final class RoundFeatures implements RoundFeature {
+
+  private final SecureAggregation masking;
+  private final UpdateSelection selection;
+  private final DifferentialPrivacy privacy;
+  private final Averaging averaging;
+  private final List<DeferringFeature> deferring;
+  private final List<RoundFeature> all;
+
+  public RoundFeatures(FeatureContext context, StateSections sections) {
+    masking = sections.add(new SecureAggregation(context));
+    selection = sections.add(new UpdateSelection(context));
+    privacy =
+        new DifferentialPrivacy(
+            context, sections.add(new Releases()), sections.add(new JobNoise()));
+    averaging = new Averaging(context);
+    deferring = List.of(selection, masking);
+    // A weighting needs the selected weights, and an epoch may advance only if nothing fails later.
+    all =
+        List.of(
+            masking,
+            selection,
+            new Weighting(context.notices()),
+            sections.add(new Innovations(context)),
+            sections.add(new MethodEpoch()),
+            sections.add(new AdaptiveWork()),
+            privacy,
+            averaging);
+  }
+
+  public SecureAggregation masking() {
+    return masking;
+  }
+
+  public UpdateSelection selection() {
+    return selection;
+  }
+
+  public DifferentialPrivacy privacy() {
+    return privacy;
+  }
+
+  public Averaging averaging() {
+    return averaging;
+  }
+
+  /** Returns the feature that makes a round with its quorum wait, if one does. */
+  public Optional<DeferringFeature> defer(RoundView round, long now) {
+    for (DeferringFeature feature : deferring) {
+      if (feature.defer(round, now)) {
+        return Optional.of(feature);
+      }
+    }
+    return Optional.empty();
+  }
+
+  /** The feature for which a round waits in a phase, if it is such a phase. */
+  public Optional<DeferringFeature> waitingIn(Phase phase) {
+    return deferring.stream().filter(feature -> feature.phase() == phase).findFirst();
+  }
+
+  @Override
+  public void connect(FeatureSettings settings) {
+    all.forEach(feature -> feature.connect(settings));
+  }
+
+  @Override
+  public TrainingSettings addTerms(TrainingSettings training, List<String> cohort) {
+    TrainingSettings terms = training;
+    for (RoundFeature feature : all) {
+      terms = feature.addTerms(terms, cohort);
+    }
+    return terms;
+  }
+
+  @Override
+  public void onOpen(RoundView round) {
+    all.forEach(feature -> feature.onOpen(round));
+  }
+
+  @Override
+  public Optional<Failure> beforeClose(RoundView round, boolean succeeding) {
+    Optional<Failure> first = Optional.empty();
+    for (RoundFeature feature : all) {
+      Optional<Failure> failure = feature.beforeClose(round, succeeding && first.isEmpty());
+      first = first.or(() -> failure);
+    }
+    return first;
+  }
+
+  @Override
+  public Mixing mix(RoundView round, Supplier<Mixing> next) {
+    return mixFrom(0, round, next);
+  }
+
+  private Mixing mixFrom(int index, RoundView round, Supplier<Mixing> core) {
+    return index == all.size()
+        ? core.get()
+        : all.get(index).mix(round, () -> mixFrom(index + 1, round, core));
+  }
+
+  @Override
+  public void onCommit(Commit commit) {
+    all.forEach(feature -> feature.onCommit(commit));
+  }
+
+  @Override
+  public void onAbort() {
+    all.forEach(RoundFeature::onAbort);
+  }
+
+  @Override
+  public void onRollback() {
+    all.forEach(RoundFeature::onRollback);
+  }
+
+  @Override
+  public void onRecordLost() {
+    all.forEach(RoundFeature::onRecordLost);
+  }
+}

@@ -1,0 +1,156 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.udf.round.feature;
+
+import anabranch.protocol.message.ClientFeature;
+import anabranch.protocol.message.Protection;
+import anabranch.protocol.message.RoundOutcome;
+import anabranch.protocol.message.Ticket;
+import anabranch.protocol.model.Role;
+import anabranch.udf.message.RecordHeader;
+import anabranch.udf.round.lifecycle.Phase;
+import anabranch.udf.round.lifecycle.RoundView;
+import anabranch.udf.round.section.StateSection;
+import java.io.DataInputStream;
+import java.io.DataOutput;
+import java.io.IOException;
+import java.util.List;
+import java.util.Optional;
+
+/** Makes a masked round wait until the unmasking servers have removed the masks from its sum. */
+public final class SecureAggregation implements DeferringFeature, StateSection {
+
+  private final FeatureContext context;
+  private FeatureSettings settings;
+
+  /** Null unless the servers are being asked. */
+  private Unmasking unmasking;
+
+  /**
+   * Whether the servers are expected to support the wide buffer encoding. They do not check in, so
+   * the job learns this from their answers. State from a release without the encoding assumes that
+   * they do not, so that upgrading the job first costs no round.
+   */
+  private boolean wideBuffers;
+
+  SecureAggregation(FeatureContext context) {
+    this.context = context;
+  }
+
+  /** A job without state expects servers of its own release. */
+  public void assumeWideBuffers() {
+    wideBuffers = true;
+  }
+
+  /** How a round that trains these blocks encodes protected buffers. */
+  public ProtectedRanges ranges(List<Integer> trained, List<String> cohort) {
+    boolean sitesSupportWide =
+        settings.privacy().kind() == Protection.Kind.MASKED
+            && trained.stream()
+                .flatMap(block -> context.manifest().segmentsOf(block).stream())
+                .anyMatch(segment -> segment.role() == Role.BUFFER)
+            && cohort.stream()
+                .map(context.registry()::get)
+                .allMatch(ClientFeature.BUFFER_RANGE::isDeclaredBy);
+    return new ProtectedRanges(context.manifest(), settings, sitesSupportWide, wideBuffers);
+  }
+
+  /** The tickets of the sum that the servers are asked to unmask; otherwise empty. */
+  public List<Ticket> tickets() {
+    return unmasking == null ? List.of() : unmasking.tickets();
+  }
+
+  /** Takes a part of a server's answer, and returns whether it is needed. */
+  public boolean take(RecordHeader.Answer answer) {
+    return unmasking != null && unmasking.take(answer);
+  }
+
+  @Override
+  public void connect(FeatureSettings configured) {
+    settings = configured;
+  }
+
+  @Override
+  public Phase phase() {
+    return Phase.UNMASKING;
+  }
+
+  @Override
+  public boolean defer(RoundView round, long now) {
+    if (settings.privacy().kind() == Protection.Kind.MASKED) {
+      unmasking = new Unmasking(round);
+    }
+    return unmasking != null;
+  }
+
+  @Override
+  public boolean isAnnounced() {
+    return true;
+  }
+
+  @Override
+  public boolean isComplete() {
+    return unmasking.isComplete();
+  }
+
+  @Override
+  public long timeoutAt(long now) {
+    return unmasking.askedAt(now) + settings.privacy().openingDeadline().toMillis();
+  }
+
+  @Override
+  public boolean onTimeout(long now) {
+    return true;
+  }
+
+  @Override
+  public void onVisible(long now) {
+    unmasking.visible(now);
+  }
+
+  @Override
+  public Optional<Failure> beforeClose(RoundView round, boolean succeeding) {
+    if (unmasking == null) {
+      // Sites may have skipped because their buffers did not fit the narrow encoding, and only
+      // another attempt shows whether the servers were upgraded.
+      wideBuffers = true;
+      return Optional.empty();
+    }
+    wideBuffers = unmasking.showsWideSupport().orElse(wideBuffers);
+    Failure failure =
+        unmasking.isOpened() ? null : new Failure(RoundOutcome.NOT_OPENED, unmasking.note());
+    end();
+    return Optional.ofNullable(failure);
+  }
+
+  @Override
+  public void onAbort() {
+    if (unmasking != null) {
+      end();
+    }
+  }
+
+  private void end() {
+    unmasking.end(context.model().orders(), context.ledger(), context.manifest());
+    unmasking = null;
+  }
+
+  @Override
+  public String name() {
+    return "masking";
+  }
+
+  @Override
+  public void write(DataOutput out) throws IOException {
+    out.writeBoolean(unmasking != null);
+    if (unmasking != null) {
+      unmasking.write(out);
+    }
+    out.writeBoolean(wideBuffers);
+  }
+
+  @Override
+  public void read(DataInputStream in) throws IOException {
+    unmasking = in.readBoolean() ? Unmasking.read(context.openRound().get(), in) : null;
+    wideBuffers = in.readBoolean();
+  }
+}
