@@ -4,6 +4,7 @@ package anabranch.udf.round.registry;
 import anabranch.protocol.Bytes;
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.ClientFeature;
+import anabranch.udf.message.NewerStateException;
 import java.io.ByteArrayInputStream;
 import java.io.ByteArrayOutputStream;
 import java.io.DataInputStream;
@@ -133,8 +134,8 @@ final class ClientPage {
             new ByteArrayInputStream(bytes.array(), bytes.offset(), bytes.length()));
     int format = in.readByte();
     if (format > FORMAT) {
-      throw new IOException(
-          "clients in format %d, this release reads up to %d: use the newer release"
+      throw new NewerStateException(
+          "the client registry has format %d, this release reads up to %d"
               .formatted(format, FORMAT));
     }
     int number = in.readInt();
