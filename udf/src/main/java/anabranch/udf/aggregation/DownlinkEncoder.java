@@ -12,7 +12,6 @@ import anabranch.protocol.codec.SegmentDecoder;
 import anabranch.protocol.codec.SegmentEncoder;
 import anabranch.protocol.codec.SegmentUpdate;
 import anabranch.protocol.codec.SplitMix64;
-import anabranch.udf.segment.ServerStep;
 
 /**
  * Encodes what leads from one version of a segment to the next, with error feedback at the server
@@ -55,7 +54,7 @@ public final class DownlinkEncoder {
    * @param segment index in the manifest
    * @param version that the segment gets; with the segment it gives the seed of a random code
    * @param published values that clients hold, all finite; not changed
-   * @param change with what was owed, all finite, as {@link ServerStep#change} gives it
+   * @param change with what was owed, all finite, as {@code ServerStep.change} gives it
    * @param encoding without a transform
    */
   public Step encode(
