@@ -1,4 +1,4 @@
-# What should wake somebody. docs/metrics.md says what each metric means.
+# Alert rules. docs/metrics.md describes the metrics.
 groups:
   - name: federation
     rules:
@@ -9,7 +9,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.job_name }} is paused after too many failed rounds"
-          description: "Look at the notes of the last rounds (./anabranch rounds). It tries again after round.retry.max-backoff, or when a client starts anew."
+          description: "Look at the notes of the last rounds (./anabranch rounds). The job retries after round.retry.max-backoff, or when a client restarts."
 
       # A finished federation stands still too: take its job away, or silence this.
       - alert: RoundStandsStill
@@ -37,7 +37,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.job_name }} refuses more than a tenth of its records"
+          summary: "{{ $labels.job_name }} rejects more than a tenth of its records"
           description: "The reasons are on the federation's topic 'rejected', with partition and offset."
 
       - alert: RecordsStayOpen
@@ -46,7 +46,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.job_name }} has held records open for 30 minutes"
-          description: "They wait for the rest of an update or for the close of a round longer than that."
+          description: "An update is incomplete, or a round is not closing."
 
       # The gauges are read one after the other, so for a moment they may disagree.
       - alert: LedgerOutOfBalance
@@ -65,8 +65,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.job_name }}: {{ $value }} records are counted twice or nowhere"
-          description: "This must not happen. Keep the newest savepoint and report it."
+          summary: "{{ $labels.job_name }}: {{ $value }} records are counted twice or not at all"
+          description: "This is a bug. Keep the newest savepoint and report it."
 
       - alert: OrdersWaitWithoutPayload
         expr: >-
@@ -76,8 +76,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.job_name }}: {{ $value }} orders wait for payloads that do not come"
-          description: "This must not happen while nothing flows. Restart the job from its newest checkpoint."
+          summary: "{{ $labels.job_name }}: {{ $value }} orders are stuck waiting for payloads"
+          description: "No new records are arriving either. Restart the job from its newest checkpoint."
 
   - name: flink
     rules:
@@ -94,7 +94,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.job_name }} has begun anew {{ $value }} times in 10 minutes"
+          summary: "{{ $labels.job_name }} has restarted {{ $value }} times in 10 minutes"
 
       - alert: CheckpointsFail
         expr: increase(flink_jobmanager_job_numberOfFailedCheckpoints[10m]) > 3
@@ -102,7 +102,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.job_name }}: {{ $value }} checkpoints have failed in 10 minutes"
-          description: "Nothing becomes visible without a checkpoint: rounds stand still."
+          description: "Rounds stall, because output becomes visible only after a checkpoint."
 
       - alert: MetaspaceNearlyFull
         expr: flink_taskmanager_Status_JVM_Memory_Metaspace_Used > 0.9 * flink_taskmanager_Status_JVM_Memory_Metaspace_Max

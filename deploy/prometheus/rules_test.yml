@@ -20,7 +20,7 @@ tests:
               job_name: a
             exp_annotations:
               summary: a is paused after too many failed rounds
-              description: Look at the notes of the last rounds (./anabranch rounds). It tries again after round.retry.max-backoff, or when a client starts anew.
+              description: Look at the notes of the last rounds (./anabranch rounds). The job retries after round.retry.max-backoff, or when a client restarts.
 
   - interval: 1m
     input_series:
@@ -59,7 +59,7 @@ tests:
               severity: warning
               job_name: hostile
             exp_annotations:
-              summary: hostile refuses more than a tenth of its records
+              summary: hostile rejects more than a tenth of its records
               description: The reasons are on the federation's topic 'rejected', with partition and offset.
 
   - interval: 1m
@@ -88,8 +88,8 @@ tests:
               severity: critical
               job_name: lost
             exp_annotations:
-              summary: "lost: 30 records are counted twice or nowhere"
-              description: This must not happen. Keep the newest savepoint and report it.
+              summary: "lost: 30 records are counted twice or not at all"
+              description: This is a bug. Keep the newest savepoint and report it.
 
   - interval: 1m
     input_series:
@@ -105,8 +105,8 @@ tests:
               severity: critical
               job_name: stuck
             exp_annotations:
-              summary: "stuck: 3 orders wait for payloads that do not come"
-              description: This must not happen while nothing flows. Restart the job from its newest checkpoint.
+              summary: "stuck: 3 orders are stuck waiting for payloads"
+              description: No new records are arriving either. Restart the job from its newest checkpoint.
 
   - interval: 15s
     input_series:
