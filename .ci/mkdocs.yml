@@ -66,6 +66,7 @@ nav:
       - Compatibility: docs/compatibility.md
       - Python API: python/README.md
       - Datasets and models: docs/data.md
+      - API stability: docs/api.md
       - Protocol: docs/protocol.md
       - Topics: docs/topics.md
       - Round reports: docs/rounds.md
