@@ -37,7 +37,7 @@ class SubmissionITCase {
   private static final Path METRICS_PAGE = Path.of("../..", "docs", "metrics.md");
 
   /** From here on the page tells of metrics that are not Flink's. */
-  private static final String CLIENTS = "## What clients measure";
+  private static final String CLIENTS = "## Client metrics";
 
   private static final Pattern ROW = Pattern.compile("(?m)^\\|((?: `\\w+`,?)+) \\|([^|]*)\\|");
   private static final Pattern NAME = Pattern.compile("`(\\w+)`");
