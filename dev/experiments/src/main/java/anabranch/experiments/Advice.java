@@ -14,20 +14,22 @@ public final class Advice {
   private final List<List<String>> choices = new ArrayList<>();
   private final List<List<String>> claims = new ArrayList<>();
 
-  /**
-   * Recommends a setting.
-   *
-   * @param cost plain text, or a format string if there are figures
-   */
+  /** Recommends a setting whose cost is plain text. */
+  public Advice choose(String situation, String choice, String cost) {
+    return add(choices, situation, choice, cost, new double[0]);
+  }
+
+  /** Recommends a setting whose cost is a format string for the figures. */
   public Advice choose(String situation, String choice, String cost, double... figures) {
     return add(choices, situation, choice, cost, figures);
   }
 
-  /**
-   * Compares a publication's claim with the results.
-   *
-   * @param found plain text, or a format string if there are figures
-   */
+  /** Compares a publication's claim with a finding in plain text. */
+  public Advice claim(String source, String claim, String found) {
+    return add(claims, source, claim, found, new double[0]);
+  }
+
+  /** Compares a publication's claim with a finding that is a format string for the figures. */
   public Advice claim(String source, String claim, String found, double... figures) {
     return add(claims, source, claim, found, figures);
   }
