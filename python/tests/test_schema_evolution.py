@@ -16,7 +16,8 @@ from anabranch.privacy import masks
 from anabranch.records import Records
 
 RESOURCES = pathlib.Path(__file__).parents[2] / "protocol/src/test/resources"
-RELEASED = {file.stem: file.read_bytes() for file in sorted(RESOURCES.glob("releases/*/*.bin"))}
+RELEASED = {file.stem: file.read_bytes() for release in ("42278f1d", "e8369d43")
+            for file in RESOURCES.glob(f"releases/{release}/*.bin")}
 SELF_DESCRIBING = bytes.fromhex("c3015fb2c1003ea91647")
 RECEIPT = RELEASED["ClientReceipt"]
 THIS = Records()
@@ -147,6 +148,10 @@ class UnresolvableRecordTest(unittest.TestCase):
         for name, problem in ("Greeting", "no record Greeting"), ("ClientReceipt", "planId"):
             schema = {"name": f"anabranch.protocol.{name}", "type": "record", "fields": []}
             self.assert_refused(self_describing(json.dumps(schema), b""), problem)
+
+    def test_record_of_7e029bc_names_the_migration(self) -> None:
+        with self.assertRaisesRegex(AnabranchError, "release 7e029bc.*anabranch migrate federation"):
+            THIS.decode(bytes.fromhex("c301608db6f0c76509f800"))
 
     def test_schema_limits_match_java(self) -> None:
         for case in json.loads((RESOURCES / "evolution/added-types.json").read_text(encoding="utf-8")):

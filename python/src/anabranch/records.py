@@ -19,6 +19,8 @@ MARK = b"\xc3\x01"
 HEADER_BYTES = 10
 SCHEMAS = pathlib.Path(__file__).parent / "schemas"
 MAX_PROBLEM_LENGTH = 200  # names in a writer's schema can be very long
+# The fingerprints of Announcement, ModelManifest and ModelDelta in release 7e029bc.
+LEGACY = {"608db6f0c76509f8", "78ff3d5db3e289ac", "cb421fdb7cbfe9c9"}
 
 
 class Records:
@@ -67,6 +69,10 @@ class Records:
 
         branches: a union's record comes as (name of its schema, fields)
         """
+        if value[len(MARK):HEADER_BYTES].hex() in LEGACY:
+            raise AnabranchError(
+                "the federation was written by release 7e029bc. Its operator must copy it to the current "
+                "format with './anabranch migrate federation'. See docs/migrating.md")
         try:
             return self._decode(value[:HEADER_BYTES], value[HEADER_BYTES:], branches)
         except Exception as problem:  # fastavro reports bad input with many unrelated types

@@ -163,6 +163,9 @@ final class RecordFormat<T> {
   }
 
   private UnreadableRecordException unexpected(long found) {
+    if (LegacyFingerprints.contains(found)) {
+      return UnreadableRecordException.legacy();
+    }
     Schema written = schemas.written(found);
     String problem =
         "fingerprint %016x is of %s, expected is a schema of %s, now %016x"

@@ -20,6 +20,10 @@ public final class UnreadableRecordException extends IllegalArgumentException {
     this.incompatible = incompatible;
   }
 
+  static UnreadableRecordException legacy() {
+    return new UnreadableRecordException(LegacyFingerprints.ADVICE, true);
+  }
+
   static UnreadableRecordException incompatible(String problem) {
     return new UnreadableRecordException(
         problem

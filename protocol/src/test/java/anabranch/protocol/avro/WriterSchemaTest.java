@@ -71,6 +71,16 @@ class WriterSchemaTest {
   }
 
   @Test
+  void recordOf7e029bcNamesTheMigration() {
+    byte[] record = HexFormat.of().parseHex("c301608db6f0c76509f800");
+
+    assertThatThrownBy(() -> Records.decodeAnnouncement(record))
+        .hasMessageContainingAll("7e029bc", "anabranch migrate")
+        .isInstanceOfSatisfying(
+            UnreadableRecordException.class, e -> assertThat(e.isIncompatible()).isTrue());
+  }
+
+  @Test
   void everyBundledSchemaIsWithinTheLimits() {
     for (Schema schema : SchemaStore.load().all()) {
       String text = SchemaNormalization.toParsingForm(schema);
