@@ -99,7 +99,7 @@ final class StateFailures {
       if (link instanceof MissingPluginException) {
         return new SuppressRestartsException(link);
       }
-      if (isNewer(link)) {
+      if (link instanceof NewerStateException) {
         return new SuppressRestartsException(
             UnreadableStateException.newer(withoutRemedy(link), failure));
       }
@@ -110,13 +110,6 @@ final class StateFailures {
           UnreadableStateException.newer("it needs the class " + root.getMessage(), failure));
     }
     return new SuppressRestartsException(UnreadableStateException.damaged(detail(chain), failure));
-  }
-
-  /** The coordinator's readers report a newer format in their message. */
-  private static boolean isNewer(Throwable failure) {
-    return failure instanceof NewerStateException
-        || failure instanceof IOException
-            && String.valueOf(failure.getMessage()).contains("this release reads");
   }
 
   private static String withoutRemedy(Throwable failure) {
