@@ -71,9 +71,14 @@ class ReleasedSavepointITCase {
   private String savepoint;
 
   @Test
-  void openRoundAndOptimizerContinueToTheModelOfAnUninterruptedRun() throws Exception {
+  void savepointWithChecksumsAndSectionsContinuesToTheSameModel() throws Exception {
+    finishFrom(FIXTURES.resolveSibling("ec888653").resolve("savepoint"));
+  }
+
+  /** On a broker of its own, because the topics are restored at their original offsets. */
+  private void finishFrom(Path stored) throws Exception {
     try (LocalFederation federation =
-        LocalFederation.of(SETTINGS).withoutModel().shared().prepare()) {
+        LocalFederation.of(SETTINGS).withoutModel().prepare()) {
       TopicDump.replay(FIXTURES.resolve("topics.txt"), federation.connection());
       try (AnnouncementReader plans =
           new AnnouncementReader(federation.connection(), federation.config().topics())) {
@@ -81,7 +86,7 @@ class ReleasedSavepointITCase {
             await(federation, plans, news -> news.plan() != null && news.plan().round() == 3)
                 .plan();
 
-        federation.submit(JobStart.PLAIN.from(FIXTURES.resolve("savepoint").toUri().toString()));
+        federation.submit(JobStart.PLAIN.from(stored.toUri().toString()));
         // The savepoint holds all of client 0's update and the first part of client 1's.
         send(federation, open, 1, 1, 2);
         send(federation, open, 2, 0, 1, 2);
@@ -103,6 +108,11 @@ class ReleasedSavepointITCase {
       assertThat(federation.restarts()).isZero();
       savepoint = federation.stopWithSavepoint();
     }
+  }
+
+  @Test
+  void openRoundAndOptimizerContinueToTheModelOfAnUninterruptedRun() throws Exception {
+    finishFrom(FIXTURES.resolve("savepoint"));
 
     // This release wrote these savepoints, so only their state tells which grid the run began with.
     Plan kept = nextRound(5, "round.max-samples=1000000", "model.max-exponent.parameters=16");

@@ -187,8 +187,12 @@ class ReleasedCoordinatorStateTest {
     assertThat(plane.announcement().stateReason()).startsWith("rollbacks so far: 1");
   }
 
+  Path fixtures() {
+    return FIXTURES;
+  }
+
   private void restore(String name, Phase phase, FederationPolicy policy) throws IOException {
-    plane = open(name, policy);
+    plane = open(fixtures().resolve(name), policy);
     assertThat(state().rounds.phase()).isEqualTo(phase);
     plane.coordinator().resumeAfterRestore(plane.now());
   }
