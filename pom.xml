@@ -630,34 +630,5 @@
         <groups>endurance</groups>
       </properties>
     </profile>
-    <!-- The native parts of PyTorch for the machine that builds. -->
-    <profile>
-      <id>natives-linux-x86_64</id>
-      <activation><os><name>linux</name><arch>amd64</arch></os></activation>
-      <properties>
-        <pytorch.classifier>linux-x86_64</pytorch.classifier>
-      </properties>
-    </profile>
-    <profile>
-      <id>natives-linux-aarch64</id>
-      <activation><os><name>linux</name><arch>aarch64</arch></os></activation>
-      <properties>
-        <pytorch.classifier>linux-aarch64</pytorch.classifier>
-      </properties>
-    </profile>
-    <profile>
-      <id>natives-osx-aarch64</id>
-      <activation><os><family>mac</family><arch>aarch64</arch></os></activation>
-      <properties>
-        <pytorch.classifier>osx-aarch64</pytorch.classifier>
-      </properties>
-    </profile>
-    <profile>
-      <id>natives-win-x86_64</id>
-      <activation><os><family>windows</family></os></activation>
-      <properties>
-        <pytorch.classifier>win-x86_64</pytorch.classifier>
-      </properties>
-    </profile>
   </profiles>
 </project>
