@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.job.config;
 
+import anabranch.udf.choice.PluginException;
 import java.io.IOException;
 import java.nio.charset.CharacterCodingException;
 import java.nio.file.Files;
@@ -8,6 +9,7 @@ import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.function.Consumer;
+import java.util.function.Function;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -43,7 +45,7 @@ public final class FederationConfigLoader {
    */
   public static FederationConfig load(Path file, List<String> settings, Consumer<String> warnings)
       throws ConfigException {
-    return ConfigAssembly.assemble(values(file, settings, warnings));
+    return evaluate(file, settings, warnings, ConfigAssembly::assemble);
   }
 
   /**
@@ -54,7 +56,19 @@ public final class FederationConfigLoader {
    */
   public static List<EffectiveValue> effective(Path file, List<String> settings)
       throws ConfigException {
-    return EffectiveValues.of(values(file, settings, LOG::warn));
+    return evaluate(file, settings, LOG::warn, EffectiveValues::of);
+  }
+
+  /** Validation calls the methods of plug-ins, so a failure may have to name one. */
+  private static <T> T evaluate(
+      Path file, List<String> settings, Consumer<String> warnings, Function<ConfigValues, T> result)
+      throws ConfigException {
+    try {
+      return result.apply(values(file, settings, warnings));
+    } catch (RuntimeException | LinkageError e) {
+      PluginException.throwIfCausedByPlugin(e);
+      throw e;
+    }
   }
 
   private static ConfigValues values(Path file, List<String> settings, Consumer<String> warnings)
