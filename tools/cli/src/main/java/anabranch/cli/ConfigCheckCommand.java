@@ -45,7 +45,10 @@ final class ConfigCheckCommand implements Callable<Integer> {
     if (clients != null && clients < 1 || stages != null && stages < 1) {
       throw new ParameterException(spec.commandLine(), "--clients and --stages are at least 1");
     }
-    FederationConfig config = options.at(file).load();
+    FederationConfig config =
+        options
+            .at(file)
+            .load(warning -> spec.commandLine().getOut().println("warning: " + warning));
     spec.commandLine()
         .getOut()
         .printf("%s is sound, for federation '%s'%n", options.source(), config.federation());
