@@ -238,6 +238,24 @@ class PluginLoadingTest {
     }
   }
 
+  @Test
+  void pluginThatThrowsDuringValidationIsNamed() throws Exception {
+    String trigger =
+        """
+        @Choice(name = "faulty", purpose = "")
+        public record Faulty() implements RoundTrigger {
+          public boolean isDue(Progress progress) { return true; }
+          public int mostStaleness() { throw new NullPointerException(); }
+        }
+        """;
+    Plugins.install(List.of(jar("faulty", new PluginSources().type("Faulty", trigger))));
+    List<String> settings =
+        List.of("federation=f", "kafka.bootstrap-servers=localhost:1", "round.trigger=faulty");
+
+    assertThatThrownBy(() -> FederationConfigLoader.load(null, settings))
+        .hasMessageContainingAll("'faulty'", "faulty.jar", "failed in mostStaleness");
+  }
+
   private void assertRejected(List<Path> jars, String... parts) {
     assertThatThrownBy(() -> Plugins.install(jars))
         .isInstanceOf(PluginException.class)
