@@ -7,6 +7,7 @@ import anabranch.protocol.Bytes;
 import anabranch.protocol.Topics;
 import anabranch.protocol.avro.LegacyFingerprints;
 import anabranch.protocol.avro.Records;
+import anabranch.protocol.avro.UnreadableRecordException;
 import anabranch.protocol.codec.MalformedUpdateException;
 import anabranch.protocol.legacy.LegacyRecords;
 import anabranch.protocol.legacy.LegacyReports;
@@ -25,6 +26,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
+import org.slf4j.LoggerFactory;
 
 /**
  * A federation of release 7e029bc as it is stored on its topics. Nothing is written to them.
@@ -108,11 +110,23 @@ public record LegacyFederation(
     return Digest.ofBlock(digests).equals(head().blocks().get(block).digest());
   }
 
-  /** The retained round reports, oldest first. */
+  /** The retained round reports, oldest first. Other records are skipped with a warning. */
   public List<RoundReport> reports() {
     List<RoundReport> reports = new ArrayList<>();
     new TopicScan(connection, topics.rounds())
-        .all(record -> reports.add(LegacyReports.decode(record.value())));
+        .all(
+            record -> {
+              try {
+                reports.add(LegacyReports.decode(record.value()));
+              } catch (UnreadableRecordException e) {
+                LoggerFactory.getLogger(LegacyFederation.class)
+                    .warn(
+                        "Skipping offset {} of {}: {}",
+                        record.offset(),
+                        record.topic(),
+                        e.getMessage());
+              }
+            });
     return reports;
   }
 

@@ -36,8 +36,8 @@ record LegacySavepoint(Path directory, LegacyCoordinator coordinator, LegacyValu
     }
     try {
       return load(directory);
-    } catch (Exception e) {
-      // Flink's readers declare Exception, and report damaged input with unchecked exceptions.
+    } catch (Exception | OutOfMemoryError e) {
+      // Flink's readers declare Exception, and allocate whatever a damaged length asks for.
       throw new IOException(
           ("%s cannot be migrated: %s. Resume the job from it with release 7e029bc and stop it with"
                   + " 'flink stop --type canonical', or migrate without --savepoint")
