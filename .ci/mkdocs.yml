@@ -56,6 +56,7 @@ nav:
       - Invitations: docs/invitation.md
       - Operations: docs/operations.md
       - Upgrading: docs/upgrading.md
+      - Migrating from 7e029bc: docs/migrating.md
       - Security: docs/security.md
       - Sizing: docs/size.md
       - Diagnostics: docs/doctor.md
