@@ -110,7 +110,7 @@ class UpdateWeightingTest {
   @Test
   void invalidFactorsAbandonTheRoundWithoutTouchingTheModel() {
     double[][] invalid = {
-      null, {1}, {0, 0}, {1, -1}, {1, Double.NaN}, {1, Double.POSITIVE_INFINITY}
+      null, {1}, {0, 0}, {1, -1}, {1, 1e42}, {1, Double.NaN}, {1, Double.POSITIVE_INFINITY}
     };
     for (double[] factors : invalid) {
       ControlPlane plane =
@@ -120,7 +120,7 @@ class UpdateWeightingTest {
       plane.answer("b");
 
       assertThat(plane.lastReport().outcome()).isEqualTo(RoundOutcome.ABANDONED);
-      assertThat(plane.lastReport().note()).contains("must return 2 finite, non-negative factors");
+      assertThat(plane.lastReport().note()).contains("must return 2 factors from 0 to 1e9");
       assertThat(plane.announcement().modelVersion()).isEqualTo(version);
       assertThat(plane.output.orders(Order.Fold.class)).isEmpty();
     }

@@ -46,13 +46,14 @@ final class Weighting implements RoundFeature {
     factors = policy.method().factors(updates);
     if (factors != null
         && factors.length == updates.size()
-        && Arrays.stream(factors).allMatch(factor -> factor >= 0 && Double.isFinite(factor))
+        && Arrays.stream(factors)
+            .allMatch(factor -> factor >= 0 && factor <= UpdateWeighting.MAX_FACTOR)
         && Arrays.stream(factors).anyMatch(factor -> factor > 0)) {
       return Optional.empty();
     }
     // Clients choose the metrics that factors come from, and no client may stop the job.
     String note =
-        "aggregation.weighting (%s) must return %d finite, non-negative factors, not all 0"
+        "aggregation.weighting (%s) must return %d factors from 0 to 1e9, not all 0"
             .formatted(policy.method().getClass().getName(), updates.size());
     return Optional.of(new Failure(RoundOutcome.ABANDONED, note));
   }

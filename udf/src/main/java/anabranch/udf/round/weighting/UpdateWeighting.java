@@ -20,6 +20,9 @@ public interface UpdateWeighting extends Serializable, DeclaresCapabilities {
   /** The metric in which clients report their optimizer steps. */
   String STEPS = "steps";
 
+  /** The largest factor. Factors may come from unverified metrics, so they need a limit. */
+  double MAX_FACTOR = 1e9;
+
   /** What the job knows about one update. */
   interface Update {
     /** The weight in the mean, at least 1: normally the client's sample count. */
@@ -49,8 +52,8 @@ public interface UpdateWeighting extends Serializable, DeclaresCapabilities {
    * Computes the factors of a round.
    *
    * @param updates at least one, in the order of client ids
-   * @return one finite, non-negative factor for each update, not all of them 0. Any other result
-   *     abandons the round and leaves the model unchanged
+   * @return one factor from 0 to {@link #MAX_FACTOR} for each update, not all of them 0. Any other
+   *     result abandons the round and leaves the model unchanged
    */
   double[] factors(List<Update> updates);
 
