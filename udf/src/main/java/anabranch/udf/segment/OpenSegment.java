@@ -250,13 +250,17 @@ final class OpenSegment {
     return begin == null ? null : (Order.Begin) begin.get();
   }
 
+  private boolean usesPlugin() {
+    return PluginOrigin.of(terms().rule().getClass()).isPresent()
+        || PluginOrigin.of(terms().optimizer().getClass()).isPresent();
+  }
+
   /** Built-in methods give finite results. A NaN from a plug-in would never leave the model. */
   private void requireNumbers(Segment segment) {
-    if (PluginOrigin.of(terms().rule().getClass()).isEmpty()
-        && PluginOrigin.of(terms().optimizer().getClass()).isEmpty()) {
+    if (!usesPlugin()) {
       return;
     }
-    float[] values = model.get();
+    float[] values = residual.get() == null ? model.get() : residual.get();
     for (int i = 0; i < values.length; i++) {
       if (Float.isNaN(values[i])) {
         throw new ArithmeticException(
@@ -400,7 +404,7 @@ final class OpenSegment {
       mean = RoundMean.withMemory(mean, mixing.recalled(), kept[own]);
     }
     if (travelsAsChange(round) || residual.get() != null) {
-      residual.set(step.change(residual.get(), mean, segment.length()));
+      residual.set(step.change(residual.get(), mean, segment.length(), usesPlugin()));
     } else {
       float[] before = model.get();
       if (published.get() == null) {

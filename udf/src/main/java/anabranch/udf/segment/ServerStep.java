@@ -73,6 +73,14 @@ public record ServerStep(ServerOptimizer optimizer, float[][] moments, long numb
    * @return a new array, each element rounded to float32 once, all finite
    */
   public float[] change(float[] residual, Mean mean, int length) {
+    return change(residual, mean, length, false);
+  }
+
+  /**
+   * @param keepsNan whether a NaN that cannot mean an absent element stays, for the caller to find
+   */
+  float[] change(float[] residual, Mean mean, int length, boolean keepsNan) {
+    boolean nanIsAbsent = !keepsNan || mean.isPartial();
     float[] change = new float[length];
     double[] run = new double[Math.min(RUN, length)];
     for (int from = 0; from < length; from += RUN) {
@@ -80,7 +88,7 @@ public record ServerStep(ServerOptimizer optimizer, float[][] moments, long numb
       mean.of(from, count, run);
       step(run, count, null, from, Reference.DELTA, mean.isPartial());
       for (int i = 0; i < count; i++) {
-        double said = Double.isNaN(run[i]) ? 0 : run[i];
+        double said = nanIsAbsent && Double.isNaN(run[i]) ? 0 : run[i];
         change[from + i] = finite(said + (residual == null ? 0 : residual[from + i]));
       }
     }
@@ -100,6 +108,12 @@ public record ServerStep(ServerOptimizer optimizer, float[][] moments, long numb
       optimizer.step(run, count, moments, from, number);
     } else {
       optimizer.stepTowards(run, count, model, moments, from, number);
+    }
+    for (float[] array : moments) {
+      // An infinite moment would turn every later step into NaN or 0.
+      for (int i = from; i < from + count; i++) {
+        array[i] = finite(array[i]);
+      }
     }
     for (int array = 0; array < before.length; array++) {
       keepUnsaid(run, count, before[array], 0, from, moments[array]);

@@ -8,6 +8,7 @@ import static org.assertj.core.api.Assertions.assertThatCode;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import anabranch.protocol.Topic;
+import anabranch.protocol.codec.EncodingSettings;
 import anabranch.protocol.codec.Reference;
 import anabranch.protocol.message.CommitProof;
 import anabranch.udf.aggregation.optimizer.ServerOptimizer;
@@ -28,6 +29,8 @@ import org.apache.flink.api.common.typeinfo.Types;
 import org.apache.flink.runtime.state.hashmap.HashMapStateBackend;
 import org.apache.flink.streaming.util.KeyedOneInputStreamOperatorTestHarness;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** A plug-in that fails ends the job with its name, and no checkpoint follows. */
 @SuppressWarnings("try") // the close method of Flink's harness may throw InterruptedException
@@ -110,10 +113,15 @@ public class PluginFailuresTest {
     }
   }
 
-  @Test
-  void nanFromAnOptimizerIsNotPublished() throws Exception {
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void nanFromAnOptimizerIsNotPublished(boolean withDownlink) throws Exception {
     try (LoadedSegment segment = new LoadedSegment()) {
-      segment.begin(Reference.DELTA, null, new Undefined(), LoadedSegment.Q);
+      segment.begin(
+          Reference.DELTA,
+          withDownlink ? EncodingSettings.DENSE_F32 : null,
+          new Undefined(),
+          LoadedSegment.Q);
       segment.payload(1, 0.5f, 0.25f);
       segment.fold(1, 1);
 

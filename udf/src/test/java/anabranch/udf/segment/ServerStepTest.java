@@ -5,10 +5,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import anabranch.protocol.codec.Reference;
 import anabranch.udf.aggregation.FixedPointGrid;
+import anabranch.udf.aggregation.optimizer.ServerOptimizer;
+import anabranch.udf.aggregation.optimizer.ServerOptimizers;
 import anabranch.udf.aggregation.optimizer.Sgd;
 import anabranch.udf.aggregation.rule.CoordinateCountMean;
 import anabranch.udf.aggregation.rule.WeightedMean;
 import anabranch.udf.testkit.OneSegment;
+import java.util.Arrays;
+import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
@@ -20,6 +24,39 @@ class ServerStepTest {
   @Test
   void weightedMeanOfTwoDeltasIsFedAvg() {
     assertThat(twoClients(Reference.DELTA, 1, 0, 0)).containsExactly(2.5f, -1);
+  }
+
+  @Test
+  void hugeStepLeavesEveryOptimizerAbleToContinue() {
+    for (String name : List.of("adam", "yogi", "adagrad", "momentum", "control-variate")) {
+      ServerOptimizer optimizer = ServerOptimizers.ALL.parse(name);
+      float[][] moments = new float[optimizer.arrays()][1];
+      float[] model = {1};
+      long step = 0;
+      for (double mean : new double[] {1e42, -1e42, 0.5}) {
+        model =
+            new ServerStep(optimizer, moments, ++step).next(model, constant(mean), Reference.DELTA);
+
+        assertThat(model[0]).as(name).isFinite();
+        for (float[] array : moments) {
+          assertThat(array[0]).as(name).isFinite();
+        }
+      }
+    }
+  }
+
+  private static ServerStep.Mean constant(double value) {
+    return new ServerStep.Mean() {
+      @Override
+      public void of(int from, int count, double[] mean) {
+        Arrays.fill(mean, 0, count, value);
+      }
+
+      @Override
+      public boolean isPartial() {
+        return false;
+      }
+    };
   }
 
   @Test
