@@ -35,7 +35,7 @@ public interface ClientMethod {
    * extras.
    */
   default boolean isAskedForBy(Plan plan) {
-    return names().contains(MethodTerms.nameIn(plan.training()));
+    return names().contains(MethodTerms.nameIn(MethodTerms.forClient(plan.training())));
   }
 
   /**

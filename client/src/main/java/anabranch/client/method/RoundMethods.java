@@ -30,7 +30,7 @@ public record RoundMethods(List<ClientMethod> methods, MethodState state) {
 
   /** Trains a task as all methods together change it; the last one is asked first. */
   public TrainingResult train(TrainingTask task, LocalTrainer trainer) throws InterruptedException {
-    String name = MethodTerms.nameIn(task.settings());
+    String name = MethodTerms.nameIn(MethodTerms.forClient(task.settings()));
     if (!name.isEmpty() && methods.stream().noneMatch(method -> method.names().contains(name))) {
       throw new IllegalArgumentException(
           "this client does not know training.method %s: upgrade it, or pass the method's jar with --plugin"

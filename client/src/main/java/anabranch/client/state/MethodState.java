@@ -67,7 +67,7 @@ public final class MethodState {
 
   /** Of the plan that is answered. */
   public MethodTerms terms() {
-    return MethodTerms.of(announcement.plan().training());
+    return MethodTerms.of(MethodTerms.forClient(announcement.plan().training()));
   }
 
   /** Completed rounds behind the model that is trained. */

@@ -40,6 +40,7 @@ class ClientMethodTest {
       new TrainingSettings(1, 20, 0.1, 0, 0, Map.of(), 2, false, null);
 
   private String method;
+  private boolean asCustom;
   private EncodingSettings encoding = EncodingSettings.DENSE_F32;
   private long round;
 
@@ -69,6 +70,23 @@ class ClientMethodTest {
     assertSends(ann.answer(plan(2), Outcome.EXPIRED), -0.1, 0.1 / 7, 0.1 / 7);
     assertSends(ann.answerWithoutReceipt(plan(2)), -0.1, 0.1 / 7, 0.1 / 7);
     assertThat(ann.answer(plan(3), Outcome.FOLDED)[0]).as("all anew").isCloseTo(0.6, within(1e-6));
+  }
+
+  @Test
+  void customRunsTheMethodThatItsExtraNames() throws Exception {
+    asCustom = true;
+    method = "laq (bits = 3, laziness=100, patience=1)";
+    MortalClient ann = client("ann", matrixOf(3), task -> moved(task, floats(0.7f, -0.35f, 0.1f)));
+
+    assertSends(ann.answer(plan(0), Outcome.FOLDED), 0.7, -0.3, 0.1);
+  }
+
+  @Test
+  void parameterNamesMayHaveDigits() {
+    assertThat(
+            MethodTerms.of(TWO_STEPS.withExtra(MethodTerms.KEY, "own(beta1=0.5, top-k=2)"))
+                .parameters())
+        .isEqualTo(Map.of("beta1", 0.5, "top-k", 2.0));
   }
 
   @Test
@@ -247,7 +265,14 @@ class ClientMethodTest {
     return TestRound.plan(
         ++round,
         List.of(0),
-        TWO_STEPS.withExtra(Map.of(MethodTerms.KEY, method, MethodTerms.STEP, "" + step)),
+        TWO_STEPS.withExtra(
+            Map.of(
+                MethodTerms.KEY,
+                asCustom ? "custom" : method,
+                "method",
+                asCustom ? method : "",
+                MethodTerms.STEP,
+                "" + step)),
         encoding);
   }
 

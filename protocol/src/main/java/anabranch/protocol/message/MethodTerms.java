@@ -43,6 +43,17 @@ public record MethodTerms(String name, Map<String, Double> parameters, long step
         Long.parseLong(training.extra().getOrDefault(STEP, "0")));
   }
 
+  /**
+   * The settings as a client runs them: {@code custom} is replaced with the method in {@code
+   * training.extra.method}, which the server passes on without knowing it.
+   */
+  public static TrainingSettings forClient(TrainingSettings training) {
+    String text = training.extra().get("method");
+    return text != null && nameIn(training).equals("custom")
+        ? training.withExtra(KEY, text.replaceAll("\\s", ""))
+        : training;
+  }
+
   /** The name alone. */
   public static String nameIn(TrainingSettings training) {
     return training.extra().getOrDefault(KEY, "").split("\\(", 2)[0];
