@@ -3,6 +3,7 @@ package anabranch.cluster;
 
 import static com.tngtech.archunit.base.DescribedPredicate.describe;
 import static com.tngtech.archunit.core.domain.JavaClass.Predicates.resideInAPackage;
+import static com.tngtech.archunit.core.domain.properties.CanBeAnnotated.Predicates.annotatedWith;
 import static com.tngtech.archunit.core.domain.properties.HasName.Predicates.name;
 import static com.tngtech.archunit.core.domain.properties.HasName.Predicates.nameMatching;
 import static com.tngtech.archunit.lang.syntax.ArchRuleDefinition.noClasses;
@@ -44,6 +45,9 @@ class ArchitectureTest {
         .ignoreDependency(
             nameMatching("anabranch.training.memory.(StageProbe|StepClock)"),
             name("anabranch.training.torch.TorchTrainer"))
+        // The deprecated names of 7e029bc in anabranch.client.train call their replacements.
+        .ignoreDependency(
+            annotatedWith(Deprecated.class), resideInAPackage("anabranch.training.evaluation"))
         .check(PRODUCT);
   }
 
