@@ -171,6 +171,8 @@ class ServeStartTest {
     List<String> ofJob =
         Stream.of(Main.class.getDeclaredFields())
             .filter(field -> field.isAnnotationPresent(Option.class))
+            // Hidden options are deprecated aliases, which no message suggests.
+            .filter(field -> !field.getAnnotation(Option.class).hidden())
             .flatMap(field -> Stream.of(field.getAnnotation(Option.class).names()))
             .toList();
 
