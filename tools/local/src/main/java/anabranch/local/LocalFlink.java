@@ -17,6 +17,7 @@ import java.util.stream.Stream;
 import org.apache.flink.configuration.CheckpointingOptions;
 import org.apache.flink.configuration.Configuration;
 import org.apache.flink.configuration.CoreOptions;
+import org.apache.flink.configuration.JobManagerOptions;
 import org.apache.flink.configuration.MemorySize;
 import org.apache.flink.configuration.MetricOptions;
 import org.apache.flink.configuration.RestOptions;
@@ -112,6 +113,9 @@ public final class LocalFlink implements AutoCloseable {
     Configuration flink = new Configuration();
     flink.set(RestOptions.ADDRESS, "localhost");
     flink.set(RestOptions.BIND_ADDRESS, "localhost");
+    // The BLOB server accepts files without a login, and binds to all interfaces by default.
+    flink.set(JobManagerOptions.BIND_HOST, "localhost");
+    flink.set(TaskManagerOptions.BIND_HOST, "localhost");
     flink.set(RestOptions.PORT, settings.webPort());
     flink.set(RestOptions.BIND_PORT, Integer.toString(settings.webPort()));
     // Metrics are fetched when somebody looks, and no sooner than this after the last time.
