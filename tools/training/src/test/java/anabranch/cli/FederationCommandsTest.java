@@ -283,7 +283,7 @@ class FederationCommandsTest {
     CommandRun sized = run("size", "size", "--published");
 
     assertThat(sized.exitCode()).as(sized.err()).isZero();
-    assertThat(sized.out()).containsPattern("parameters of the model +50,890\\n");
+    assertThat(sized.out()).containsPattern("model parameters +50,890\\n");
   }
 
   private static CommandRun run(String federation, String... command) {
