@@ -26,75 +26,68 @@ import java.util.Set;
 public enum Topic {
   CLIENTS(
       "check-ins, key = client id",
-      COMPACT.because("a job without state reads every client's newest check-in, and no more"),
-      CONFIGURED.because("check-ins are small and few; a client's stay in order, by their key"),
+      COMPACT.because("a job without state needs each client's latest check-in"),
+      CONFIGURED.because("check-ins are small and infrequent"),
       EnumSet.of(CLIENT),
       EnumSet.of(JOB, OPERATOR)),
   UPDATES(
       "client updates, key = client id",
-      DELETE.because("an update is read once and has no successor that replaces it"),
-      CONFIGURED.because(
-          "the most source subtasks that can read at once; the parts of an update stay in order"),
+      DELETE.because("updates do not replace each other"),
+      CONFIGURED.because("limits the number of parallel source subtasks"),
       EnumSet.of(CLIENT),
       EnumSet.of(JOB, OPERATOR)),
   MODEL(
-      "manifest and model segments, key = position in the ring of versions",
-      COMPACT.because(
-          "of each segment the ring's versions stay: the last whole version is never lost"),
-      CONFIGURED.because(
-          "partition = segment index mod partitions, so the number never changes; readers fetch"
-              + " from all at once"),
+      "manifest and model segments, key = slot in the version ring",
+      COMPACT.because("the latest full version never expires"),
+      CONFIGURED.because("clients fetch from all partitions in parallel"),
       EnumSet.of(JOB, OPERATOR),
       EnumSet.of(CLIENT, JOB, OPERATOR)),
   DELTAS(
-      "what leads from one version of a segment to the next, without keys",
-      DELETE.because("compaction would take what a client that was away has to replay"),
-      CONFIGURED.because(
-          "partition = segment index mod partitions, so the number never changes; changes are"
-              + " small, and each partition adds the mark that ends a transaction to every version"),
+      "segment deltas between versions, no key",
+      DELETE.because("a returning client must replay every delta"),
+      CONFIGURED.because("deltas are small, and each partition adds a transaction marker"),
       EnumSet.of(JOB),
       EnumSet.of(CLIENT, JOB, OPERATOR)),
   PLANS(
-      "announcements, key = position in the ring of announcements",
-      COMPACT.because("the last announcements are all that anybody needs, for ever"),
-      ONE.because("announcements are read in their order"),
+      "announcements, key = slot in the announcement ring",
+      COMPACT.because("only the latest announcements are needed"),
+      ONE.because("preserves order"),
       EnumSet.of(JOB, OPERATOR),
       EnumSet.of(CLIENT, JOB, OPERATOR)),
   ROUNDS(
       "round reports, key = round",
       DELETE.because("the federation's history"),
-      ONE.because("reports are read in their order"),
+      ONE.because("preserves order"),
       EnumSet.of(JOB),
       EnumSet.of(JOB, OPERATOR)),
   REJECTED(
-      "why update records were refused, with their partition and offset",
-      DELETE.because("a note is of use while people look for a cause"),
-      ONE.because("a note has some hundred bytes; one partition takes many thousand a second"),
+      "rejection reasons, with each record's partition and offset",
+      DELETE.because("only needed for troubleshooting"),
+      ONE.because("records are small"),
       EnumSet.of(JOB),
       EnumSet.of(JOB, OPERATOR)),
   CONTROL(
-      "operators' commands, and what the job tells itself of transactions and stages",
-      DELETE.because("a record is read once"),
-      ONE.because("records are read in their order, so a missing one shows"),
+      "operator commands and the job's transaction and stage records",
+      DELETE.because("records are read once"),
+      ONE.because("preserves order, so gaps can be detected"),
       EnumSet.of(JOB, OPERATOR),
       EnumSet.of(JOB)),
   RECEIPTS(
-      "what became of updates for plans that do not name their cohort, key = client id",
-      COMPACT.because("a client that was away finds its newest receipt"),
-      CONFIGURED.because(
-          "as many as check-ins have: a client reads only the one in which its key lies"),
+      "receipts for plans that do not list their cohort, key = client id",
+      COMPACT.because("a returning client finds its latest receipt"),
+      CONFIGURED.because("same as check-ins; a client reads only its own partition"),
       EnumSet.of(JOB),
       EnumSet.of(CLIENT, JOB, OPERATOR)),
   ROSTER(
-      "the clients' public keys, key = client id",
-      COMPACT.because("a job without state reads to whom each name belongs, for ever"),
-      ONE.because("enrolments and revocations are read in their order"),
+      "client public keys, key = client id",
+      COMPACT.because("a job without state needs each client's current key"),
+      ONE.because("preserves order"),
       EnumSet.of(OPERATOR),
       EnumSet.of(JOB, OPERATOR)),
   AVERAGE(
-      "the running mean of versions and the best one, key = segment and one of two slots",
-      COMPACT.because("the newest two stay, so one is whole while the other is published"),
-      ONE.because("it is written now and then, and the newest is the last that is whole"),
+      "averaged and best models, key = segment and slot",
+      COMPACT.because("keeps two slots, so one is always complete"),
+      ONE.because("preserves order; writes are infrequent"),
       EnumSet.of(JOB),
       EnumSet.of(CLIENT, JOB, OPERATOR));
 

@@ -29,7 +29,7 @@ import org.apache.kafka.common.resource.ResourcePattern;
  */
 public final class RightsTable {
 
-  private static final String FOR_THE_DOCTOR = "`./anabranch doctor`, which runs as the job's user";
+  private static final String FOR_THE_DOCTOR = "`./anabranch doctor`";
 
   private RightsTable() {}
 
@@ -61,25 +61,23 @@ public final class RightsTable {
         new Right(
             WRITE,
             new ResourcePattern(TRANSACTIONAL_ID, topics.jobTransactions(), PREFIXED),
-            "publishing, and ending what a predecessor left open"),
+            "publishing, and aborting an earlier job's transactions"),
         new Right(
-            READ,
-            new ResourcePattern(GROUP, topics.offsetsGroup(), LITERAL),
-            "noting how far it has read, for a start without state"),
+            READ, new ResourcePattern(GROUP, topics.offsetsGroup(), LITERAL), "committing offsets"),
         new Right(
             READ,
             new ResourcePattern(GROUP, topics.jobGroup(), LITERAL),
-            "having the federation for itself"),
+            "locking out a second job"),
         new Right(
             WRITE,
             new ResourcePattern(TRANSACTIONAL_ID, topics.doctorTransaction(), LITERAL),
-            FOR_THE_DOCTOR + ": its transaction"),
-        new Right(CREATE, trial, FOR_THE_DOCTOR + ": a topic that shows the brokers' clocks"),
-        new Right(WRITE, trial, "the same"),
-        new Right(DELETE, trial, "the same"),
-        new Right(DESCRIBE_CONFIGS, all(topics), FOR_THE_DOCTOR + ": settings of topics"),
-        new Right(DESCRIBE_CONFIGS, cluster, FOR_THE_DOCTOR + ": settings of brokers"),
-        new Right(DESCRIBE, cluster, FOR_THE_DOCTOR + ": who may do what"));
+            FOR_THE_DOCTOR + ": test transaction"),
+        new Right(CREATE, trial, FOR_THE_DOCTOR + ": broker clock check"),
+        new Right(WRITE, trial, "the same check"),
+        new Right(DELETE, trial, "the same check"),
+        new Right(DESCRIBE_CONFIGS, all(topics), FOR_THE_DOCTOR + ": topic settings"),
+        new Right(DESCRIBE_CONFIGS, cluster, FOR_THE_DOCTOR + ": broker settings"),
+        new Right(DESCRIBE, cluster, FOR_THE_DOCTOR + ": ACLs"));
   }
 
   private static List<Right> ofOperator(Topics topics) {

@@ -60,15 +60,12 @@ public final class TopicTable {
         new Setting(
             "compression.type",
             "uncompressed",
-            "Kafka limits the compressed size, and 180 kB of compressed zeros burst the heap of who"
-                + " reads them. So the broker unpacks what it is sent, and refuses what is too large"
-                + " then; payloads are coded already"));
+            "applies the size limit to uncompressed data, which protects the readers' heap"));
     settings.add(
         new Setting(
             "min.insync.replicas",
             parameters.replicationFactor() >= 3 ? "2" : "1",
-            "of three copies two must have a record before it counts as written, so one broker may"
-                + " fail without loss and without a halt; of fewer copies one"));
+            "tolerates one broker failure; 1 with fewer than three replicas"));
     return settings;
   }
 
@@ -77,33 +74,24 @@ public final class TopicTable {
     return switch (topic) {
       case CLIENTS ->
           List.of(
-              brokerClock(
-                  "clients' clocks are not trusted: Kafka refuses what comes from more than an hour"
-                      + " ahead, and jumps of an hour would close a segment at every record"),
-              segmentBytes(
-                  64, "the segment in use is never compacted, so few stale check-ins stay in it"),
+              brokerClock("a wrong client clock would get records rejected or roll the log"),
+              segmentBytes(64, "the active log segment is never compacted"),
               compactionLag(HOUR),
               millis(
                   "delete.retention.ms",
                   parameters.updatesRetention(),
-                  "as long as updates: a job that comes back while its updates are still there also"
-                      + " learns which clients left"));
+                  "same as updates, so a restarted job learns which clients left"));
       case UPDATES ->
           List.of(
               retention(
                   parameters.updatesRetention(),
-                  "longer than the longest outage of the job, which has lost what is older"),
+                  "must exceed the job's longest outage, or updates are lost"),
               segmentTime(parameters.updatesRetention(), "an update"),
-              brokerClock(
-                  "clients' clocks are not trusted: with a slow one an update could be deleted"
-                      + " before it is read, with a fast one it would be refused or kept too long"));
+              brokerClock("retention must not depend on client clocks"));
       case MODEL, AVERAGE ->
           List.of(
-              dirtyRatio(
-                  "0.5",
-                  "a pass rewrites the whole ring: so it waits for as many new bytes, and the topic"
-                      + " stays near twice the ring"),
-              segmentBytes(64, "the segment in use is never compacted, so it stays small"),
+              dirtyRatio("0.5", "keeps the topic near twice its live size"),
+              segmentBytes(64, "the active log segment is never compacted"),
               compactionLag(HOUR),
               markers(),
               timeOfPublishing());
@@ -111,30 +99,23 @@ public final class TopicTable {
           List.of(
               retention(
                   parameters.deltasRetention(),
-                  "who was away for longer begins from a whole version; the job publishes one before"
-                      + " the deltas behind the last are gone"),
+                  "clients that were offline for longer start from a snapshot"),
               segmentTime(parameters.deltasRetention(), "a delta"),
               timeOfPublishing());
       case PLANS ->
           List.of(
-              dirtyRatio("0.1", "a pass is cheap here, and every client reads this topic"),
-              segmentBytes(
-                  16,
-                  "the segment in use is never compacted; who reads from the start reads it too"),
+              dirtyRatio("0.1", "compaction is cheap, and every client reads this topic"),
+              segmentBytes(16, "the active log segment is never compacted"),
               compactionLag(Duration.ofMinutes(10)),
               markers());
-      case ROUNDS -> List.of(retention(parameters.roundsRetention(), "long: reports are small"));
+      case ROUNDS -> List.of(retention(parameters.roundsRetention(), "reports are small"));
       case REJECTED ->
           List.of(
-              retention(
-                  parameters.rejectedRetention(),
-                  "by default as long as the updates: afterwards the record that a note names is"
-                      + " gone"),
-              segmentTime(parameters.rejectedRetention(), "a note"));
+              retention(parameters.rejectedRetention(), "defaults to the retention of updates"),
+              segmentTime(parameters.rejectedRetention(), "a record"));
       case RECEIPTS ->
           List.of(
-              segmentBytes(
-                  16, "the segment in use is never compacted, so few stale receipts stay in it"),
+              segmentBytes(16, "the active log segment is never compacted"),
               compactionLag(HOUR),
               markers(),
               timeOfPublishing());
@@ -144,8 +125,7 @@ public final class TopicTable {
               : List.of(
                   retention(
                       parameters.updatesRetention(),
-                      "as long as updates: a job that comes back while its updates are still there"
-                          + " also finds these"));
+                      "same as updates, so a restarted job finds both"));
     };
   }
 
@@ -158,11 +138,7 @@ public final class TopicTable {
   }
 
   private static Setting compactionLag(Duration lag) {
-    return millis(
-        "max.compaction.lag.ms",
-        lag,
-        "a slow topic is compacted too: its segment in use is closed at the first record after this"
-            + " time, and cleaned however little there is to gain");
+    return millis("max.compaction.lag.ms", lag, "compacts even at low traffic");
   }
 
   private static Setting dirtyRatio(String ratio, String reason) {
@@ -177,23 +153,15 @@ public final class TopicTable {
     return millis(
         "segment.ms",
         kept.compareTo(DAY) < 0 ? kept : DAY,
-        "segments are deleted whole: %s outlives its time by about this much at most"
-            .formatted(record));
+        "limits how long %s outlives its retention".formatted(record));
   }
 
   private static Setting timeOfPublishing() {
-    return new Setting(
-        TIMESTAMP,
-        "CreateTime",
-        "readers seek to the time of publishing that the announcement names");
+    return new Setting(TIMESTAMP, "CreateTime", "readers seek by publication time");
   }
 
   private static Setting markers() {
-    return millis(
-        "delete.retention.ms",
-        HOUR,
-        "there are no tombstones, but transaction markers stay as long: with two rounds a"
-            + " second a day would hold 170,000 of them");
+    return millis("delete.retention.ms", HOUR, "removes transaction markers early");
   }
 
   private static Setting millis(String key, Duration value, String reason) {

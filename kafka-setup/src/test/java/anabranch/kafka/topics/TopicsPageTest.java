@@ -43,7 +43,7 @@ class TopicsPageTest {
     if ("write".equals(System.getProperty("topics.page"))) {
       Files.writeString(PAGE, rewritten);
     } else {
-      assertThat(page).as("write the page anew with -Dtopics.page=write").isEqualTo(rewritten);
+      assertThat(page).as("regenerate the page with -Dtopics.page=write").isEqualTo(rewritten);
     }
   }
 
@@ -54,26 +54,26 @@ class TopicsPageTest {
             .filter(s -> table.stream().allMatch(t -> t.settings().contains(s)))
             .collect(Collectors.toSet());
     StringBuilder page = new StringBuilder();
-    page.append("\n### Who writes and who reads\n\n| topic | ")
+    page.append("\n### Topic ACLs\n\n| topic | ")
         .append(columns(TopicsPageTest::words))
         .append("|---|---|---|---|\n");
     for (TopicSettings topic : table) {
       page.append("| `%s` | ".formatted(topic.name()))
           .append(columns(party -> access(topic.topic(), party)));
     }
-    page.append("\n### Rights beside topics\n\n| who | may | on | for |\n|---|---|---|---|\n");
+    page.append(
+        "\n### Other ACLs\n\n| role | operation | resource | purpose |\n|---|---|---|---|\n");
     for (Topic.Party party : Topic.Party.values()) {
       RightsTable.of(TOPICS, party).stream()
           .filter(right -> table.stream().noneMatch(t -> t.name().equals(right.resource().name())))
           .forEach(right -> page.append(row(party, right)));
     }
-    page.append("\n### All topics\n\n").append("| setting | value | why |\n|---|---|---|\n");
-    page.append(
-        row("replication factor", "" + parameters.replicationFactor(), "chosen by the caller"));
+    page.append("\n### All topics\n\n").append("| setting | value | reason |\n|---|---|---|\n");
+    page.append(row("replication factor", "" + parameters.replicationFactor(), "configurable"));
     table.get(0).settings().stream().filter(ofAll::contains).forEach(s -> page.append(row(s)));
     for (TopicSettings topic : table) {
       page.append("\n### `%s`: %s\n\n".formatted(topic.name(), topic.topic().carries()));
-      page.append("| setting | value | why |\n|---|---|---|\n");
+      page.append("| setting | value | reason |\n|---|---|---|\n");
       page.append(
           row("partitions", "" + topic.partitions(), topic.topic().partitioning().reason()));
       topic.settings().stream().filter(s -> !ofAll.contains(s)).forEach(s -> page.append(row(s)));
