@@ -52,10 +52,11 @@ public record AggregationPolicy(
     this(rule, optimizer, clipping, selection, damping, GridMode.AUTO);
   }
 
-  /** Whether nothing limits what a single update does to the model. */
+  /** Whether every update is aggregated exactly as it was sent. */
   boolean isUnguarded() {
     return !clipping.isOn()
         && !selection.isOn()
+        && !weighting.isOn()
         && rule instanceof SummingRule summing
         && summing.isLinear();
   }
