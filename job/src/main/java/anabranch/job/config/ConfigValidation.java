@@ -33,11 +33,13 @@ import static anabranch.job.config.ScheduleKeys.SCHEDULE_ROUNDS_PER_BLOCK;
 import anabranch.job.config.ScheduleKeys.CurriculumKind;
 import anabranch.protocol.message.MethodTerms;
 import anabranch.protocol.message.TrainingSettings;
+import anabranch.udf.round.method.Custom;
 import anabranch.udf.round.trigger.RoundTrigger;
 import anabranch.udf.stage.StageSchedule;
 import java.util.List;
 import java.util.Set;
 import java.util.function.Predicate;
+import java.util.regex.Pattern;
 
 /** Finds values that are allowed each for itself but not together. */
 final class ConfigValidation {
@@ -78,6 +80,10 @@ final class ConfigValidation {
       List.of(
           CURRICULUM_LAMBDA_FROM, CURRICULUM_LAMBDA_TO, CURRICULUM_GAMMA_FROM, CURRICULUM_GAMMA_TO);
 
+  private static final Pattern CLIENT_METHOD =
+      Pattern.compile(
+          "[\\w-]++(\\(([\\w-]++=[-+]?(\\d++\\.?\\d*+|\\.\\d++)([eE][-+]?\\d++)?(,|(?=\\))))*+\\))?");
+
   private final ConfigValues values;
   private final ConfigErrors errors;
   private final Checks checks;
@@ -92,6 +98,7 @@ final class ConfigValidation {
   static void find(ConfigValues values, ConfigErrors errors) {
     ConfigValidation contradictions = new ConfigValidation(values, errors);
     contradictions.reservedEntries();
+    contradictions.customMethod();
     contradictions.cohort();
     contradictions.staleness();
     contradictions.stop();
@@ -119,6 +126,21 @@ final class ConfigValidation {
         ClientKeys.TRAINING_EXTRA,
         () -> checks.get(ClientKeys.TRAINING_EXTRA).containsKey(MethodTerms.KEY),
         "has the name of the key " + MethodTerms.KEY);
+  }
+
+  private void customMethod() {
+    checks.refuse(
+        ClientKeys.TRAINING_METHOD,
+        () ->
+            checks.get(ClientKeys.TRAINING_METHOD) instanceof Custom
+                && !CLIENT_METHOD
+                    .matcher(
+                        checks
+                            .get(ClientKeys.TRAINING_EXTRA)
+                            .getOrDefault("method", "")
+                            .replaceAll("\\s", ""))
+                    .matches(),
+        "needs training.extra.method: a name with optional numeric parameters, such as smoothed(beta=0.5)");
   }
 
   private void cohort() {

@@ -53,8 +53,8 @@ public final class ConfigWarnings {
           .ifPresent(
               key ->
                   warnings.add(
-                      ("training.memory: with this %s only clients take part that can train the whole"
-                              + " model. Set it to 'whole' if that is meant")
+                      ("%s needs whole updates, so clients with too little memory for the whole model are not selected."
+                              + " Set training.memory to 'whole' to confirm this")
                           .formatted(key)));
     }
     if (config.privacy().kind() == Protection.Kind.MASKED) {

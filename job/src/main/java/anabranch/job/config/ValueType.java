@@ -259,10 +259,8 @@ sealed interface ValueType<T> {
       if (rejection instanceof UnknownChoiceException) {
         return Optional.of("for a method of a plug-in, pass its jar with --plugin");
       }
-      String name = text.replaceFirst("\\(.*", "").strip();
-      boolean listed = choices.all().stream().anyMatch(method -> method.name().equals(name));
-      // A cause is an objection of the record's own constructor.
-      return listed && rejection.getCause() == null
+      // Without the closing parenthesis, the message would only repeat the list of methods.
+      return text.contains("(") && !text.endsWith(")")
           ? Optional.empty()
           : Optional.of(rejection.getMessage());
     }

@@ -2,6 +2,7 @@
 package anabranch.job.config;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatCode;
 
 import java.util.ArrayList;
 import java.util.List;
@@ -19,6 +20,27 @@ class CompatibilityValidationTest {
             "--set: aggregation.rule: median cannot be combined with noise.by clients: noise.by"
                 + " clients requires a result that is computed only from the weighted sum of the"
                 + " updates. Set aggregation.rule to weighted-mean, or set noise.by to none");
+  }
+
+  @Test
+  void aCustomMethodMustBeNamedWithNumericParameters() {
+    assertThat(Configurations.error("training.method=custom"))
+        .contains("needs training.extra.method");
+    for (String text : List.of("capped(cap=x)", "capped(cap=1", "capped(1)", "capped(a=1b=2)")) {
+      assertThat(Configurations.error("training.method=custom", "training.extra.method=" + text))
+          .contains("needs training.extra.method");
+    }
+    for (String text : List.of("capped", "capped()", "top-k(beta_1 = -.5, rate=1e-3)")) {
+      assertThatCode(
+              () -> Configurations.with("training.method=custom", "training.extra.method=" + text))
+          .doesNotThrowAnyException();
+    }
+  }
+
+  @Test
+  void anInvalidParameterIsNamed() {
+    assertThat(Configurations.error("aggregation.optimizer=adam(beta1=1)"))
+        .contains("adam: beta1 is '1'");
   }
 
   @Test

@@ -79,8 +79,8 @@ class PluginDeclarationsTest {
           aggregation.clipping=by-weight | MASKED | the same for all clients
           aggregation.clipping=by-weight | noise.by=job | clipped at noise.clip
           cohort.sampling=root-weights | MASKED | their sample counts
-          training.method=custom | MASKED | earlier rounds
-          training.method=custom | schedule.blocks=sequential | whole model
+          training.method=custom training.extra.method=own | MASKED | earlier rounds
+          training.method=custom training.extra.method=own | schedule.blocks=sequential | whole model
           training.method=stateless | noise.by=training | plain local training
           aggregation.weighting=doubled | MASKED | its own factor
           aggregation.weighting=doubled | protection.kind=encrypted | its own factor
