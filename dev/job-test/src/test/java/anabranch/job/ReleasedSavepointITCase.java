@@ -77,8 +77,7 @@ class ReleasedSavepointITCase {
 
   /** On a broker of its own, because the topics are restored at their original offsets. */
   private void finishFrom(Path stored) throws Exception {
-    try (LocalFederation federation =
-        LocalFederation.of(SETTINGS).withoutModel().prepare()) {
+    try (LocalFederation federation = LocalFederation.of(SETTINGS).withoutModel().prepare()) {
       TopicDump.replay(FIXTURES.resolve("topics.txt"), federation.connection());
       try (AnnouncementReader plans =
           new AnnouncementReader(federation.connection(), federation.config().topics())) {
