@@ -72,12 +72,13 @@ class ReleasedSavepointITCase {
 
   @Test
   void savepointWithChecksumsAndSectionsContinuesToTheSameModel() throws Exception {
-    finishFrom(FIXTURES.resolveSibling("ec888653").resolve("savepoint"));
+    // On a broker of its own, because the topics are restored at their original offsets.
+    finishFrom(
+        FIXTURES.resolveSibling("ec888653").resolve("savepoint"), LocalFederation.of(SETTINGS));
   }
 
-  /** On a broker of its own, because the topics are restored at their original offsets. */
-  private void finishFrom(Path stored) throws Exception {
-    try (LocalFederation federation = LocalFederation.of(SETTINGS).withoutModel().prepare()) {
+  private void finishFrom(Path stored, LocalFederation.Builder builder) throws Exception {
+    try (LocalFederation federation = builder.withoutModel().prepare()) {
       TopicDump.replay(FIXTURES.resolve("topics.txt"), federation.connection());
       try (AnnouncementReader plans =
           new AnnouncementReader(federation.connection(), federation.config().topics())) {
@@ -111,7 +112,7 @@ class ReleasedSavepointITCase {
 
   @Test
   void openRoundAndOptimizerContinueToTheModelOfAnUninterruptedRun() throws Exception {
-    finishFrom(FIXTURES.resolve("savepoint"));
+    finishFrom(FIXTURES.resolve("savepoint"), LocalFederation.of(SETTINGS).shared());
 
     // This release wrote these savepoints, so only their state tells which grid the run began with.
     Plan kept = nextRound(5, "round.max-samples=1000000", "model.max-exponent.parameters=16");
