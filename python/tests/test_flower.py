@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks how apps of Flower's are asked to train, and what they keep."""
 import pathlib
+import pickle
+import shutil
 import tempfile
 import unittest
 
@@ -53,6 +55,19 @@ class SiteTest(unittest.TestCase):
         folder = self.folder / task
         folder.mkdir(exist_ok=True)
         return Ask(round_, 2, 32, 0.25, 0.0, 0.0, 5, frozenset(MODEL), 1, 0.0, 0.0, 1, dict(extra), folder)
+
+    def test_state_of_release_42278f1d_continues(self):
+        shutil.copy(pathlib.Path(__file__).parent / "fixtures/42278f1d/flower-app/flower", self.folder)
+        model = dict(MODEL)
+        self.site(counting_app()).fit(model, self.ask(3, "3"))
+        np.testing.assert_array_equal(model["w"], np.full((2, 3), 1 + 3))
+
+    def test_state_of_a_newer_release_is_refused_and_unchanged(self):
+        stored = pickle.dumps({"format": 2, "round": 1, "state": {}})
+        (self.folder / "flower").write_bytes(stored)
+        with self.assertRaisesRegex(AnabranchError, "newer release"):
+            self.site(counting_app()).fit(dict(MODEL), self.ask(2, "2"))
+        self.assertEqual((self.folder / "flower").read_bytes(), stored)
 
     def test_app_trains_by_the_federations_settings_and_returns_what_it_measured(self):
         model = dict(MODEL)

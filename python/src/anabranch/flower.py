@@ -22,6 +22,7 @@ import numpy as np
 from anabranch.ask import Ask
 from anabranch.console import Console
 from anabranch.errors import AnabranchError, Away, WarnOnce
+from anabranch.formats import require_format
 from anabranch.invitation import Invitation, invitation
 from anabranch.join import Result
 from anabranch.join import join as take_part
@@ -203,6 +204,7 @@ class Site:
         """What the app has kept until this round."""
         try:
             kept = pickle.loads(self._file.read_bytes())
+            require_format(self._file, kept.get("format", 1))
         except FileNotFoundError:
             return {}
         except (pickle.UnpicklingError, EOFError, ValueError) as problem:
@@ -214,7 +216,7 @@ class Site:
     def _keep_state(self, round_: int, state: Fields) -> None:
         unfinished = self._file.with_suffix(".unfinished")
         with open(unfinished, "wb") as out:
-            pickle.dump({"round": round_, "state": state}, out)
+            pickle.dump({"format": 1, "round": round_, "state": state}, out)
             out.flush()
             os.fsync(out.fileno())
         os.replace(unfinished, self._file)
