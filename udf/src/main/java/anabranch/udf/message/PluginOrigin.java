@@ -22,12 +22,18 @@ public record PluginOrigin(String name, String className, String jar) {
   /** Empty unless the class is a method that is not built in. */
   public static Optional<PluginOrigin> of(Class<?> type) {
     Choice choice = type.getAnnotation(Choice.class);
-    if (choice == null
-        || type.getName().startsWith("anabranch.udf.") && jarOf(type).equals(jarOf(Choice.class))) {
+    if (choice == null || isBuiltIn(type)) {
       return Optional.empty();
     }
     return Optional.of(
         new PluginOrigin(choice.name(), type.getName(), SubmittedJars.original(jarOf(type))));
+  }
+
+  /** Asked for every segment of every round, so the usual case must not parse a location. */
+  private static boolean isBuiltIn(Class<?> type) {
+    return type.getName().startsWith("anabranch.udf.")
+        && (type.getProtectionDomain() == Choice.class.getProtectionDomain()
+            || jarOf(type).equals(jarOf(Choice.class)));
   }
 
   /** The plug-ins among the components of a public record, at any depth. */
