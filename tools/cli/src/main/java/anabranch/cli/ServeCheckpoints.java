@@ -101,10 +101,11 @@ final class ServeCheckpoints {
    * @throws IllegalStateException if the job has failed for another reason, or keeps restarting
    */
   void requireHealth() throws Exception {
+    // Decide on one reading: the job can fail at any moment, and the next call will see that.
+    Optional<Throwable> failure = federation.failure();
     boolean foreign =
-        federation
-            .failure()
-            .flatMap(failure -> ExceptionUtils.findThrowable(failure, ForeignStateException.class))
+        failure
+            .flatMap(cause -> ExceptionUtils.findThrowable(cause, ForeignStateException.class))
             .isPresent();
     if (foreign && !replacing && !start.rewind()) {
       out.printf(
@@ -116,7 +117,9 @@ final class ServeCheckpoints {
       return;
     }
     try {
-      federation.requireHealth();
+      if (failure.isPresent()) {
+        federation.requireHealth();
+      }
       restarts.requireProgress();
     } catch (IllegalStateException e) {
       Optional<Path> own = replacing ? Optional.empty() : ownCheckpoint();
