@@ -69,6 +69,14 @@ class MethodTrainer(Protocol):
         """Like `Trainer.train`."""
 
 
+@runtime_checkable
+class NarrowingTrainer(Protocol):
+    """A trainer that may take on less than a plan assigns."""
+
+    def narrow(self, plan: Fields, manifest: Fields) -> Fields:
+        """Returns the plan to download and train for, or raises SitOut."""
+
+
 class Listener(Protocol):
     """Is told what happens."""
 
@@ -83,10 +91,12 @@ class Client:
 
     def __init__(self, invitation: Invitation, topics: Topics, state: State, trainer: Trainer,
                  listener: Listener, memory: int = 0, floor: PrivacyFloor = PrivacyFloor(),
-                 methods: Iterable[ClientMethod] = ()) -> None:
+                 methods: Iterable[ClientMethod] = (), declared_memory: int | None = None) -> None:
+        """declared_memory: bytes to declare in the check-in, if that is not `memory`; 0 declares no limit"""
         self._methods, self._method_store = by_name(methods), MethodStore(state.folder)
         self._protector = Protector(floor, state.folder)
         self.memory = memory  # bytes that it gives to training, 0 where it does not say
+        self.declared_memory = declared_memory
         self.me, self.topics, self.state = invitation.client, topics, state
         self.trainer, self.listener = trainer, listener
         self.uplink = Uplink(invitation, topics.cluster, topics.records)
@@ -188,7 +198,8 @@ class Client:
     def check_in(self, status: str = "READY") -> None:
         """Says that this client takes part, or leaves."""
         check_in = {"clientId": self.me, "session": self.state.session, "status": status,
-                    "samples": self.state.samples, "memoryBytes": self.memory, "agent": declare_all(AGENT)}
+                    "samples": self.state.samples, "memoryBytes": self._declared(),
+                    "agent": declare_all(AGENT)}
         if status == "LEAVING":
             self.uplink.leave(check_in)
             return
@@ -197,6 +208,9 @@ class Client:
         if self._older is None:
             plan = self.newest["plan"] if self.newest else None
             self._older = plan["planId"] if plan else 0
+
+    def _declared(self) -> int:
+        return self.memory if self.declared_memory is None else self.declared_memory
 
     def take(self, announcement: Fields) -> None:
         """Takes the receipt, and the plan if there is something to do for it."""
@@ -225,7 +239,7 @@ class Client:
             return self.me in plan["cohort"]
         share = samples if draw["share"] == "SAMPLES" else 1
         return (self._older is not None and plan["planId"] != self._older
-                and not 0 < self.memory < plan["assignment"]["requiredMemoryBytes"]
+                and not 0 < self._declared() < plan["assignment"]["requiredMemoryBytes"]
                 and samples >= draw["minSamples"] and ticket(plan["seed"], self.me, share) <= draw["limit"])
 
     def _listed(self, receipts: Fields) -> str | None:
@@ -362,6 +376,8 @@ class Client:
             method, parameters = requested(plan, self._methods)
             self._protector.admit(plan, self.state.samples)
             plan = within(plan, manifest, self.memory)
+            if isinstance(self.trainer, NarrowingTrainer):
+                plan = self.trainer.narrow(plan, manifest)
             needed = plan["assignment"]["trainBlocks"] + plan["assignment"]["holdBlocks"]
             received = self.bring_up_to_date(announcement, needed)
             if not plan["assignment"]["trainBlocks"]:
