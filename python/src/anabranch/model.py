@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import contextlib
+import functools
+import pathlib
 import sys
 from typing import Any, Callable, Collection, ContextManager, Iterator, Mapping, Protocol
 
@@ -14,7 +16,9 @@ from anabranch.batchnorm import hold_untrained_norms
 from anabranch.errors import AnabranchError
 from anabranch.forward import Forward, predictions_of
 from anabranch.inputs import is_array, to_numpy
+from anabranch.snapshot import Snapshot
 from anabranch.step_hooks import around_steps
+from anabranch.views import ArrayView, TensorView, TorchView, as_array
 from anabranch.wrappers import OpacusHooks, unwrap, unwrapped_name
 
 Array = npt.NDArray[Any]
@@ -26,9 +30,27 @@ COMPLEX = {"complex128": "F64", "complex64": "F32", "complex32": "F16"}  # sent 
 
 
 class Model(Protocol):
-    """What is asked of a model. A tensor that has two names goes by the first."""
+    """What is asked of a model. A tensor that has two names goes by the first.
+
+    external: tensors that are neither federated nor stored, and therefore never copied
+    scratch: the folder for snapshots; None for the system's temporary folder
+    """
 
     module: Any
+    external: set[str]
+    scratch: pathlib.Path | None
+
+    def views(self) -> dict[str, TensorView]:
+        """Access to ranges of each tensor. Takes time linear in the number of tensors."""
+
+    def shapes(self) -> dict[str, tuple[int, ...]]:
+        """The shape of each tensor."""
+
+    def frozen(self) -> set[str]:
+        """Names of the parameters that do not require gradients."""
+
+    def snapshot(self, names: Collection[str] | None = None) -> Snapshot:
+        """A copy on disk of these tensors, or of all that are not external, for `write`."""
 
     def types(self) -> dict[str, str]:
         """The type of each tensor, such as float32 or int64, by name."""
@@ -86,6 +108,20 @@ class ArrayModel:
 
     def __init__(self, module: dict[str, Array]) -> None:
         self.module = module
+        self.external: set[str] = set()
+        self.scratch: pathlib.Path | None = None
+
+    def views(self) -> dict[str, TensorView]:
+        return {name: ArrayView(self.module, name) for name in self.module}
+
+    def shapes(self) -> dict[str, tuple[int, ...]]:
+        return {name: np.shape(array) for name, array in self.module.items()}
+
+    def frozen(self) -> set[str]:
+        return set()
+
+    def snapshot(self, names: Collection[str] | None = None) -> Snapshot:
+        return Snapshot.take(chosen(self.views(), names, self.external), self.scratch)
 
     def types(self) -> dict[str, str]:
         return {name: str(np.asarray(array).dtype) for name, array in self.module.items()}
@@ -113,11 +149,11 @@ class ArrayModel:
 
     @contextlib.contextmanager
     def evaluating(self) -> Iterator[None]:
-        before = self.read()
+        before = self.snapshot()
         try:
             yield
         finally:
-            self.module.update(changed(before, self.read()))
+            before.restore(self.views())
 
     def counting(self) -> ContextManager[list[int]]:
         return contextlib.nullcontext([0])
@@ -133,24 +169,78 @@ class ArrayModel:
 
 
 class TorchModel:
-    """A PyTorch module, on whatever device and of whatever types it is."""
+    """A PyTorch module, on whatever device and of whatever types it is.
+
+    after_read, before_write: let the owner of mapped weights drop pages, and copy a tensor by its name
+    """
 
     def __init__(self, module: Any) -> None:
         self.module = module
         self._torch: Any = sys.modules["torch"]
         self._inner = getattr(module, "_orig_mod", module)  # what torch.compile has wrapped
         self._opacus = OpacusHooks(self._inner)
+        self.external: set[str] = set()
+        self.scratch: pathlib.Path | None = None
+        self.after_read: Callable[[], None] = lambda: None
+        self.before_write: Callable[[str], None] = lambda name: None
+        self._attached: dict[str, Any] = {}
+        self._frozen_copy = Snapshot({})
+
+    def attach(self, prefix: str, module: Any) -> None:
+        """Adds a module whose tensors are federated as `prefix.name`, but are not part of the user's."""
+        self._attached[prefix] = module
+
+    def parameters(self) -> dict[str, Any]:
+        """The parameters by name, including attached ones."""
+        found = dict(self._inner.named_parameters())
+        for prefix, module in self._attached.items():
+            found.update(module.named_parameters(prefix))
+        return found
+
+    def _state(self) -> dict[str, Any]:
+        try:
+            state = dict(self._inner.state_dict(keep_vars=True))
+        except TypeError:  # an override without the standard arguments
+            state = dict(self._inner.state_dict())
+        for prefix, module in self._attached.items():
+            state.update(module.state_dict(prefix=f"{prefix}.", keep_vars=True))
+        return state
 
     def _named(self) -> Iterator[tuple[str, str, Any]]:
         """Name, first name and tensor: tensors that share their memory are one."""
         first: dict[Any, str] = {}
-        for name, tensor in self._inner.state_dict().items():
+        for name, tensor in self._state().items():
             if isinstance(tensor, self._torch.Tensor) and tensor.numel():
-                place = tensor.device, tensor.data_ptr(), tensor.shape, tensor.stride()
+                address = id(tensor) if tensor.is_meta else tensor.data_ptr()
+                place = tensor.device, address, tensor.shape, tensor.stride()
                 yield name, first.setdefault(place, name), tensor
 
-    def _tensors(self) -> dict[str, Any]:
+    def tensors(self) -> dict[str, Any]:
+        """The parameters and buffers themselves, by name."""
         return {name: tensor for name, first, tensor in self._named() if name == first}
+
+    _tensors = tensors
+
+    def views(self) -> dict[str, TensorView]:
+        return {name: TorchView(tensor, self.after_read, functools.partial(self.before_write, name))
+                for name, tensor in self._tensors().items()}
+
+    def shapes(self) -> dict[str, tuple[int, ...]]:
+        return {name: tuple(tensor.shape) for name, tensor in self._tensors().items()}
+
+    def frozen(self) -> set[str]:
+        tensors = self._tensors()
+        return {name for name, p in self.parameters().items() if name in tensors and not p.requires_grad}
+
+    def snapshot(self, names: Collection[str] | None = None) -> Snapshot:
+        views = chosen(self.views(), names, self.external)
+        frozen = {name: views.pop(name) for name in sorted(self.frozen() & views.keys())}
+        if not frozen:
+            return Snapshot.take(views, self.scratch)
+        # A frozen base is large and rarely changes, so all snapshots share one copy of it.
+        copied = Snapshot.take(frozen, self.scratch, self._frozen_copy)
+        self._frozen_copy |= copied
+        return copied | Snapshot.take(views, self.scratch)
 
     def types(self) -> dict[str, str]:
         return {name: str(tensor.dtype)[len("torch."):] for name, tensor in self._tensors().items()}
@@ -162,32 +252,28 @@ class TorchModel:
         return {name: unwrapped_name(self._inner, name) for name, _, _ in self._named()}
 
     def buffers(self) -> set[str]:
-        return {name for name, _ in self._inner.named_buffers(remove_duplicate=False)}
+        return {name for prefix, module in {"": self._inner, **self._attached}.items()
+                for name, _ in module.named_buffers(prefix, remove_duplicate=False)}
 
     def read(self, names: Collection[str] | None = None) -> dict[str, Array]:
-        def array(tensor: Any) -> Array:
-            tensor = tensor.detach().cpu().resolve_conj()
-            if tensor.dtype == self._torch.bfloat16:
-                tensor = tensor.float()
-            elif tensor.dtype == self._torch.complex32:
-                tensor = tensor.cfloat()
-            # numpy() forbids resizing the storage, which quantization observers do with their buffers.
-            copied: Array = tensor.clone(memory_format=self._torch.contiguous_format).numpy()
-            return copied
-
-        return {name: array(tensor) for name, tensor in self._tensors().items()
-                if names is None or name in names}
+        arrays = {name: as_array(tensor) for name, tensor in self._tensors().items()
+                  if names is None or name in names}
+        self.after_read()
+        return arrays
 
     def write(self, arrays: Arrays) -> None:
+        if isinstance(arrays, Snapshot):
+            arrays = {name: arrays[name] for name in arrays.restore(self.views())}
         tensors = self._tensors()
         with self._torch.no_grad():
             for name, array in arrays.items():
+                self.before_write(name)
                 tensors[name].copy_(self._torch.from_numpy(np.ascontiguousarray(array)).reshape(array.shape))
 
     @contextlib.contextmanager
     def training(self, trained: Collection[str], adjust: Adjust | None, local: Collection[str] = ()
                  ) -> Iterator[None]:
-        parameters = {name: p for name, p in self._inner.named_parameters()}
+        parameters = self.parameters()
         wanted = {name: p.requires_grad for name, p in parameters.items()}
         modes = [(each, each.training) for each in self._inner.modules()]
 
@@ -232,7 +318,7 @@ class TorchModel:
         """restored: the tensors that could change; all by default."""
         modes = [(each, each.training) for each in self.module.modules()]
         gradients = [(p, p.grad, p.requires_grad) for p in self._inner.parameters()]
-        before = self.read(restored)
+        before = self.snapshot(restored)
         try:
             for parameter, _, _ in gradients:
                 parameter.grad = None
@@ -242,7 +328,7 @@ class TorchModel:
             self.module.train(modes[0][1])  # layers such as LoRA's undo in train() what they did in eval()
             for each, mode in modes:
                 each.training = mode
-            self.write(changed(before, self.read(before)))
+            before.restore(self.views())
             for parameter, gradient, wanted in gradients:
                 parameter.requires_grad_(wanted).grad = gradient
 
@@ -260,6 +346,13 @@ class TorchModel:
     def predict(self, x: Any) -> Array:
         with self.predicting() as predict:
             return np.concatenate([predict(batch) for batch in input_batches(x)])
+
+
+def chosen(views: dict[str, TensorView], names: Collection[str] | None, external: Collection[str]
+           ) -> dict[str, TensorView]:
+    """The views of these tensors, or of all that are not external."""
+    return {name: view for name, view in views.items()
+            if (name not in external if names is None else name in names)}
 
 
 def changed(before: Arrays, now: Arrays) -> dict[str, Array]:
