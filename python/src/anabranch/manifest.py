@@ -4,21 +4,21 @@ from __future__ import annotations
 
 import fnmatch
 import math
-from typing import Collection, Iterator, Mapping
-
-import numpy as np
+from typing import Collection, Iterator
 
 from anabranch.errors import AnabranchError
-from anabranch.fixed import PREFIX, fixed_settings
-from anabranch.model import COMPLEX, FLOATS, Array, Arrays, Model
+from anabranch.fixed import fixed_settings
+from anabranch.layout import AVERAGED as AVERAGED
+from anabranch.layout import Layout as Layout
+from anabranch.layout import other as other
+from anabranch.layout import some as some
+from anabranch.model import Array, Model
 from anabranch.records import Fields
 from anabranch.spans import blocks_of
-from anabranch.topics import Vector
-from anabranch.wrappers import match_names, unwrap
+from anabranch.wrappers import unwrap
 
 LONGEST = 131_072  # elements of a segment
 ROLES = "PARAMETER", "BUFFER"
-AVERAGED = {**FLOATS, **COMPLEX}
 
 
 def manifest_of(model: Model, local: Collection[str], ring: int, divided: bool = False) -> Fields:
@@ -99,82 +99,3 @@ def cuts(tensors: list[Fields]) -> Iterator[tuple[int, int]]:
             start, left = start + most, left - most
         end = start + left if size > LONGEST else end + size
     yield start, end - start
-
-
-class Layout:
-    """Which tensors of a user's model lie where in a federation's blocks."""
-
-    def __init__(self, manifest: Fields, model: Model, federation: str) -> None:
-        """AnabranchError if the model is not the federation's."""
-        here = {name: sent_shape(array) for name, array in model.read().items()}
-        types, aliases = model.types(), model.aliases()
-        self.block: dict[str, int] = {}  # of each tensor that travels
-        self.buffers: set[str] = set()  # among those
-        self.fixed: dict[str, tuple[str, tuple[int, ...]]] = {}  # setting and shape, see fixed.py
-        self.unshared: list[str] = []  # complex tensors that are local only because of their type
-        self._complex = {name for name in types if types[name] in COMPLEX}
-        self._place: dict[str, slice] = {}
-        self._shape: dict[str, tuple[int, ...]] = {}
-        own = match_names([tensor["name"] for block in manifest["blocks"] for tensor in block["tensors"]],
-                          model.unwrapped_names())
-        for block in manifest["blocks"]:
-            for tensor in block["tensors"]:
-                name, shape = own.get(tensor["name"], tensor["name"]), tuple(tensor["shape"])
-                name = aliases.get(name, name)  # others may have met a shared tensor elsewhere first
-                if tensor["role"] == "LOCAL":
-                    setting = manifest.get("settings", {}).get(PREFIX + tensor["name"])
-                    if here.pop(name, None) is not None and setting:
-                        self.fixed[name] = setting, shape
-                    if name in self._complex and tensor["dtype"] not in FLOATS.values():
-                        self.unshared.append(name)
-                    continue
-                found = here.pop(name, None)
-                if found != shape:
-                    raise AnabranchError(other(name, found, shape, federation, here))
-                self.block[name], self._shape[name] = block["index"], shape
-                self._place[name] = slice(tensor["offset"], tensor["offset"] + math.prod(shape))
-                if tensor["role"] == "BUFFER":
-                    self.buffers.add(name)
-        strangers = [name for name in here if types[name] in AVERAGED]
-        if strangers:
-            raise AnabranchError(f"the model has tensors that the federation '{federation}' does not have: "
-                                 f"{some(strangers)}. Build it as the federation's operator did")
-
-    def arrays(self, vectors: Mapping[int, Vector]) -> dict[str, Array]:
-        """The tensors in the flat vectors of some blocks, by name."""
-        return {name: self._array(name, vectors[block][self._place[name]])
-                for name, block in self.block.items() if block in vectors}
-
-    def _array(self, name: str, values: Vector) -> Array:
-        if name in self._complex:
-            return values.astype(np.float32).view(np.complex64).reshape(self._shape[name][:-1])
-        return values.reshape(self._shape[name])
-
-    def vectors(self, arrays: Arrays, blocks: Collection[int]) -> dict[int, Vector]:
-        """The flat vectors of blocks; tensors that are not there are 0."""
-        found: dict[int, Vector] = {}
-        for block in blocks:
-            places = {name: self._place[name] for name, of in self.block.items() if of == block}
-            found[block] = np.zeros(max(place.stop for place in places.values()), np.float32)
-            for name, place in places.items():
-                if name in arrays:
-                    values = arrays[name].ravel()
-                    found[block][place] = (values.astype(np.complex64).view(np.float32)
-                                           if name in self._complex else values)
-        return found
-
-
-def other(name: str, found: tuple[int, ...] | None, expected: tuple[int, ...], federation: str,
-          here: Collection[str]) -> str:
-    """Says how a tensor differs."""
-    if found is None:
-        return (f"the federation '{federation}' has a tensor '{name}' of shape {expected}, the model that is "
-                f"here has none; it has {some(here)}. Build it as the federation's operator did")
-    return (f"tensor '{name}' has the shape {found}, the federation '{federation}' expects {expected}: build "
-            "the model as the federation's operator did")
-
-
-def some(names: Collection[str]) -> str:
-    """Names for people: a model may have thousands."""
-    first = ", ".join(list(names)[:8])
-    return first if len(names) <= 8 else f"{first} and {len(names) - 8} more"
