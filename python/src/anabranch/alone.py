@@ -7,9 +7,10 @@ import math
 from anabranch.ask import read, write
 from anabranch.console import Console
 from anabranch.local import renamed
-from anabranch.model import Array
+from anabranch.model import Array, Arrays
 from anabranch.randomness import global_random, set_global_random
 from anabranch.score import Score
+from anabranch.snapshot import Snapshot
 from anabranch.state import State
 from anabranch.training import Training
 
@@ -17,10 +18,12 @@ from anabranch.training import Training
 class Alone:
     """A second model, trained as often as the client was part of a round, on its samples alone."""
 
-    def __init__(self, training: Training, initial: dict[str, Array], kept: State, console: Console) -> None:
+    def __init__(self, training: Training, initial: Arrays | None, kept: State, console: Console) -> None:
+        """initial: the weights to start from; None for those that `training` keeps"""
         self._training, self._kept, self._console = training, kept, console
         self._file = kept.folder / "alone"
-        self._rounds, self._weights, self._loaded = 0, initial, False
+        self._rounds, self._initial, self._loaded = 0, initial, False
+        self._weights: Arrays = {}  # those that have been trained, at least
         self._newest: Score | None = None
         self._best: Score | None = None
 
@@ -38,7 +41,7 @@ class Alone:
         self._load()
         if self._rounds < self._kept.rounds:
             self._catch_up()
-            write(self._file, (self._rounds, self._weights, self._newest, self._best))
+            write(self._file, (self._rounds, dict(self._weights), self._newest, self._best))
         measured = self._newest.metrics() if self._newest else {}
         return {name.replace("heldOut", "alone"): value for name, value in measured.items()
                 if name != "heldOutSamples"}
@@ -46,8 +49,9 @@ class Alone:
     def best(self) -> Score | None:
         """Its best score after any round; None if a person has not waited for it."""
         self._load()
-        if self._rounds < self._kept.rounds:
-            self._console.say(f"training alone, {self._kept.rounds - self._rounds} times, to compare")
+        if self._rounds >= self._kept.rounds:
+            return self._best
+        self._console.say(f"training alone, {self._kept.rounds - self._rounds} times, to compare")
         try:
             self._catch_up()
             return self._best
@@ -57,8 +61,10 @@ class Alone:
 
     def _catch_up(self) -> None:
         training, model = self._training, self._training.model
-        together, random = model.read(), global_random()
+        together, random = model.snapshot(), global_random()
         try:
+            initial = training.initial() if self._initial is None else self._initial
+            model.write(initial)
             model.write(self._weights)
             for round_ in range(self._rounds + 1, self._kept.rounds + 1):
                 self._console.progress("training alone", round_ - 1, self._kept.rounds)
@@ -67,7 +73,10 @@ class Alone:
                 if (self._best is None or math.isnan(self._best.value)
                         or self._newest.value > self._best.value):
                     self._best = self._newest
-            self._rounds, self._weights = self._kept.rounds, model.read()
+            views = model.views()
+            unchanged = {name for name in model.frozen()
+                         if isinstance(initial, Snapshot) and initial.has(name, views[name])}
+            self._rounds, self._weights = self._kept.rounds, model.snapshot(together.keys() - unchanged)
         finally:
             model.write(together)
             set_global_random(random)

@@ -15,7 +15,7 @@ from anabranch.errors import AnabranchError, Away
 from anabranch.inputs import count_rows, possible_rows
 from anabranch.invitation import Invitation, invitation
 from anabranch.methods import BUILT_IN, ClientMethod, by_name
-from anabranch.model import Array, model_of
+from anabranch.model import Arrays, model_of
 from anabranch.notices import Notice
 from anabranch.privacy.floor import PrivacyFloor
 from anabranch.privacy.model_key import ModelKey
@@ -131,17 +131,17 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
     folder = pathlib.Path(state) if state else default_folder(invited.federation, invited.client)
     kept = State(folder, invited.federation, invited.client)
     try:
-        initial = ours.read()
         training = Training(ours, fit, test, kept, invited.federation, console, evaluate, metric,
                             invited.client)
-        apart = Alone(training, initial, kept, console)
+        training.keeps_initial = bool(alone) and not limit and test is not None
+        apart = Alone(training, None, kept, console)
         if alone == "live":
             training.beside = apart.metrics
         if test is not None:
             training.score()  # what does not work is to be seen now, and not by others who wait
         if limit and readings:
             samples = resolve(readings, Trial(), training.warn)
-        kept.samples = samples or count_samples(training, initial, kept, readings)
+        kept.samples = samples or count_samples(training, ours.snapshot(), kept, readings)
         kept.save()
         client = Client(invited, Topics(invited, ModelKey(floor.model_key)), kept, training, console, limit,
                         floor, methods)
@@ -199,10 +199,10 @@ def bring_home(client: Client, training: Training, newest: Fields) -> None:
     deployed = manifest["stages"][-1] if manifest["stages"] else None
     blocks = (sorted(deployed["trainBlocks"] + deployed["holdBlocks"]) if deployed
               else [block["index"] for block in manifest["blocks"]])
-    training.receive(client.bring_up_to_date(newest, blocks))
+    training.load(client.bring_up_to_date(newest, blocks))
 
 
-def count_samples(training: Training, initial: dict[str, Array], kept: State,
+def count_samples(training: Training, initial: Arrays, kept: State,
                   readings: Readings | None = None) -> int:
     """Tries the user's loop for an epoch and counts what it trains on."""
     earlier, kept.samples = kept.samples, 0  # the trial's ask must not depend on earlier data

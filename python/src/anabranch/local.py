@@ -5,7 +5,7 @@ from __future__ import annotations
 import pathlib
 import shutil
 import zlib
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 
 import numpy as np
 
@@ -18,9 +18,13 @@ from anabranch.wrappers import match_names
 
 def renamed(stored: Mapping[str, Array], model: Model) -> dict[str, Array]:
     """Stored tensors under the model's names, which change when a wrapper is added or removed."""
+    return {own: stored[name] for name, own in own_names(stored, model).items()}
+
+
+def own_names(stored: Collection[str], model: Model) -> dict[str, str]:
+    """The model's name for each stored one."""
     names, aliases = match_names(stored, model.unwrapped_names()), model.aliases()
-    return {aliases.get(names.get(name, name), names.get(name, name)): array
-            for name, array in stored.items()}
+    return {name: aliases.get(names.get(name, name), names.get(name, name)) for name in stored}
 
 
 class LocalTensors:
@@ -37,7 +41,7 @@ class LocalTensors:
 
     def load(self, model: Model, warn: Callable[[str], None]) -> dict[str, Array]:
         """The stored tensors that fit the model. The others are kept, with a warning."""
-        here, stored = model.read(), renamed(self._state.local(), model)
+        here, stored = model.shapes(), renamed(self._state.local(), model)
         self._unused = {name: array for name, array in stored.items() if name not in here}
         if self._unused:
             warn(f"the stored local tensors {some(self._unused)} are not in this model. They are not used, "
@@ -46,8 +50,8 @@ class LocalTensors:
         for name, array in stored.items():
             if name not in here:
                 continue
-            if array.shape != here[name].shape:
-                problem = f"have shape {array.shape} instead of {here[name].shape}"
+            if array.shape != here[name]:
+                problem = f"have shape {array.shape} instead of {here[name]}"
             elif array.dtype.kind in "fc" and np.isnan(array).any():
                 problem = "contain NaN"
             else:

@@ -9,29 +9,34 @@ import pathlib
 import secrets
 import shutil
 import time
-from typing import Any, Callable, Collection, Mapping, Protocol, runtime_checkable
+from typing import Any, Callable, Collection, Iterator, Mapping, Protocol, runtime_checkable
 
 import numpy as np
 
-from anabranch.ask import Ask, read, write
+from anabranch import fit_result
+from anabranch.ask import Ask
 from anabranch.client import Trained, Vectors
 from anabranch.codec import UpdateEncoder
 from anabranch.console import Console
 from anabranch.errors import AnabranchError, SitOut, WarnOnce
+from anabranch.extension import SiteExtension
 from anabranch.finite import value_problem
 from anabranch.fixed import published_value
 from anabranch.innovation import is_asked
-from anabranch.local import LocalTensors, renamed
+from anabranch.local import LocalTensors
 from anabranch.features import users_extras
 from anabranch.manifest import Layout, some
 from anabranch.method_run import MethodRun
 from anabranch.model import Adjust, Array, Arrays, Model
-from anabranch.randomness import global_random, preserved, secret, set_global_random
+from anabranch.randomness import preserved, secret
 from anabranch.records import Fields
 from anabranch.reported import as_number, limited, sendable
 from anabranch.score import Metric, Score, score
+from anabranch.snapshot import Snapshot
 from anabranch.state import State
+from anabranch.stepped import recording_steps
 from anabranch.steps import METRIC as STEPS, StepCounter
+from anabranch.weights import Version, require_shape, views_of
 
 Fit = Callable[..., Any]  # (model, ask), and what a user gives beside these
 INNOVATION_METRICS = 3  # that the client adds where a plan asks for innovations
@@ -50,7 +55,11 @@ class Training:
     """Trains a user's model by her loop.
 
     beside: gives further metrics, before a version is measured
+    extensions: their hooks are called in this order
+    keeps_initial: whether `initial` will be needed after the model has been overwritten
     """
+
+    streams = True
 
     def __init__(self, model: Model, fit: Fit, test: Any, state: State, federation: str, console: Console,
                  evaluate: Fit | None = None, metric: Metric = None, site: str = "") -> None:
@@ -61,6 +70,18 @@ class Training:
         self._layout: Layout | None = None
         self._local = LocalTensors(state)
         self.warn = WarnOnce(site)
+        self.extensions: list[SiteExtension] = []
+        self.keeps_initial = False
+        self._initial: Snapshot | None = None
+        self._stepped: set[str] = set()
+        self._changed: set[str] = set()
+        model.scratch = state.folder
+
+    def initial(self) -> Snapshot:
+        """The weights with which the model came. Copied at the first call."""
+        if self._initial is None:
+            self._initial = self.model.snapshot()
+        return self._initial
 
     @property
     def asked(self) -> Fields | None:
@@ -73,9 +94,13 @@ class Training:
 
     def require_fit(self, manifest: Fields) -> None:
         """AnabranchError if the model is not the federation's."""
+        for extension in self.extensions:
+            extension.prepare(self.model, manifest)
         self._layout = layout = Layout(manifest, self.model, self._federation)
         self.settle()
-        here = self.model.read()
+        if self.keeps_initial:
+            self.initial()
+        here = self.model.read(layout.fixed)
         local = self._local.load(self.model, self.warn)
         replaced = {name: value for name, (setting, shape) in layout.fixed.items() if name not in local
                     and (value := published_value(name, setting, shape, here[name])) is not None}
@@ -91,22 +116,35 @@ class Training:
         """Keeps the local tensors of the last training if its update was written, else restores them."""
         self._local.settle()
 
+    def trainable_tensors(self) -> set[str]:
+        """The manifest's names of the tensors that this site expects to train."""
+        assert self._layout
+        return {self._layout.published[name] for name in self._layout.block.keys() - self.model.frozen()}
+
+    def trained_tensors(self) -> set[str]:
+        """The manifest's names of the tensors that an optimizer stepped or that changed in the last round."""
+        assert self._layout
+        return {self._layout.published[name] for name in self._changed}
+
+    def narrow(self, plan: Fields, manifest: Fields) -> Fields:
+        """The plan as this site will follow it."""
+        for extension in self.extensions:
+            plan = extension.narrow(plan, manifest)
+        return plan
+
+    def load(self, vectors: Vectors) -> Version:
+        """Gives the model the federation's values."""
+        assert self._layout
+        self.settle()
+        version = Version(self.model, self._layout, vectors)
+        version.load(self.extensions)
+        return version
+
     def receive(self, vectors: Vectors) -> dict[str, Array]:
         """Gives the model the federation's values; returns them by name."""
         assert self._layout
-        self.settle()
-        arrays = self._layout.arrays(vectors)
-        self.model.write({**arrays, **self._with_own_digits(arrays)})
-        return arrays
-
-    def _with_own_digits(self, arrays: Mapping[str, Array]) -> dict[str, Array]:
-        """float64 buffers travel as float32. Elements that agree to that precision stay as they are."""
-        types = self.model.types()
-        doubles = [name for name in self.model.buffers() if name in arrays and types[name] == "float64"]
-        with np.errstate(over="ignore"):
-            return {name: np.where(own.astype(np.float32) == arrays[name], own, arrays[name])
-                    for name, own in (self.model.read(doubles) if doubles else {}).items()
-                    if own.shape == arrays[name].shape}
+        self.load(vectors)
+        return self._layout.arrays(vectors)
 
     def train(self, announcement: Fields, manifest: Fields, received: Vectors, encoder: UpdateEncoder
               ) -> Trained:
@@ -121,10 +159,12 @@ class Training:
         blocks = plan["assignment"]["trainBlocks"]
         self.settle()
         beside = self.beside()
-        version = self.receive(received)
-        began = self.model.read()  # in the model's own precision
+        version = self.load(received)
+        names = [name for name in self.model.types() if name not in self.model.external]
         # What stays with this client is in no block, and is always its own to train.
-        trained = frozenset(name for name in began if layout.block.get(name, blocks[0]) in blocks)
+        trained = frozenset(name for name in names if layout.block.get(name, blocks[0]) in blocks)
+        sent = [name for name in names if name in trained and name in layout.block]
+        frozen = self.model.frozen()
 
         proximal = np.float32(plan["training"]["proximal"])
 
@@ -136,14 +176,15 @@ class Training:
                 gradients = {name: kept.get(name, array) for name, array in gradients.items()}
             if proximal:
                 now = self.model.read(gradients)
-                gradients = {name: array + proximal * (now[name] - began[name]) * (name in layout.block)
+                gradients = {name: array + proximal * (now[name] - version.array(name))
+                             if name in trained and name in layout.block else array
                              for name, array in gradients.items()}
             return gradients
 
         adjusts = plan["encoding"]["restricted"] or proximal or method and method.adjusts
         self._state.asked = asked_by(plan)
-        metrics = {**self.held_out(), **beside}
-        local = {name: array for name, array in began.items() if name not in layout.block}
+        metrics = {**self.held_out(plan["assignment"]), **beside}
+        local = self.model.read({name for name in names if name not in layout.block})
         folder = self._state.training(announcement)
 
         def undo() -> None:
@@ -155,34 +196,38 @@ class Training:
         try:
             resumed = has_checkpoint(folder)
             if method:
-                shared = {name: began[name] for name in began
-                          if name in trained and name in layout.block and name not in layout.buffers}
+                shared = self.model.read(set(sent) - layout.buffers - frozen)
                 self.model.write(method.before_training(layout, shared, encoder.seed))
             measured = self.fit(plan["round"], encoder.seed, trained, adjust if adjusts else None, folder,
-                                local=local.keys())
-            now = self.model.read()
-            require_shapes(version, now)
-            self._require_values(trained, {**local, **{name: version[name] for name in version
-                                                       if name in layout.buffers}}, now)
+                                local=local.keys(), stored=lambda: {*local, *trained - frozen, *version.changed(
+                                    frozen.intersection(sent), self.model.views())})
+            views = self.model.views()
+            version.require_shapes(views)
+            changed = version.changed(sent, views)
+            own = self.model.read(views.keys() - layout.block.keys() - self.model.external)
+            problems = [*(version.value_problem(name, views[name]) for name in sent if name in changed),
+                        *(value_problem(name, own[name], local[name], False) for name in local if name in own)]
+            if problem := next(filter(None, problems), None):
+                raise SitOut(f"fit has left {problem}: check the data for NaN or extreme values, or lower "
+                             "the learning rate")
+            uploaded: Arrays = {}
             if method:
-                uploaded, reported = method.after_training(now, measured, resumed)
-                now, measured = {**now, **uploaded}, sendable(reported, self.warn)
+                uploaded, reported = method.after_training(self.model.read(shared), measured, resumed)
+                measured = sendable(reported, self.warn)
+                changed |= version.changed(uploaded, views_of(uploaded))
         except SitOut:
             undo()
             raise
         except BaseException:
             self.model.write(local)  # the checkpoints stay, so that the round can be resumed
             raise
-        self._local.stage(plan["planId"], {name: now[name] for name in now if name not in layout.block}, undo)
+        self._local.stage(plan["planId"], own, undo)
+        self._changed = changed | self._stepped.intersection(sent)
         metrics = self._limited({**metrics, **measured}, INNOVATION_METRICS if is_asked(plan) else 0)
-        return Trained(layout.vectors(began, blocks), layout.vectors(now, blocks), metrics)
-
-    def _require_values(self, trained: Collection[str], infinite_as: Arrays, now: Arrays) -> None:
-        assert self._layout
-        for name in (name for name in now if name in trained):
-            if problem := value_problem(name, now[name], infinite_as.get(name), name in self._layout.block):
-                raise SitOut(f"fit has left {problem}: check the data for NaN or extreme values, or lower "
-                             "the learning rate")
+        old, new = version.vectors(blocks), version.trained_vectors(blocks, uploaded)
+        if all(isinstance(vector, np.ndarray) for vector in received.values()):
+            old, new = ({block: vector[:] for block, vector in each.items()} for each in (old, new))
+        return Trained(old, new, metrics)
 
     def _limited(self, metrics: dict[str, float], reserved: int) -> dict[str, float]:
         declared = self._state.samples
@@ -196,38 +241,48 @@ class Training:
         """Metrics of the federation's model, for a plan that trains nothing."""
         self.settle()
         beside = self.beside()
-        self.receive(received)
+        self.load(received)
+        assignment = plan.get("assignment")
         own = None
         if self._evaluate:
             ask = self._ask(plan["round"], plan["seed"], frozenset(), None,
                             self._state.task_folder("evaluation"), asked_by(plan))
-            with preserved(), self.model.evaluating():
+            with preserved(), self.model.evaluating(), self._scoring(assignment):
                 own = self._evaluate(self.model.module, ask)
-        return limited({**self.held_out(), **beside, **sendable(own, self.warn)}, 0, self.warn)
+        return limited({**self.held_out(assignment), **beside, **sendable(own, self.warn)}, 0, self.warn)
 
-    def held_out(self) -> dict[str, float]:
+    def held_out(self, assignment: Fields | None = None) -> dict[str, float]:
         """Metrics of the model as it is, on samples that it does not train on."""
-        return {} if self._test is None else self.score().metrics()
+        return {} if self._test is None else self.score(assignment).metrics()
 
-    def score(self) -> Score:
-        """How good the model is now."""
-        found = score(self.model, self._test, self._metric)
+    @contextlib.contextmanager
+    def _scoring(self, assignment: Fields | None) -> Iterator[None]:
+        with contextlib.ExitStack() as stack:
+            for extension in self.extensions:
+                stack.enter_context(extension.around_scoring(assignment))
+            yield
+
+    def score(self, assignment: Fields | None = None) -> Score:
+        """How good the model is now: the network of a round's assignment, or the whole one."""
+        with self._scoring(assignment):
+            found = score(self.model, self._test, self._metric)
         if found.note:
             self.warn(found.note)
         return found
 
     def fit(self, round_: int, seed: int, trained: frozenset[str], adjust: Adjust | None,
             folder: pathlib.Path, settings: Fields | None = None, local: Collection[str] = (),
-            amend: Callable[[Ask], Ask] = lambda ask: ask) -> dict[str, float]:
+            amend: Callable[[Ask], Ask] = lambda ask: ask,
+            stored: Callable[[], Collection[str]] | None = None) -> dict[str, float]:
         """Calls the user's loop once; returns what it measured.
 
         If it has returned already in this round, before the process was killed, it is not called again.
+
+        stored: returns the names of the tensors that are stored for that case; by default all
         """
-        end = folder / "returned"
-        if round_ and (returned := read(end)):
-            self.model.write(renamed(returned["model"], self.model))
-            set_global_random(returned["random"])
-            return sendable(returned["metrics"], self.warn)
+        if round_ and (returned := fit_result.restore(folder, self.model)):
+            self._stepped = returned.stepped
+            return sendable(returned.metrics, self.warn)
         asked = settings or self.asked
         assert asked
         counter = StepCounter(self.model.module, local, resumed=has_checkpoint(folder))
@@ -235,14 +290,22 @@ class Training:
         ask = amend(dataclasses.replace(ask, _counter=counter))
         start = time.perf_counter()
         with self.model.training(trained, adjust, local), counter.counting(), \
-                secret(self.warn) if ask.noise_multiplier else contextlib.nullcontext():
-            measured = sendable(self._fit(self.model.module, ask), self.warn)
-        metrics = {"seconds": time.perf_counter() - start, **counter.metrics(), **measured}
+                recording_steps(self.model) as self._stepped, contextlib.ExitStack() as stack:
+            for extension in self.extensions:
+                ask = stack.enter_context(extension.around_fit(ask))
+            with secret(self.warn) if ask.noise_multiplier else contextlib.nullcontext():
+                measured = sendable(self._fit(self.model.module, ask), self.warn)
+        metrics = {"seconds": time.perf_counter() - start, **counter.metrics()}
+        for extension in self.extensions:
+            extension.after_fit(self._stepped)
+            metrics.update(extension.metrics())
+        metrics.update(measured)
         if round_ and counter.is_incomplete and STEPS not in metrics:
             self.warn(f"round {round_} reports no metric '{STEPS}', because fit resumed from its own "
                       f"checkpoint. Return '{STEPS}' from fit, or use ask.each_epoch or ask.keep")
         if round_:
-            write(end, {"model": self.model.read(), "random": global_random(), "metrics": metrics})
+            fit_result.store(folder, self.model, stored() if stored else self.model.types(),
+                             fit_result.FitResult(metrics, self._stepped))
         return metrics
 
     def _ask(self, round_: int, seed: int, trained: frozenset[str], adjust: Adjust | None,
@@ -300,10 +363,4 @@ def numbers_of(returned: Any) -> dict[str, float]:
 def require_shapes(received: Arrays, now: Arrays) -> None:
     """A loop over a dict of arrays may replace them with others."""
     for name, before in received.items():
-        if name not in now:
-            raise AnabranchError(f"fit has removed tensor '{name}' from the model")
-        old, new = before.squeeze().shape, now[name].squeeze().shape
-        if old != new and (before.size != now[name].size or len(old) > 1 and len(new) > 1):
-            raise AnabranchError(
-                f"fit has changed the shape of tensor '{name}' from {before.shape} to {now[name].shape}. "
-                "Every site must keep the published shapes, even if its data lacks a class")
+        require_shape(name, before.shape, now[name].shape if name in now else None)
