@@ -89,9 +89,10 @@ class CountingTest(JoinTestCase):
     def test_without_a_usable_trial_the_candidates_are_named(self) -> None:
         self.check(30, None, lambda *_: None, ([np.ones(5)] * 30,), "30 or 150")
         self.check(30, self.linear, print, ([self.x[:5]] * 30,), "30 or 150", memory="1gb")
-        with warned():
-            scripted = torch.jit.script(self.linear)
-        self.check(30, scripted, print, ([self.x[:5]] * 30,), "30 or 150")
+        if hasattr(torch.jit, "script"):  # PyTorch 2.16 has none
+            with warned():
+                scripted = torch.jit.script(self.linear)
+            self.check(30, scripted, print, ([self.x[:5]] * 30,), "30 or 150")
 
     def test_loop_driven_by_steps(self) -> None:
         def fit(model: Any, ask: Any, *_: Any) -> None:
