@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import logging
+import math
 import time
 from types import TracebackType
 from typing import Any, Callable, Iterable, Iterator, Mapping, NamedTuple, TypeVar
@@ -23,6 +24,9 @@ SECONDS = 10  # that a question to the cluster may take
 NO_ANSWER = {KafkaError._TRANSPORT, KafkaError._TIMED_OUT, KafkaError.REQUEST_TIMED_OUT,
              KafkaError._ALL_BROKERS_DOWN}
 ABOUT_TWO_SEGMENTS = (1 << 20) + (16 << 10)  # of a model; Kafka's mebibyte would cut the second off
+BATCH_BYTES = 1 << 20  # of records that Reader.there takes from the consumer at a time
+# A download prefetches little. With the default backoff, a full queue would pause it for a second.
+SMALL_QUEUE = {"queued.max.messages.kbytes": 4096, "fetch.queue.backoff.ms": 5}
 A_DAY = 86_400_000  # in ms, the most that may lie between two polls: training may take long
 REFUSED = {KafkaError._AUTHENTICATION, KafkaError.SASL_AUTHENTICATION_FAILED,
            KafkaError.TOPIC_AUTHORIZATION_FAILED, KafkaError.CLUSTER_AUTHORIZATION_FAILED,
@@ -113,7 +117,8 @@ class Cluster:
         follows: whether it waits for what will come, and not only reads what is there
         """
         # A broker tells that there is no more when so many ms have passed without anything new.
-        return Reader(self, topic, {**self._settings, "fetch.wait.max.ms": 500 if follows else 20})
+        return Reader(self, topic, {**self._settings, "fetch.wait.max.ms": 500 if follows else 20},
+                      None if follows else SMALL_QUEUE)
 
     def producer(self, **more: Any) -> Producer:
         """One that loses and repeats nothing while it lives, and tries until it is flushed."""
@@ -127,7 +132,8 @@ class Cluster:
 class Reader:
     """Committed records of a topic, in each partition in order. Not for several threads."""
 
-    def __init__(self, cluster: Cluster, topic: str, settings: dict[str, Any]) -> None:
+    def __init__(self, cluster: Cluster, topic: str, settings: dict[str, Any],
+                 queue: Mapping[str, int] | None = None) -> None:
         self._cluster, self.topic = cluster, topic
         self._consumer = Consumer({
             **settings, "group.id": "none", "isolation.level": "read_committed",
@@ -135,7 +141,7 @@ class Reader:
             "allow.auto.create.topics": False, "enable.partition.eof": True,
             "max.partition.fetch.bytes": ABOUT_TWO_SEGMENTS,
             "fetch.max.bytes": 4 * ABOUT_TWO_SEGMENTS, "max.poll.interval.ms": A_DAY,
-            "queued.max.messages.kbytes": 16_384}, logger=LOG)
+            "queued.max.messages.kbytes": 16_384, **(queue or {})}, logger=LOG)
         self._read: set[int] = set()  # partitions that are read to their end
         self._assigned: set[int] = set()
 
@@ -197,13 +203,14 @@ class Reader:
         """Whether all that was there has been read."""
         return self._read == self._assigned
 
-    def poll(self, seconds: float) -> list[Record]:
+    def poll(self, seconds: float, max_bytes: float = math.inf) -> list[Record]:
         """What has come since the last call; waits so long for the first record, or for the end."""
         records: list[Record] = []
-        message = self._consumer.poll(seconds)
+        message, size = self._consumer.poll(seconds), 0
         while message is not None:
             self._take(message, records)
-            message = self._consumer.poll(0) if len(records) < 500 else None
+            size += len(message)
+            message = self._consumer.poll(0) if len(records) < 500 and size < max_bytes else None
         self._cluster.require_access()
         return records
 
@@ -228,12 +235,12 @@ class Reader:
         """
         heard = time.monotonic()
         while not self.is_at_end or time.monotonic() < heard + patience:
-            records = self.poll(0.2)
+            records = self.poll(0.2, BATCH_BYTES)
             if records:
-                heard = time.monotonic()
+                yield from records
+                heard = time.monotonic()  # the caller's time with the records is not the broker's silence
             elif not self.is_at_end and time.monotonic() > heard + SECONDS:
                 raise self._cluster.away()
-            yield from records
 
 
 def partition_of(key: bytes, partitions: int) -> int:
