@@ -2,7 +2,6 @@
 """What a federation has published: announcements, the manifest, versions of the model, receipts."""
 from __future__ import annotations
 
-import functools
 import hashlib
 from typing import Any, Iterable, Iterator, Mapping
 
@@ -10,7 +9,7 @@ import numpy as np
 import numpy.typing as npt
 
 from anabranch.cluster import Cluster, Reader, Record, partition_of
-from anabranch.codec import changed, place
+from anabranch.download import Download, combined_digest, content_digest, delta_chain
 from anabranch.errors import Away
 from anabranch.invitation import Invitation
 from anabranch.notices import Inbox
@@ -82,83 +81,20 @@ class Topics:
             enough
         Away: if a version is not there, or not whole; the job publishes it again then
         """
-        blocks, whole = {each["block"]: each for each in named}, {}
-        for block, each in blocks.items():
-            begin = each["snapshot"] or each
-            here = held.get(block)
-            if self.model_key.secret:  # nobody without the key can have made changes
-                whole[block] = each
-            elif not (each["snapshot"] and here and begin["version"] <= here["version"] < each["version"]):
-                whole[block] = begin
-        start = {**held, **self.whole(whole, manifest)}
-        later = {block: each for block, each in blocks.items()
-                 if start[block]["version"] < each["version"]}
-        found = {block: start[block]["vector"] for block in blocks}
-        found.update(self.replayed(start, later, manifest))
-        for block, each in blocks.items():
-            # Ciphertext has been checked already.
-            if not self.model_key.secret and digest_of(
-                    found[block], segments_of(manifest, block)) != each["digest"]:
-                raise Away(f"version {each['version']} of block {block} has another digest than announced")
-        return found
+        return dict(self._in_memory(manifest).blocks(named, held))
 
     def whole(self, wanted: Mapping[int, Fields], manifest: Fields) -> dict[int, Fields]:
         """Versions that lie whole on the model topic, by block, each with its "vector"."""
-        found: dict[int, Fields] = {}
-        ciphertexts: dict[int, bytes] = {}
-        for since in sorted({each["publishedAt"] for each in wanted.values()}):
-            missing = {(s["index"], each["version"]): s for block, each in wanted.items()
-                       if each["publishedAt"] == since for s in segments_of(manifest, block)}
-            vectors = {s["block"]: np.zeros(0, np.float32) for s in missing.values()}
-            for block in vectors:
-                length = sum(s["length"] for s in segments_of(manifest, block))
-                vectors[block] = np.empty(length, np.float32)
-            for record in self.read("model", since, PATIENCE):
-                if record.key != b"manifest" and Records.is_marked(record.value):
-                    content = self.records.decode(record.value or b"")
-                    segment = missing.pop((content["segment"], content["version"]), None)
-                    if segment and self.model_key.secret:
-                        ciphertexts[segment["index"]] = content["values"]
-                    elif segment:
-                        vectors[segment["block"]][place(segment)] = np.frombuffer(content["values"], "<f4")
-                if not missing:
-                    break
-            if missing:
-                raise Away("a version of the model is announced and not there yet")
-            found.update({block: {**wanted[block], "vector": vectors[block]} for block in vectors})
-        for block, each in found.items() if ciphertexts else ():
-            segments = segments_of(manifest, block)
-            if digest_of_parts(ciphertexts[s["index"]] for s in segments) != each["digest"]:
-                raise Away(f"version {each['version']} of block {block} has another digest than announced")
-            for s in segments:
-                each["vector"][place(s)] = self.model_key.load(manifest, s, ciphertexts[s["index"]])
-        return found
+        return {block: {**wanted[block], "vector": vector}
+                for block, vector in self._in_memory(manifest).whole(wanted)}
 
     def replayed(self, held: Mapping[int, Fields], wanted: Mapping[int, Fields], manifest: Fields
                  ) -> dict[int, Vector]:
         """The flat vectors of versions, by the changes that lead to them from those that are held."""
-        if not wanted:
-            return {}
-        deltas: dict[tuple[int, int], Fields] = {}
-        missing = {s["index"]: s for block in wanted for s in segments_of(manifest, block)}
-        found = {block: held[block]["vector"].copy() for block in wanted}
-        since = min(held[block]["publishedAt"] for block in wanted)
-        for record in self.read("deltas", since, PATIENCE):
-            if not Records.is_marked(record.value):
-                continue
-            delta = self.records.decode(record.value or b"", branches=True)
-            deltas[delta["change"]["segment"], delta["version"]] = delta
-            segment = missing.get(delta["change"]["segment"])
-            if segment:
-                block = segment["block"]
-                changes = chain(deltas, segment["index"], held[block]["version"], wanted[block]["version"])
-                if changes is not None:
-                    vector = found[block][place(segment)]
-                    vector[:] = functools.reduce(changed, changes, vector)
-                    del missing[segment["index"]]
-            if not missing:
-                return found
-        raise Away("no changes lead from the version that is here to the one that is announced")
+        return dict(self._in_memory(manifest).replayed(held, wanted, {}))
+
+    def _in_memory(self, manifest: Fields) -> Download[Vector]:
+        return Download(self, manifest, PATIENCE, lambda block, length: np.empty(length, np.float32))
 
 
 class Announcements:
@@ -226,22 +162,15 @@ def segments_of(manifest: Fields, block: int) -> list[Fields]:
 
 def digest_of(vector: Vector, segments: Iterable[Fields]) -> bytes:
     """Of a block's content, as announcements have it."""
-    return digest_of_parts(vector[place(s)].tobytes() for s in segments)
+    return content_digest(vector, segments)
 
 
 def digest_of_parts(parts: Iterable[bytes]) -> bytes:
     """The SHA-256 of theirs."""
-    return hashlib.sha256(b"".join(hashlib.sha256(part).digest() for part in parts)).digest()
+    return combined_digest(parts)
 
 
 def chain(deltas: Mapping[tuple[int, int], Fields], segment: int, start: int, end: int
           ) -> list[Fields] | None:
     """The changes of a segment from version start to version end; None while one is missing."""
-    changes: list[Fields] = []
-    while end > start:
-        delta = deltas.get((segment, end))
-        if not delta:
-            return None
-        changes.insert(0, delta["change"])
-        end = delta["fromVersion"]
-    return changes if end == start else None
+    return delta_chain(deltas, segment, start, end)

@@ -1,0 +1,183 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Downloads go to files segment by segment, and an unchanged block is never downloaded again."""
+from __future__ import annotations
+
+import errno
+import itertools
+import os
+import unittest
+from typing import Any
+from unittest import mock
+
+import numpy as np
+from streamed_site import SEGMENT, Fields, Published, manifest_of, peak_of, temporary_folder
+
+from anabranch import AnabranchError
+from anabranch.block_cache import BlockCache
+from anabranch.download import content_digest
+from anabranch.errors import Away
+from anabranch.privacy.model_key import unit
+from anabranch.privacy.paillier import Paillier
+from anabranch.vector_file import Draft, VectorFile
+
+KEY = Paillier((2**127 - 1).to_bytes(16, "big") + (2**107 - 1).to_bytes(16, "big"))
+
+
+class Encrypted(Published):
+    def __init__(self, manifest: Fields) -> None:
+        super().__init__({**manifest, "encryption": {"cipher": "paillier", "publicKey": KEY.public,
+                                                     "maxExponent": 3}})
+        self.model_key = type(self.model_key)()
+        self.model_key.secret = KEY
+        self._stored: dict[tuple[int, int], bytes] = {}
+
+    def stored(self, segment: Fields, version: int) -> bytes:
+        numbers = (self.values(segment, version) / unit(self.model)).astype(np.int64)
+        return self._stored.setdefault((segment["index"], version), KEY.encrypt(numbers))
+
+
+class CacheTest(unittest.TestCase):
+    def setUp(self) -> None:
+        self.folder = temporary_folder(self)
+        self.topics = Published(manifest_of(3, 2, length=64))
+        self.restart()
+
+    def restart(self) -> None:
+        self.cache = BlockCache(self.folder)
+
+    def fetch(self, *named: Fields) -> dict[int, VectorFile]:
+        """Also checks the content."""
+        self.topics.delivered.clear()
+        found = self.cache.fetch(self.topics, self.topics.model, named)
+        for each in named:
+            expected = self.topics.vector(each["block"], each.get("content", each["version"]))
+            self.assertEqual(found[each["block"]].path.read_bytes(), expected.tobytes())
+        return found
+
+    def files(self) -> list[str]:
+        return sorted(file.name for file in self.folder.iterdir())
+
+
+class BlockCacheTest(CacheTest):
+    def test_an_unchanged_block_is_downloaded_once_and_verified_once_per_process(self) -> None:
+        for topics in self.topics, Encrypted(self.topics.model):
+            with self.subTest(type(topics).__name__):
+                self.setUp()
+                self.topics, base = topics, topics.named(0)
+                first = self.fetch(base, topics.named(1))
+                self.restart()
+                with mock.patch("anabranch.block_cache.content_digest", wraps=content_digest) as spy:
+                    for version in 2, 3:
+                        found = self.fetch(base, topics.named(1, version))
+                        self.assertEqual(topics.delivered, [("model", 1, version)] * 2)
+                self.assertEqual([call.args[0].path for call in spy.call_args_list].count(first[0].path), 1)
+                self.assertEqual(found[0].identity, first[0].identity)
+                self.assertNotEqual(found[1].identity, first[1].identity)
+                self.assertEqual([name for name in self.files() if "." not in name],
+                                 ["block-0-1-1001", "block-1-3-1003"])
+
+    def test_a_renumbered_block_is_not_downloaded(self) -> None:
+        self.fetch(self.topics.named(0))
+        self.restart()
+        self.fetch({**self.topics.named(0), "version": 9, "publishedAt": 1009, "content": 1})
+        self.assertEqual(self.topics.delivered, [])
+
+    def test_a_damaged_file_is_replaced_and_a_mapping_keeps_its_content(self) -> None:
+        for topics, damage in itertools.product((self.topics, Encrypted(self.topics.model)),
+                                                (bytes(768), bytes(7))):
+            self.setUp()
+            self.topics = topics
+            path = self.fetch(topics.named(0))[0].path
+            path.write_bytes(damage)
+            mapped = np.memmap(path, np.uint8, "r")
+            self.restart()
+            self.fetch(topics.named(0))
+            self.assertEqual(mapped.tobytes(), damage)
+
+    def test_a_deleted_file_is_downloaded_again(self) -> None:
+        vector = self.fetch(self.topics.named(0))[0]
+        vector.path.unlink()
+        self.assertRaisesRegex(AnabranchError, "block-0-1-1001 cannot be read", vector.__getitem__, slice(3))
+        self.fetch(self.topics.named(0))
+
+    def test_deltas_lead_from_a_snapshot_or_a_file_that_stays_intact(self) -> None:
+        mapped = np.memmap(self.fetch(self.topics.named(0, 3, snapshot=1))[0].path, "<f4", "r")
+        for version in 4, 7:
+            self.restart()
+            self.fetch(self.topics.named(0, version, snapshot=1))
+            self.assertEqual({topic for topic, _, _ in self.topics.delivered}, {"deltas"})
+        np.testing.assert_array_equal(mapped, self.topics.vector(0, 3))
+
+    def test_deltas_of_a_discarded_history_are_ignored(self) -> None:
+        """Versions 2 and 3 were rolled back, and version 4 follows version 1."""
+        self.fetch(self.topics.named(0))
+        self.topics.named(0, 3)
+        later = [self.topics.delta(s, version, start, self.topics.change(s, content))
+                 for version, start, content in ((4, 1, 2), (5, 4, 3)) for s in self.topics.model["segments"]]
+        self.topics.tamper = lambda records: itertools.chain(records, later)
+        self.fetch({**self.topics.named(0, 3, snapshot=1), "version": 5, "content": 3})
+
+    def test_a_complete_block_survives_an_outage_and_a_wrong_digest_of_another(self) -> None:
+        named = self.topics.named(0), self.topics.named(1, 2)
+        self.topics.tamper = lambda records: itertools.islice(records, 1 if self.topics.delivered else 3)
+        self.assertRaisesRegex(Away, "not there yet", self.fetch, *named)
+        self.topics.tamper = lambda records: records
+        wrong = {**named[1], "digest": bytes(32)}
+        self.assertRaisesRegex(Away, "another digest", self.fetch, named[0], wrong)
+        self.assertEqual(self.files(), ["block-0-1-1001"])
+        self.fetch(*named)
+        self.assertEqual(self.topics.delivered, [("model", 1, 2)] * 2)
+
+    def test_wrong_ciphertext_and_a_wrong_length_are_fetched_again(self) -> None:
+        for topics in self.topics, Encrypted(self.topics.model):
+            self.topics, named = topics, topics.named(0)
+            with mock.patch.object(self.topics, "stored", return_value=b"\1\2\3\4"):
+                self.assertRaisesRegex(Away, "another digest", self.fetch, named)
+            self.assertEqual(self.files(), [])
+
+    def test_a_crash_at_any_step_leaves_a_usable_folder(self) -> None:
+        steps = (Draft, "__setitem__"), (os, "replace"), (type(self.folder), "unlink")
+        for (owner, name), snapshot in itertools.product(steps, (None, 1)):
+            with self.subTest(name=name, snapshot=snapshot):
+                self.setUp()
+                self.fetch(self.topics.named(0))
+                with mock.patch.object(owner, name, side_effect=KeyboardInterrupt), \
+                        mock.patch.object(Draft, "discard"), self.assertRaises(KeyboardInterrupt):
+                    self.fetch(self.topics.named(0, 2, snapshot))
+                self.restart()
+                self.fetch(self.topics.named(0, 3, snapshot))
+                self.assertEqual(self.files(), ["block-0-3-1003"])
+
+    def test_a_full_disk_is_reported_and_keeps_the_previous_version(self) -> None:
+        self.fetch(self.topics.named(0))
+
+        def full(path: Any, mode: str) -> Any:
+            if mode == "r+b":
+                raise OSError(errno.ENOSPC, "No space left on device")
+            return open(path, mode)
+
+        with mock.patch("anabranch.vector_file.open", full, create=True):
+            self.assertRaisesRegex(AnabranchError, r"written \(No space left on device\): make room",
+                                   self.fetch, self.topics.named(0, 2))
+        self.assertEqual(self.files(), ["block-0-1-1001"])
+
+    def test_memory_does_not_grow_with_the_model(self) -> None:
+        topics = Published(manifest_of(40))
+        for named in topics.named(0), topics.named(0, 3, snapshot=1):
+            for _ in "download", "verify":
+                self.restart()
+                peak = peak_of(lambda named=named: self.cache.fetch(topics, topics.model, [named]))
+                self.assertLess(peak, 12 * 4 * SEGMENT)
+
+
+class VectorFileTest(unittest.TestCase):
+    def test_slices_are_those_of_an_array(self) -> None:
+        values = np.arange(10, dtype=np.float32)
+        draft = Draft(temporary_folder(self), "v", 10)
+        draft[2:10], values[:2] = values[2:], 0
+        self.assertRaises(ValueError, draft.__setitem__, slice(8, 12), values[:4])
+        vector = draft.commit("v")
+        for part in slice(None), slice(3, 7), slice(8, 99), slice(-3, None), slice(7, 3):
+            np.testing.assert_array_equal(vector[part], values[part])
+        np.testing.assert_array_equal(np.asarray(vector), values)
+        self.assertRaises(ValueError, vector.__getitem__, slice(0, 9, 2))
