@@ -2,6 +2,7 @@
 """What a client must remember to be counted once, in a folder where it survives the process."""
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import json
 import os
@@ -10,7 +11,7 @@ import secrets
 import shutil
 import zipfile
 import zlib
-from typing import Any, Iterable, Mapping
+from typing import Any, Iterable, Iterator, Mapping
 
 import numpy as np
 
@@ -23,6 +24,9 @@ from anabranch.model import Array
 from anabranch.records import Fields
 from anabranch.runs import Run, RunStart, has_had_no_round
 from anabranch.topics import Vector
+from anabranch.vector_file import (
+    FLOAT_BYTES, Draft, SegmentView, VectorFile, byte_chunks, checksum_of, writing_to)
+from anabranch.vectors import Sliced
 
 FORMAT = 1  # of the whole folder, except run.json and the journal, which have their own
 FIELDS: dict[str, type | tuple[type, ...]] = {
@@ -197,13 +201,13 @@ class State:
                               "other files: 'releases' records the privacy budget that this site has spent")
 
     def _check(self, pending: Pending) -> None:
-        file = self.folder / pending.file
-        try:
-            content = file.read_bytes()[:sum(pending.lengths)]
-        except OSError:
-            content = b""
-        if len(content) != sum(pending.lengths) or zlib.crc32(content) != pending.checksum:
-            raise self._damaged(file)
+        self._require_intact(self.folder / pending.file, pending.checksum, sum(pending.lengths))
+
+    def _require_intact(self, file: pathlib.Path, checksum: int, size: int | None = None) -> None:
+        with contextlib.suppress(OSError):
+            if checksum_of(file, file.stat().st_size if size is None else size) == checksum:
+                return
+        raise self._damaged(file)
 
     def save(self) -> None:
         """Replaces the state on the disk, then deletes what it does not name."""
@@ -221,22 +225,22 @@ class State:
             if file.name not in named:
                 file.unlink(missing_ok=True)
 
-    def _write(self, name: str, content: Iterable[bytes | memoryview], lasting: bool = True) -> int:
-        """Replaces a file as a whole; returns the checksum. lasting: also if the power fails."""
-        checksum, unfinished = 0, self.folder / f"{name}.unfinished"
+    def _write(self, name: str, content: Iterable[bytes | memoryview], lasting: bool = True) -> None:
+        """Replaces a file as a whole. lasting: also if the power fails."""
+        unfinished = self.folder / f"{name}.unfinished"
         try:
-            with open(unfinished, "wb") as out:
-                for part in content:
-                    checksum = zlib.crc32(part, checksum)
-                    out.write(part)
-                out.flush()
-                if lasting:
-                    os.fsync(out.fileno())
-            os.replace(unfinished, self.folder / name)
-        except OSError as problem:
-            raise AnabranchError(f"the client's state in {self.folder} cannot be written "
-                                 f"({problem.strerror}): make room, or choose another with state=") from None
-        return checksum
+            with writing_to(self.folder):
+                with open(unfinished, "wb") as out:
+                    for part in content:
+                        out.write(part)
+                    out.flush()
+                    if lasting:
+                        os.fsync(out.fileno())
+                os.replace(unfinished, self.folder / name)
+        except BaseException:
+            with contextlib.suppress(OSError):
+                unfinished.unlink()
+            raise
 
     def has_answered(self, plan_id: int) -> bool:
         """Whether a plan must not be trained again."""
@@ -244,20 +248,29 @@ class State:
 
     def residual(self, announcement: Fields, segments: Iterable[Fields]) -> dict[int, Vector]:
         """What folded updates have left out of these segments, by their index."""
+        return dict(self.residual_on_disk(announcement, segments))
+
+    def residual_on_disk(self, announcement: Fields, segments: Iterable[Fields]) -> Mapping[int, Vector]:
+        """Like `residual`, but each segment is read on access. Valid until the next update is settled."""
         return self._kept(announcement, segments, 0)
 
     def expected(self, announcement: Fields, segments: list[Fields]) -> Expected:
         """What the job has of this client, where it sends innovations."""
+        expected = self.expected_on_disk(announcement, segments)
+        return expected._replace(vectors=dict(expected.vectors))
+
+    def expected_on_disk(self, announcement: Fields, segments: list[Fields]) -> Expected:
+        """Like `expected`, but each segment is read on access. Valid until the next update is settled."""
         vectors = self._kept(announcement, segments, 2)
         told = [entry[3:] for entry in self._residual.values() if len(entry) == 5]
         return Expected(vectors, *told[0]) if vectors and told else Expected({}, 0, False)
 
-    def _kept(self, announcement: Fields, segments: Iterable[Fields], more: int) -> dict[int, Vector]:
+    def _kept(self, announcement: Fields, segments: Iterable[Fields], more: int) -> SegmentView:
         """more: numbers that were kept beside each vector; others are of another method"""
         self._begin_model(announcement)
         versions = {block["block"]: block["version"] for block in announcement["blocks"]}
-        found: dict[int, Vector] = {}
-        vectors: dict[int, Vector | None] = {}
+        found: dict[int, Fields] = {}
+        vectors: dict[int, VectorFile | None] = {}
         for segment in segments:
             block = segment["block"]
             if block not in vectors:
@@ -265,29 +278,26 @@ class State:
                 file, checksum, version = entry[:3] if len(entry) == 3 + more else ("", 0, 0)
                 # A lower version is that of a model that was begun anew.
                 vectors[block] = self._vector(file, checksum) if file and version <= versions[block] else None
-            vector = vectors[block]
-            if vector is not None and segment["role"] != "BUFFER":
-                found[segment["index"]] = vector[segment["offset"]:segment["offset"] + segment["length"]]
-        return found
+            if vectors[block] is not None and segment["role"] != "BUFFER":
+                found[segment["index"]] = segment
+        return SegmentView(found, {block: vector for block, vector in vectors.items() if vector is not None})
 
     def _begin_model(self, announcement: Fields) -> None:
         """Another model is owed nothing."""
         if self._manifest != announcement["manifest"].hex():
             self._manifest, self._residual = announcement["manifest"].hex(), {}
 
-    def _vector(self, name: str, checksum: int) -> Vector:
+    def _vector(self, name: str, checksum: int) -> VectorFile:
         file = self.folder / name
-        content = file.read_bytes() if file.exists() else b""
-        if zlib.crc32(content) != checksum:
-            raise self._damaged(file)
-        return np.frombuffer(content, "<f4")
+        self._require_intact(file, checksum)
+        return VectorFile(file, file.stat().st_size // FLOAT_BYTES)
 
     def prepare(self, announcement: Fields, samples: int, metrics: Mapping[str, float],
-                records: list[bytes], left_out: Mapping[int, Vector], more: Iterable[int] = (),
+                records: Iterable[bytes], left_out: Mapping[int, Sliced], more: Iterable[int] = (),
                 evaluates: bool = False) -> Pending:
         """Keeps an update before it is sent; from now on its plan is answered.
 
-        left_out: flat vectors by block
+        left_out: flat vectors by block; a Draft in this folder is committed instead of copied
         more: numbers that are kept beside each
         """
         self._begin_model(announcement)
@@ -297,18 +307,38 @@ class State:
         residual = {}
         for block, vector in left_out.items():
             file = f"residual-{block}-{name}"
-            checksum = self._write(file, [np.ascontiguousarray(vector).data.cast("B")])
-            residual[str(block)] = [file, checksum, versions[block], *more]
-        self._write(f"update-{name}.records", [*records, bytes(len(records))])
+            if isinstance(vector, Draft):
+                vector.commit(file, durable=True)
+            else:
+                self._write(file, byte_chunks(vector))
+            with writing_to(self.folder):
+                residual[str(block)] = [file, checksum_of(self.folder / file, FLOAT_BYTES * len(vector)),
+                                        versions[block], *more]
+        lengths, checksum = self._write_records(f"update-{name}.records", records)
         since = max(block["publishedAt"] for block in announcement["blocks"]) if plan["draw"] else 0
         self.pending = Pending(
             plan["planId"], plan["round"], announcement["sequence"], samples, dict(metrics), since, False,
-            f"update-{name}.records", [len(record) for record in records],
-            zlib.crc32(b"".join(records)), residual, evaluates)
+            f"update-{name}.records", lengths, checksum, residual, evaluates)
         self._answered = plan["planId"]
         self.save()
         shutil.rmtree(self.folder / "training", ignore_errors=True)
         return self.pending
+
+    def _write_records(self, name: str, records: Iterable[bytes]) -> tuple[list[int], int]:
+        """Writes records and a cleared flag for each. Returns their lengths and their checksum."""
+        lengths: list[int] = []
+        checksum = 0
+
+        def content() -> Iterator[bytes]:
+            nonlocal checksum
+            for record in records:
+                lengths.append(len(record))
+                checksum = zlib.crc32(record, checksum)
+                yield record
+            yield bytes(len(lengths))
+
+        self._write(name, content())
+        return lengths, checksum
 
     def missing(self) -> list[int]:
         """Numbers of the pending update's records that the cluster has not acknowledged."""

@@ -16,6 +16,7 @@ from anabranch.codec.segments import Encoded, encode_segment, place
 from anabranch.codec.splitmix import subset
 from anabranch.codec.transform import PLAIN, Transform, asked_for
 from anabranch.codec.values import Floats
+from anabranch.vectors import Sliced
 
 Fields = dict[str, Any]
 Vectors = Mapping[int, Floats]
@@ -96,38 +97,45 @@ class UpdateEncoder:
         """
         coded, left_out = [], {}
         for segment in self.segments:
-            index, block = segment["index"], segment["block"]
-            encoding = OF_BUFFERS if segment["role"] == "BUFFER" else self.of(segment)
-            values = new[block][place(segment)]
-            if encoding["reference"] == "DELTA":
-                values = values - old[block][place(segment)]
-            fed_back = encoding["errorFeedback"] or feedback and segment["role"] != "BUFFER"
-            if fed_back and index in residual:
-                values = values + residual[index]
-            values = np.ascontiguousarray(values, np.float32)
-            if segment["role"] == "BUFFER":
-                values = saturated(values)
-            require_unclamped(self.manifest, segment, values, encoding)
-            transform = self.transform(segment)
-            encoded = encode_segment(transform.forward(values), encoding, self.seed_of(segment))
-            coded.append({"segment": index, "reference": encoding["reference"],
-                          "transform": transform.code, **encoded.fields})
-            if fed_back:
-                left_out[index] = remainder(values, transform, encoded)
+            part, left = self.encode_one(segment, old, new, residual, feedback)
+            coded.append(part)
+            if left is not None:
+                left_out[segment["index"]] = left
         return coded, left_out
+
+    def encode_one(self, segment: Fields, old: Mapping[int, Sliced], new: Mapping[int, Sliced],
+                   residual: Mapping[int, Floats], feedback: bool = False) -> tuple[Fields, Floats | None]:
+        """Like `encode` for one segment. What it leaves out is None without error feedback."""
+        index, block = segment["index"], segment["block"]
+        encoding = OF_BUFFERS if segment["role"] == "BUFFER" else self.of(segment)
+        values = new[block][place(segment)]
+        if encoding["reference"] == "DELTA":
+            values = values - old[block][place(segment)]
+        fed_back = encoding["errorFeedback"] or feedback and segment["role"] != "BUFFER"
+        if fed_back and index in residual:
+            values = values + residual[index]
+        values = np.ascontiguousarray(values, np.float32)
+        if segment["role"] == "BUFFER":
+            values = saturated(values)
+        require_unclamped(self.manifest, segment, values, encoding)
+        transform = self.transform(segment)
+        encoded = encode_segment(transform.forward(values), encoding, self.seed_of(segment))
+        coded = {"segment": index, "reference": encoding["reference"], "transform": transform.code,
+                 **encoded.fields}
+        return coded, remainder(values, transform, encoded) if fed_back else None
 
     def silence(self, new: Vectors) -> list[Fields]:
         """The segments of an update that has no change to tell of; buffers as they are."""
-        coded = []
-        for segment in self.segments:
-            buffer, transform = segment["role"] == "BUFFER", self.transform(segment)
-            values = (saturated(np.asarray(new[segment["block"]][place(segment)], np.float32)) if buffer
-                      else np.zeros(transform.coefficients, np.float32))
-            asked = OF_BUFFERS if buffer else OF_NOTHING
-            coded.append({"segment": segment["index"], "reference": asked["reference"],
-                          "transform": transform.code,
-                          **encode_segment(values, asked, self.seed_of(segment)).fields})
-        return coded
+        return [self.silence_one(segment, new) for segment in self.segments]
+
+    def silence_one(self, segment: Fields, new: Mapping[int, Sliced]) -> Fields:
+        """Like `silence` for one segment."""
+        buffer, transform = segment["role"] == "BUFFER", self.transform(segment)
+        values = (saturated(np.asarray(new[segment["block"]][place(segment)], np.float32)) if buffer
+                  else np.zeros(transform.coefficients, np.float32))
+        asked = OF_BUFFERS if buffer else OF_NOTHING
+        return {"segment": segment["index"], "reference": asked["reference"], "transform": transform.code,
+                **encode_segment(values, asked, self.seed_of(segment)).fields}
 
     def transform(self, segment: Fields) -> Transform:
         code = (PLAIN, {}) if segment["role"] == "BUFFER" else self.code

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 import math
-from typing import Mapping
+from typing import Iterable, Iterator, Mapping
 
 import numpy as np
 import numpy.typing as npt
@@ -24,6 +24,7 @@ from anabranch.privacy.ranges import OutOfRange
 from anabranch.records import Fields
 from anabranch.signature import Signer
 from anabranch.topics import Topics
+from anabranch.vectors import Sliced
 
 LOG = logging.getLogger("anabranch.privacy")
 FINE = single_words.FINE  # deprecated alias
@@ -56,25 +57,40 @@ class ProtectedUpdate:
 
         old: the version that was received, by block
         """
-        noised = self._noise["by"] == "CLIENTS"
-        if not noised and self._kind in ("plain", "sealed"):
-            return coded
+        return list(self.protect_each(coded, encoder, old)) if self.changes_segments else coded
+
+    @property
+    def changes_segments(self) -> bool:
+        """Whether the plan asks for more than sealing."""
+        return self._noise["by"] == "CLIENTS" or self._kind not in ("plain", "sealed")
+
+    def protect_each(self, coded: Iterable[Fields], encoder: UpdateEncoder, old: Mapping[int, Sliced]
+                     ) -> Iterator[Fields]:
+        """Like `protect`, one segment at a time. With a clip, `coded` is iterated twice."""
+        if not self.changes_segments:
+            yield from coded
+            return
         if self._plan["encoding"]["value"] != "F32":
             raise SitOut("the plan's values are no float32")
-        values = [np.frombuffer(part["values"], "<f4").astype(np.float64) for part in coded]
-        # Buffers are no changes; but noise has to cover whatever is sent.
-        clipped = [x for x, segment in zip(values, encoder.segments) if noised or segment["role"] != "BUFFER"]
-        norm = math.sqrt(sum(x @ x for x in clipped))
+        noised = self._noise["by"] == "CLIENTS"
+
+        def each() -> Iterator[tuple[Fields, Fields, Doubles, bool]]:
+            for part, segment in zip(coded, encoder.segments, strict=True):
+                # Buffers are no changes; but noise has to cover whatever is sent.
+                yield (part, segment, np.frombuffer(part["values"], "<f4").astype(np.float64),
+                       noised or segment["role"] != "BUFFER")
+
         clip = min(self._asked["clip"] if self._asked["clip"] > 0 else math.inf,
                    self._noise["clip"] if noised else math.inf)
-        for x in clipped if norm > clip else []:
-            x[:] = (clip / norm * x).astype(np.float32)
+        norm = math.sqrt(sum(x @ x for _, _, x, is_clipped in each() if is_clipped)) if clip < math.inf else 0
         if norm > clip and not self._noise["by"]:
             self.clipped = (f"{CLIPPED_AT_SITE}: aggregation.clipping scaled its norm from {norm:g} "
                             f"to {clip:g}")
         try:
-            return [{**part, **self._fields(self._noised(x) if noised else x, segment, encoder, old)}
-                    for part, x, segment in zip(coded, values, encoder.segments)]
+            for part, segment, x, is_clipped in each():
+                if is_clipped and norm > clip:
+                    x[:] = (clip / norm * x).astype(np.float32)
+                yield {**part, **self._fields(self._noised(x) if noised else x, segment, encoder, old)}
         except OutOfRange as error:
             LOG.warning("round %d: %s (found %g)", self._plan["round"], error, error.found)
             raise
@@ -86,7 +102,7 @@ class ProtectedUpdate:
         units: Doubles = np.trunc(x / step) + np.rint(deviation / step * KeyStream().gaussians(len(x)))
         return units * step
 
-    def _fields(self, x: Doubles, segment: Fields, encoder: UpdateEncoder, old: Mapping[int, Floats]
+    def _fields(self, x: Doubles, segment: Fields, encoder: UpdateEncoder, old: Mapping[int, Sliced]
                 ) -> Fields:
         if self._kind not in ("masked", "encrypted"):
             return {"values": x.astype("<f4").tobytes()}
