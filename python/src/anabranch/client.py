@@ -6,16 +6,19 @@ from typing import Any, Callable, Iterable, Mapping, NamedTuple, Protocol, runti
 
 import numpy as np
 
+from anabranch.block_cache import BlockCache
 from anabranch.codec import UpdateEncoder, draws
 from anabranch.codec.update import has_common_positions
 from anabranch.errors import AnabranchError, Away, SitOut
 from anabranch.features import declare_all
-from anabranch.innovation import innovation, is_asked
+from anabranch.innovation import is_asked
 from anabranch.invitation import Invitation
 from anabranch.method_run import HOOKS, MethodRun, overrides, requested
 from anabranch.method_store import MethodStore
 from anabranch.methods import BUILT_IN, ClientMethod, by_name
 from anabranch.notices import Notice
+from anabranch.novelty import Novelty
+from anabranch.outbox import Outbox, each_record
 from anabranch.privacy.floor import PrivacyFloor
 from anabranch.privacy.protector import Protector
 from anabranch.privacy.update import ProtectedUpdate
@@ -25,6 +28,8 @@ from anabranch.spans import within
 from anabranch.state import State
 from anabranch.topics import RING, Receipts, Topics, Vector
 from anabranch.uplink import Uplink
+from anabranch.vector_file import VectorFile
+from anabranch.vectors import Sliced
 
 MOST_BYTES = 900_000  # of a record
 AGENT = "anabranch for Python"
@@ -41,13 +46,17 @@ class Trained(NamedTuple):
     new: what it led to
     """
 
-    old: Vectors
-    new: Vectors
+    old: Mapping[int, Sliced]
+    new: Mapping[int, Sliced]
     metrics: dict[str, float]
 
 
 class Trainer(Protocol):
-    """Trains for a client."""
+    """Trains for a client.
+
+    A trainer with the attribute `streams = True` receives `VectorFile`s instead of arrays. Any trainer may
+    return `Sliced` vectors.
+    """
 
     def require_fit(self, manifest: Fields) -> None:
         """AnabranchError if the model that is here is not the federation's."""
@@ -113,7 +122,7 @@ class Client:
         self._incarnation: int | None = None
         self._manifest: Fields | None = None
         self._manifest_digest = b""
-        self._blocks = state.blocks()
+        self._blocks = BlockCache(state.folder)
         self._receipts: Receipts | None = None
         self._refusals: Receipts | None = None
 
@@ -158,7 +167,7 @@ class Client:
         if news and self.newest is None:
             moved = self.state.enter_run(self.topics.run_start(news[-1]), news[-1])
             if moved:
-                self._older, self._blocks = None, {}
+                self._older, self._blocks = None, BlockCache(self.state.folder)
                 self.listener.say(
                     f"'{self.topics.federation}' is a new federation, so {self.me} starts afresh. The state "
                     f"of the earlier one was moved to {moved}; any privacy budget spent there stays spent")
@@ -345,29 +354,15 @@ class Client:
 
     def bring_up_to_date(self, announcement: Fields, blocks: list[int]) -> dict[int, Vector]:
         """The flat vectors of blocks at the versions that an announcement names."""
-        manifest = self.manifest(announcement)
-        named = {block: announcement["blocks"][block] for block in blocks}
-        found, lengths = {}, dict.fromkeys(blocks, 0)
-        for segment in manifest["segments"]:
-            if segment["block"] in lengths:
-                lengths[segment["block"]] += segment["length"]
-        held = {block: each for block, each in self._blocks.items()
-                if len(each["vector"]) == lengths.get(block)}
-        for block, each in named.items():
-            if block in held and held[block].get("digest") == each["digest"]:
-                found[block] = held[block]["vector"]
-        rest = [each for block, each in named.items() if block not in found]
-        if rest:
-            try:
-                found.update(self.topics.blocks(rest, manifest, held))
-            except Away:
-                for each in rest:  # a version that leads nowhere is not kept
-                    self._blocks.pop(each["block"], None)
-                raise
-            new = {each["block"]: {**each, "vector": found[each["block"]]} for each in rest}
-            self._blocks.update(new)
-            self.state.keep_blocks(new)
-        return found
+        return {block: vector[:] for block, vector in self.download(announcement, blocks).items()}
+
+    def download(self, announcement: Fields, blocks: list[int]) -> dict[int, VectorFile]:
+        """Like `bring_up_to_date`, but leaves the vectors on disk.
+
+        A vector is readable until another version of its block is downloaded.
+        """
+        return self._blocks.fetch(self.topics, self.manifest(announcement),
+                                  [announcement["blocks"][block] for block in blocks])
 
     def _train(self, announcement: Fields) -> None:
         """Trains, and writes the update; none if the round is sat out."""
@@ -379,7 +374,8 @@ class Client:
             if isinstance(self.trainer, NarrowingTrainer):
                 plan = self.trainer.narrow(plan, manifest)
             needed = plan["assignment"]["trainBlocks"] + plan["assignment"]["holdBlocks"]
-            received = self.bring_up_to_date(announcement, needed)
+            streams = getattr(self.trainer, "streams", False)
+            received: Any = (self.download if streams else self.bring_up_to_date)(announcement, needed)
             if not plan["assignment"]["trainBlocks"]:
                 self._report(announcement, self.trainer.evaluate(plan, received))
                 return
@@ -417,31 +413,33 @@ class Client:
         self.state.prepare(announcement, samples, metrics, [record], {}, evaluates=True)
 
     def _prepare(self, announcement: Fields, plan: Fields, encoder: UpdateEncoder, trained: Trained,
-                 received: Vectors, run: MethodRun | None = None) -> None:
+                 received: Mapping[int, Sliced], run: MethodRun | None = None) -> None:
         metrics = self._protector.release(plan, self.state.samples, trained.metrics)
         more: list[int] = []
-        if is_asked(plan):
-            expected = self.state.expected(announcement, encoder.segments)
-            coded, own, now = innovation(plan, encoder, trained.old, trained.new, expected)
-            kept, more, metrics = now.vectors, [now.decayed, int(now.sent)], {**metrics, **own}
-        elif run and not run.uploads and can_be_empty(plan):
-            coded, kept = encoder.silence(trained.new), {}
-        else:
-            residual = self.state.residual(announcement, encoder.segments)
-            coded, kept = encoder.encode(trained.old, trained.new, residual)
-        if run:
-            state = run.after_encoding(coded, encoder, trained.new)
-            self._method_store.stage(run.method, announcement, state)
-        # A round may have trained on fewer than were checked in, which bound what counts.
-        samples = min(self.state.samples, max(1, int(metrics.pop("samples", self.state.samples))))
-        update = self._head(plan, samples, metrics)
-        protected = ProtectedUpdate(announcement, update, self.topics, self.uplink.signer)
-        # The job adds masked changes to the published values, not to their copies in the model's dtype.
-        records = [protected.sealed(record) for record in split(
-            update, protected.protect(coded, encoder, received),
-            lambda part: self.topics.records.encode("ClientUpdate", part), MOST_BYTES - protected.overhead)]
-        self.state.prepare(announcement, samples, metrics, records,
-                           by_block(kept, encoder.segments, trained.new), more)
+        with Outbox(self.state.folder, encoder, trained.old, trained.new) as outbox:
+            if is_asked(plan):
+                expected = self.state.expected_on_disk(announcement, encoder.segments)
+                novelty = Novelty(plan, encoder.segments, trained.old, trained.new, expected)
+                outbox.encode_innovation(novelty)
+                more, metrics = [novelty.decayed, int(novelty.is_sent)], {**metrics, **novelty.metrics}
+            elif run and not run.uploads and can_be_empty(plan):
+                outbox.encode_silence()
+            else:
+                outbox.encode(self.state.residual_on_disk(announcement, encoder.segments))
+            if run:
+                state = run.after_encoding(outbox.segments, encoder, trained.new)
+                self._method_store.stage(run.method, announcement, state)
+            # A round may have trained on fewer than were checked in, which bound what counts.
+            samples = min(self.state.samples, max(1, int(metrics.pop("samples", self.state.samples))))
+            update = self._head(plan, samples, metrics)
+            protected = ProtectedUpdate(announcement, update, self.topics, self.uplink.signer)
+            # The job adds masked changes to the published values, not to their copies in the model's dtype.
+            outbox.protect(protected, received)
+            records = each_record(update, outbox.segments,
+                                  lambda part: self.topics.records.encode("ClientUpdate", part),
+                                  MOST_BYTES - protected.overhead)
+            self.state.prepare(announcement, samples, metrics, map(protected.sealed, records), outbox.kept,
+                               more)
         if protected.clipped:  # the job cannot see this in a masked or encrypted update
             self.listener.say(f"round {plan['round']}: {protected.clipped}")
             self._note(Notice(plan["round"], self.me, "CLIPPED", protected.clipped))
@@ -474,18 +472,7 @@ def by_block(left_out: Mapping[int, Vector], segments: list[Fields], like: Vecto
 def split(update: Fields, segments: list[Fields], encode: Callable[[Fields], bytes], most: int = MOST_BYTES
           ) -> list[bytes]:
     """The records of an update: as few as hold the segments in this order."""
-    head = {**update, "part": 0, "parts": len(segments), "segments": []}
-    empty, parts, size = len(encode(head)) + 8, [[]], 0  # type: int, list[list[Fields]], int
-    for segment in segments:
-        more = len(encode({**head, "segments": [segment]})) - empty + 8
-        if parts[-1] and empty + size + more > most:
-            parts.append([])
-            size = 0
-        parts[-1].append(segment)
-        size += more
-    return [encode({**update, "part": part, "parts": len(parts), "segments": each,
-                    "metrics": update["metrics"] if part == 0 else {}})
-            for part, each in enumerate(parts)]
+    return list(each_record(update, segments, encode, most))
 
 
 def ticket(seed: int, me: str, share: int) -> int:
