@@ -92,7 +92,7 @@ class NonFiniteTest(unittest.TestCase):
         return first_version(model_of(module), manifest_of(model_of(module), [], 4), "f")
 
     def test_publish_accepts_infinite_buffers_and_names_other_tensors(self):
-        self.assertEqual(self.publish(self.module())[0][4], -np.inf)
+        self.assertEqual(self.publish(self.module())[0][:][4], -np.inf)
         for name, value, message in (("mask", np.nan, "NaN"), ("bias", np.nan, "NaN"),
                                      ("mask", 1e39, "float32"), ("bias", np.inf, "infinity"),
                                      ("weight", -1e300, "float32")):

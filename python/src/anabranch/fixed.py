@@ -17,6 +17,8 @@ import numpy as np
 
 from anabranch.errors import AnabranchError
 from anabranch.model import Array
+from anabranch.vectors import chunks
+from anabranch.views import TensorView
 
 PREFIX = "anabranch.fixed."
 COUNTER = "num_batches_tracked"
@@ -24,18 +26,21 @@ MAX_CHARACTERS = 256_000  # of all values, since the manifest is a single Kafka 
 MAX_BYTES = 16 << 20  # of one tensor before compression
 
 
-def fixed_settings(arrays: Mapping[str, Array]) -> dict[str, str]:
+def fixed_settings(views: Mapping[str, TensorView]) -> dict[str, str]:
     """Manifest settings for these tensors. The smallest are stored first."""
     settings, room = {}, MAX_CHARACTERS
-    for name, array in sorted(arrays.items(), key=lambda item: item[1].nbytes):
-        if name.rpartition(".")[2] == COUNTER or array.dtype.kind not in "biu":
+    for name, view in sorted(views.items(), key=lambda item: len(item[1]) * item[1].dtype.itemsize):
+        if name.rpartition(".")[2] == COUNTER or view.dtype.kind not in "biu":
             continue
-        raw = array.tobytes()
-        values = base64.b64encode(zlib.compress(raw)).decode() if len(raw) <= MAX_BYTES else ""
+        digest, values = hashlib.sha256(), ""
+        for part in chunks(len(view)):
+            digest.update(view[part].tobytes())
+        if len(view) * view.dtype.itemsize <= MAX_BYTES:
+            values = base64.b64encode(zlib.compress(view[:].tobytes())).decode()
         if len(values) > room:
             values = ""
         room -= len(values)
-        settings[PREFIX + name] = f"{array.dtype.str}:{hashlib.sha256(raw).hexdigest()}:{values}"
+        settings[PREFIX + name] = f"{view.dtype.str}:{digest.hexdigest()}:{values}"
     return settings
 
 

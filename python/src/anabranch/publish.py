@@ -5,29 +5,38 @@ from __future__ import annotations
 import hashlib
 import os
 import time
-from typing import Any, Collection
+from typing import Any, Collection, Literal
 
+from anabranch.base_digests import with_digests
 from anabranch.cluster import Cluster
 from anabranch.errors import AnabranchError
+from anabranch.factory import built
 from anabranch.finite import value_problem
+from anabranch.frozen_blocks import separate
 from anabranch.invitation import Invitation, invitation
-from anabranch.manifest import Layout, manifest_of
+from anabranch.layout import AVERAGED, Layout
+from anabranch.manifest import manifest_of, matching
 from anabranch.model import Model, model_of
 from anabranch.records import Fields
 from anabranch.spans import costs
-from anabranch.topics import Topics, Vector, digest_of
+from anabranch.topics import Topics
+from anabranch.vectors import Sliced, chunks
+from anabranch.weights import BlockVector
 
+MAX_BLOCK = 2**31 - 1  # values; offsets are 32-bit integers
+MAX_MANIFEST = 999_900  # bytes; the producer's limit of 1,000,000 includes the record's key and framing
 UNDER_WAY = 16 << 20  # bytes that the producer has at a time
 VISIBLE = 15  # seconds
 
 
 def publish(model: Any, where: str | os.PathLike[str] | Invitation, *, local: Collection[str] = (),
-            ring: int = 4, example: Any = None, micro_batches: bool = False) -> None:
+            ring: int = 4, example: Any = None, micro_batches: bool = False,
+            base: Literal["kafka", "external"] = "kafka") -> None:
     """Makes a model the first version of a federation's: for its operator, once, before the job begins.
 
         anabranch.publish(Readmission(), anabranch.Invitation("readmission", ["localhost:9092"]))
 
-    model: a torch.nn.Module, or a dict of NumPy arrays; its weights are version 0
+    model: a torch.nn.Module, a dict of NumPy arrays, or a function that builds one; its weights are version 0
     where: the federation, with the rights of an operator. Its topics have to be there
     local: names of tensors that stay with each client, such as ["head.*"]; these may have other shapes there
     ring: versions that stay on the model topic: model.ring of the configuration
@@ -35,15 +44,16 @@ def publish(model: Any, where: str | os.PathLike[str] | Invitation, *, local: Co
         memory of training is measured, and clients that say how much they have train all that fits; none of
         its values is published
     micro_batches: whether the clients' loops take no more than Ask.micro_batch_size samples at once
+    base: where sites get the parameters that do not require gradients. With "kafka" they download them once.
+        With "external" only digests are published: every site loads the same base itself and keeps it frozen
     """
     topics = Topics(invitation(where))
-    ours = model_of(model)
-    manifest = manifest_of(ours, local, ring, divided=example is not None)
-    if example is not None:
-        manifest["spans"] = costs(ours, manifest, example, micro_batches)
+    ours = model_of(built(model))
+    manifest = describe(ours, local, ring, example, micro_batches, base)
     vectors = first_version(ours, manifest, topics.federation)
     name, now, encode = topics.name, int(time.time() * 1000), topics.records.encode
-    size = sum(vector.nbytes for vector in vectors.values())
+    raw = encoded_manifest(topics, manifest)
+    size = sum(4 * len(vector) for vector in vectors.values())
     producer = topics.cluster.producer(**{
         "transactional.id": f"anabranch-{topics.federation}-init", "message.timeout.ms": 60_000,
         "socket.timeout.ms": 60_000,
@@ -53,11 +63,12 @@ def publish(model: Any, where: str | os.PathLike[str] | Invitation, *, local: Co
         require_none(topics)
         partitions = partitions_of(topics.cluster, name("model"))
         producer.begin_transaction()
-        raw, under_way = encode("ModelManifest", manifest), 0
+        under_way, digests = 0, {block: hashlib.sha256() for block in vectors}
         producer.produce(name("model"), raw, b"manifest", partition=0, timestamp=now)
         for segment in manifest["segments"]:
             block, index, begin = segment["block"], segment["index"], segment["offset"]
             values = vectors[block][begin:begin + segment["length"]].tobytes()
+            digests[block].update(hashlib.sha256(values).digest())
             producer.produce(
                 name("model"), encode("ModelSegment", {
                     "block": block, "segment": index, "version": 0, "values": values}),
@@ -70,22 +81,58 @@ def publish(model: Any, where: str | os.PathLike[str] | Invitation, *, local: Co
             "federation": topics.federation, "incarnation": 0, "sequence": 0, "modelVersion": 0,
             "manifest": hashlib.sha256(raw).digest(),
             "blocks": [{"block": block, "version": 0, "issued": 0, "publishedAt": now, "snapshot": None,
-                        "digest": digest_of(vector, [s for s in manifest["segments"] if s["block"] == block])}
-                       for block, vector in vectors.items()],
+                        "digest": digest.digest()} for block, digest in digests.items()],
             "state": "RUNNING", "stateReason": "", "plan": None, "receipts": None}),
             b"announcement/0", partition=0, timestamp=now)
         producer.commit_transaction(60)
     await_visible(topics)
 
 
-def first_version(model: Model, manifest: Fields, federation: str) -> dict[int, Vector]:
-    """The flat vectors of all blocks. Buffers, such as attention masks, may hold infinities."""
-    layout, arrays = Layout(manifest, model, federation), model.read()
+def describe(model: Model, local: Collection[str] = (), ring: int = 4, example: Any = None,
+             micro_batches: bool = False, base: str = "kafka") -> Fields:
+    """The manifest that `publish` writes."""
+    if base not in ("kafka", "external"):
+        raise AnabranchError(f'base is {base!r}: it must be "kafka" or "external"')
+    kept, types = matching(model, local), model.types()
+    frozen = model.frozen() - kept
+    if base == "external" and not frozen:
+        raise AnabranchError('base="external" leaves out the frozen parameters, but this model has none: '
+                             "set requires_grad=False on its base, as peft.get_peft_model does")
+    external = frozen if base == "external" else set()
+    manifest = manifest_of(model, local, ring, divided=example is not None, external=external)
+    if example is not None:
+        manifest["spans"] = costs(model, manifest, example, micro_batches)
+    manifest = separate(manifest, frozen)
+    sent = {name for name in types if types[name] in AVERAGED} - kept
+    # With the digests of buffers too, a saved adapter can omit those that the federation has not changed.
+    return with_digests(manifest, model, external | (frozen | model.buffers()) & sent if frozen else ())
+
+
+def first_version(model: Model, manifest: Fields, federation: str) -> dict[int, Sliced]:
+    """The flat vectors of all blocks, which read from the model. Buffers may hold infinities."""
+    layout, views = Layout(manifest, model, federation), model.views()
     for name in layout.block:
-        if problem := value_problem(name, arrays[name], arrays[name] if name in layout.buffers else None):
-            raise AnabranchError(f"the model has {problem}: correct them, or keep the tensor at the sites "
-                                 f"with local=['{name}']")
-    return layout.vectors(arrays, range(len(manifest["blocks"])))
+        for part in chunks(len(views[name])):
+            values = views[name][part]
+            if problem := value_problem(name, values, values if name in layout.buffers else None):
+                raise AnabranchError(f"the model has {problem}: correct them, or keep the tensor at the "
+                                     f"sites with local=['{name}']")
+    return {block: BlockVector(places, views, lambda name, part: views[name][part])
+            for block, places in layout.places.items()}
+
+
+def encoded_manifest(topics: Topics, manifest: Fields) -> bytes:
+    """The manifest's record. AnabranchError if the model exceeds the protocol's limits."""
+    if any(segment["offset"] + segment["length"] > MAX_BLOCK for segment in manifest["segments"]):
+        raise AnabranchError(f"a block of the model has more than {MAX_BLOCK:,} values: freeze its base and "
+                             'publish it with base="external"')
+    raw = topics.records.encode("ModelManifest", manifest)
+    if len(raw) > MAX_MANIFEST:
+        tensors = sum(len(block["tensors"]) for block in manifest["blocks"])
+        raise AnabranchError(
+            f"the description of the model's {tensors:,} tensors needs {len(raw):,} bytes, but must fit into "
+            f"one Kafka record of {MAX_MANIFEST:,}: combine small tensors, or shorten their names")
+    return raw
 
 
 def require_none(topics: Topics) -> None:
