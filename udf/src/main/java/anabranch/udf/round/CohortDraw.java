@@ -8,9 +8,11 @@ import anabranch.udf.round.sampling.ClientSampling;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Comparator;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.PriorityQueue;
+import java.util.Set;
 import java.util.stream.Collectors;
 import java.util.stream.LongStream;
 import java.util.stream.Stream;
@@ -67,11 +69,25 @@ record CohortDraw(List<String> clientIds, Draw draw) {
     ClientSampling sampling = policy.cohort().sampling();
     return new CohortDraw(
         Stream.concat(
-                sampling.draw(reliable, first, seed).stream(),
-                sampling.draw(doubted, beside, seed).stream())
+                draw(sampling, reliable, first, seed).stream(),
+                draw(sampling, doubted, beside, seed).stream())
             .sorted()
             .toList(),
         null);
+  }
+
+  /** A plug-in's wrong draw would open rounds that wait for clients that cannot answer. */
+  private static List<String> draw(
+      ClientSampling sampling, List<ClientCheckIn> eligible, int count, long seed) {
+    List<String> drawn = sampling.draw(eligible, count, seed);
+    Set<String> distinct = new HashSet<>(drawn);
+    long known = eligible.stream().filter(client -> distinct.contains(client.clientId())).count();
+    if (drawn.size() != count || known != count) {
+      throw new IllegalArgumentException(
+          "cohort.sampling must return %d different eligible clients, but returned %s"
+              .formatted(count, drawn));
+    }
+    return drawn;
   }
 
   /**

@@ -79,6 +79,17 @@ final class AggregateStage implements AutoCloseable {
     start(parallelism, whole, before);
   }
 
+  /** The state of the only subtask. */
+  OperatorSubtaskState snapshot() throws Exception {
+    return subtasks.get(0).snapshot(1, 1);
+  }
+
+  /** Replaces the subtask with one that starts from a {@link #snapshot}. */
+  void restore(OperatorSubtaskState state) throws Exception {
+    close();
+    start(1, state, 1);
+  }
+
   /** The log has a payload from now on. */
   void payload(SegmentPayload payload) throws Exception {
     log.remember(payload.id(), payload.size(), List.of(payload.update()));

@@ -12,6 +12,7 @@ import anabranch.protocol.codec.TransformCode;
 import anabranch.protocol.message.Mixing;
 import anabranch.udf.aggregation.optimizer.ServerOptimizer;
 import anabranch.udf.aggregation.optimizer.Sgd;
+import anabranch.udf.aggregation.rule.AggregationRule;
 import anabranch.udf.aggregation.rule.WeightedMean;
 import anabranch.udf.message.Order;
 import anabranch.udf.message.RecordId;
@@ -19,6 +20,7 @@ import anabranch.udf.message.RoundTerms;
 import anabranch.udf.payload.SegmentPayload;
 import anabranch.udf.testkit.Models;
 import anabranch.udf.testkit.UpdateBuilder;
+import org.apache.flink.runtime.checkpoint.OperatorSubtaskState;
 import org.apache.flink.runtime.state.hashmap.HashMapStateBackend;
 
 /**
@@ -67,12 +69,22 @@ final class LoadedSegment implements AutoCloseable {
   void begin(
       Reference reference, EncodingSettings downlink, ServerOptimizer optimizer, int unitExponent)
       throws Exception {
+    begin(new WeightedMean(), reference, downlink, optimizer, unitExponent);
+  }
+
+  void begin(
+      AggregationRule rule,
+      Reference reference,
+      EncodingSettings downlink,
+      ServerOptimizer optimizer,
+      int unitExponent)
+      throws Exception {
     stage.order(
         new Order.Begin(
             SEGMENT,
             nextOrder(),
             new RoundTerms(
-                new WeightedMean(),
+                rule,
                 optimizer,
                 reference,
                 new TransformCode.Plain(),
@@ -99,6 +111,18 @@ final class LoadedSegment implements AutoCloseable {
 
   void publish(long sequence, long version, boolean whole) throws Exception {
     stage.order(new Order.Publish(SEGMENT, nextOrder(), sequence, version, version - 1, whole, 99));
+  }
+
+  /** The operator's state, and the number of the order that follows it. */
+  record Checkpoint(OperatorSubtaskState state, long nextOrder) {}
+
+  Checkpoint checkpoint() throws Exception {
+    return new Checkpoint(stage.snapshot(), nextOrder);
+  }
+
+  void restore(Checkpoint checkpoint) throws Exception {
+    stage.restore(checkpoint.state());
+    nextOrder = checkpoint.nextOrder();
   }
 
   /** Other values are loaded. */

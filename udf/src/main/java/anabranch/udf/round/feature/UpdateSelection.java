@@ -2,6 +2,7 @@
 package anabranch.udf.round.feature;
 
 import anabranch.protocol.message.GramMatrix;
+import anabranch.protocol.message.RoundOutcome;
 import anabranch.protocol.model.Role;
 import anabranch.udf.message.RecordId;
 import anabranch.udf.round.lifecycle.Phase;
@@ -15,6 +16,7 @@ import java.io.IOException;
 import java.util.BitSet;
 import java.util.List;
 import java.util.Optional;
+import java.util.stream.LongStream;
 
 /**
  * Makes a round wait until its updates are compared, and lets {@code aggregation.selection} choose.
@@ -104,13 +106,23 @@ public final class UpdateSelection implements DeferringFeature, StateSection {
   public Optional<Failure> beforeClose(RoundView round, boolean succeeding) {
     if (comparison != null) {
       List<Submission> updates = round.complete();
-      long[] weights =
-          selection.choose(
-              comparison.products(), updates.stream().mapToLong(Submission::weight).toArray());
+      long[] given = updates.stream().mapToLong(Submission::weight).toArray();
+      long greatest = selection.greatestWeight(LongStream.of(given).max().orElse(1));
+      long[] weights = selection.choose(comparison.products(), given);
+      comparison = null;
+      if (weights == null
+          || weights.length != updates.size()
+          || LongStream.of(weights).anyMatch(weight -> weight < 0 || weight > greatest)
+          || LongStream.of(weights).allMatch(weight -> weight == 0)) {
+        // The result depends on what clients sent, and no client may stop the job.
+        String note =
+            "aggregation.selection (%s) must return %d weights from 0 to %d, not all 0"
+                .formatted(selection.getClass().getName(), updates.size(), greatest);
+        return Optional.of(new Failure(RoundOutcome.ABANDONED, note));
+      }
       for (int i = 0; i < weights.length; i++) {
         updates.get(i).select(weights[i]);
       }
-      comparison = null;
     }
     return Optional.empty();
   }
