@@ -114,7 +114,9 @@ final class ConfigValidation {
   }
 
   private void reservedEntries() {
-    for (String property : values.get(KAFKA_PROPERTIES).keySet()) {
+    Set<String> properties =
+        checks.ifKnown(() -> checks.get(KAFKA_PROPERTIES).keySet()).orElse(Set.of());
+    for (String property : properties) {
       if (OWN_KAFKA_PROPERTIES.contains(property)) {
         errors.add(
             KAFKA_PROPERTIES.path() + "." + property,

@@ -6,9 +6,11 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -23,17 +25,22 @@ final class ConfigValues {
   private final Map<String, Object> values = new HashMap<>();
   private final ConfigErrors errors;
 
+  /** Paths of the keys that may have been given under a wrong name. Their values are unknown. */
+  private final Set<String> misspelled = new HashSet<>();
+
   /**
    * @param given entries by path
    * @param errors takes every value that is not allowed and every path that is no key
    */
   ConfigValues(Map<String, ConfigEntry> given, ConfigErrors errors) {
-    this.given = ImpliedKeys.complete(given);
+    this.given = ImpliedKeys.complete(withIntendedKeys(given));
     this.errors = errors;
     refuseUnknown();
     for (ConfigKey<?> key : ConfigKeys.all()) {
-      Object value = key.isMap() ? entriesBelow(key) : parse(key, key);
-      if (value != null) {
+      boolean unknown = misspelled.contains(key.path());
+      Object value = key.isMap() ? entriesBelow(key) : unknown ? null : parse(key, key);
+      // The valid entries of a map are still checked.
+      if (value != null && !(unknown && value.equals(Map.of()))) {
         values.put(key.path(), value);
       }
     }
@@ -176,6 +183,27 @@ final class ConfigValues {
     } catch (IOException e) {
       return Optional.empty();
     }
+  }
+
+  /** Adds an entry without a value for each key that an unknown path was probably meant for. */
+  private Map<String, ConfigEntry> withIntendedKeys(Map<String, ConfigEntry> written) {
+    Map<String, ConfigEntry> all = new HashMap<>(written);
+    for (ConfigEntry entry : written.values()) {
+      if (UnknownKey.problem(entry).isEmpty()) {
+        continue;
+      }
+      List<ConfigKey<?>> intended = UnknownKey.intended(entry);
+      for (ConfigKey<?> key : intended) {
+        if (!written.containsKey(key.path())) {
+          misspelled.add(key.path());
+          // Of a section's keys, any one may be meant, but they may not all be given together.
+          if (intended.size() == 1) {
+            all.put(key.path(), new ConfigEntry(key.path(), null, entry.origin()));
+          }
+        }
+      }
+    }
+    return all;
   }
 
   private void refuseUnknown() {

@@ -2,10 +2,17 @@
 package anabranch.job.config;
 
 import java.util.Comparator;
+import java.util.List;
+import java.util.Locale;
 import java.util.Optional;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /** Tells what is wrong with an entry that belongs to no key, and which key may have been meant. */
 final class UnknownKey {
+
+  /** Edits that count as a typo even in a short key. Swapping two letters takes two. */
+  private static final int TYPO_EDITS = 2;
 
   private UnknownKey() {}
 
@@ -35,19 +42,57 @@ final class UnknownKey {
           ? Optional.empty()
           : Optional.of("found '%s', expected keys below it".formatted(entry.text()));
     }
-    return Optional.of("no such key; the nearest is " + nearest(path));
+    return Optional.of("no such key; the nearest is " + nearest(path).path());
+  }
+
+  /**
+   * The keys that an entry with a {@link #problem} was probably meant for. There are none if it
+   * resembles no key, so that it does not hide the errors of an unrelated one.
+   */
+  static List<ConfigKey<?>> intended(ConfigEntry entry) {
+    String path = entry.path();
+    List<ConfigKey<?>> related =
+        ConfigKeys.all().stream()
+            .filter(
+                key ->
+                    (path + ".").startsWith(key.path() + ".") || key.path().startsWith(path + "."))
+            .toList();
+    if (!related.isEmpty()) {
+      return related;
+    }
+    ConfigKey<?> nearest = nearest(path);
+    return hasSameName(path, nearest) || isTypo(path, nearest) ? List.of(nearest) : List.of();
   }
 
   private static boolean isEmpty(ConfigEntry entry) {
     return entry.text() == null || entry.text().equals("{}");
   }
 
-  private static String nearest(String path) {
-    String last = path.substring(path.lastIndexOf('.') + 1);
-    Comparator<String> byDistance =
-        Comparator.comparing((String key) -> !key.endsWith("." + last))
+  /** A key that differs by a typo, or else one with this name in another section. */
+  private static ConfigKey<?> nearest(String path) {
+    Comparator<ConfigKey<?>> byDistance =
+        Comparator.comparing((ConfigKey<?> key) -> !isTypo(path, key))
+            .thenComparing(key -> !isTypo(path, key) && !hasSameName(path, key))
             .thenComparing(key -> distance(path, key));
-    return ConfigKeys.all().stream().map(ConfigKey::path).min(byDistance).orElseThrow();
+    return ConfigKeys.all().stream().min(byDistance).orElseThrow();
+  }
+
+  private static boolean hasSameName(String path, ConfigKey<?> key) {
+    return key.path().endsWith("." + path.substring(path.lastIndexOf('.') + 1));
+  }
+
+  private static boolean isTypo(String path, ConfigKey<?> key) {
+    return distance(path, key) <= Math.max(TYPO_EDITS, key.path().length() / 4);
+  }
+
+  /** Ignores case, {@code _} for {@code -}, and the free part of a path below a map. */
+  private static int distance(String path, ConfigKey<?> key) {
+    String compared = path.toLowerCase(Locale.ROOT).replace('_', '-');
+    if (key.isMap()) {
+      int depth = key.path().split("[.]").length;
+      compared = Stream.of(compared.split("[.]")).limit(depth).collect(Collectors.joining("."));
+    }
+    return distance(compared, key.path());
   }
 
   /** Levenshtein distance: insertions, deletions and replacements that turn one into the other. */
