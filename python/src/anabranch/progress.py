@@ -4,8 +4,11 @@ from __future__ import annotations
 
 import collections
 import re
+from collections.abc import Iterable
 
-from anabranch.errors import AnabranchError
+from anabranch.errors import AnabranchError, SitOut
+from anabranch.method_run import requested
+from anabranch.methods import ClientMethod, by_name
 from anabranch.notices import Notice
 from anabranch.records import Fields
 
@@ -17,7 +20,9 @@ MAX_NAMED = 5
 class Watchdog:
     """Raises AnabranchError with the sites' reasons once waiting is pointless."""
 
-    def __init__(self, sites: int) -> None:
+    def __init__(self, sites: int, methods: Iterable[ClientMethod] | None = None) -> None:
+        """methods: the client methods that every site was given, if they are known."""
+        self._methods = None if methods is None else by_name(methods)
         self._sites = sites
         self._refusals: dict[str, list[Notice]] = collections.defaultdict(list)
         self._failed_rounds = 0
@@ -46,6 +51,11 @@ class Watchdog:
 
     def announcement(self, announcement: Fields) -> None:
         """Takes an announcement, which says why the first round does not open."""
+        if self._methods is not None and announcement["plan"]:
+            try:
+                requested(announcement["plan"], self._methods)
+            except SitOut as missing:
+                raise AnabranchError(f"no site can take part: {missing}") from None
         reason = announcement["stateReason"]
         wanted = re.match(r"\d+ of (\d+) clients are here", reason)
         if wanted and int(wanted[1]) > self._sites:
