@@ -2,6 +2,7 @@
 """A Kafka broker and the Flink job in a JVM that this process starts and ends."""
 from __future__ import annotations
 
+import collections
 import importlib.util
 import os
 import pathlib
@@ -11,9 +12,10 @@ import shutil
 import subprocess
 import tempfile
 from types import TracebackType
-from typing import Iterable, Iterator, Mapping, NamedTuple
+from typing import Any, Iterable, Iterator, Mapping, NamedTuple
 
 from anabranch.errors import AnabranchError
+from anabranch.privacy.floor import PrivacyFloor
 
 RELEASES = 17, 21
 MAIN = "anabranch.local.LocalFederationMain"
@@ -31,12 +33,24 @@ class Jvm:
     """A federation's broker, topics and job; data vanish with it. It ends when this process does.
 
     brokers: where the broker answers; the model has to be published there before `submit`
+    publish_to: the federation to publish it to. The JVM copies an encrypted federation's model from there
+    ring: the `ring` to publish it with
+    floor: the PrivacyFloor with the federation's keys
     """
 
     def __init__(self, settings: Mapping[str, object],
-                 plugins: Iterable[str | os.PathLike[str]] = ()) -> None:
-        """Starts the broker and creates the topics of a federation with these settings and plug-in jars."""
+                 plugins: Iterable[str | os.PathLike[str]] = (), *,
+                 keys: str | os.PathLike[str] | None = None, sites: int | None = None) -> None:
+        """Starts the broker and creates the topics of a federation with these settings and plug-in jars.
+
+        Keys that the protection needs are taken from the folder `keys`, or else created. Unmasking servers
+        run in the JVM. With `sites`, a protection that needs more sites is refused.
+        """
         options = [f"--plugin={pathlib.Path(jar).expanduser()}" for jar in plugins]
+        options += [] if keys is None else [f"--keys={pathlib.Path(keys).expanduser()}"]
+        if sites is not None and {"protection.kind", "privacy.preset"} & set(settings):
+            options.append(f"--sites={sites}")
+        self._told: dict[str, list[str]] = collections.defaultdict(list)
         java, build = find_java(), find_build()
         self._folder = pathlib.Path(tempfile.mkdtemp(prefix="anabranch-"))
         self._log = self._folder / "log"
@@ -51,6 +65,10 @@ class Jvm:
                 start_new_session=True)  # Ctrl-C is for the clients, which leave first
         try:
             self.brokers = self._answer("broker")
+            floor: dict[str, Any] = dict(line.split(" ", 1) for line in self._told["floor"])
+            self.floor = PrivacyFloor(**floor)
+            self.publish_to = (self._told["publish"] or [str(settings["federation"])])[-1]
+            self.ring = int((self._told["ring"] or ["4"])[-1])
         except BaseException:
             self.close()
             raise
@@ -76,6 +94,7 @@ class Jvm:
                 return rest
             if word == "failed":
                 raise AnabranchError(rest)
+            self._told[word].append(rest)
         code, log = self._process.wait(), self._log.read_text(encoding="utf-8", errors="replace")
         raise AnabranchError(f"the JVM with the broker and the job has ended with code {code}:\n"
                              + "\n".join((log.strip() or said).splitlines()[-15:]))

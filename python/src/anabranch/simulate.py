@@ -46,7 +46,7 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
              rounds: int = 20, settings: Mapping[str, object] | None = None, quiet: bool = False,
              metric: Metric = None, samples: Mapping[str, int] | Sequence[int] | None = None,
              plugins: str | os.PathLike[str] | Iterable[str | os.PathLike[str]] = (),
-             methods: Iterable[ClientMethod] = ()
+             methods: Iterable[ClientMethod] = (), keys: str | os.PathLike[str] | None = None
              ) -> dict[str, Result]:
     """Runs a federation on this computer: the broker, the Flink job and a client for each data set.
 
@@ -66,6 +66,8 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
     settings: keys of federation.yaml, such as {"training.epochs": 2, "encoding.preset": "top-k(0.1, f16)"}
     plugins: paths of jars with server-side methods that `settings` can name; see docs/extending.md
     methods: client methods of your own, as in `join`
+    keys: a folder with your own job.key, opener-*.key or model.key. Other keys that `protection.kind` needs
+        are created and deleted afterwards. The unmasking servers run with the job
     quiet: prints nothing
 
     Returns what `join` returns, by the sites' names, and prints for each whether it was worth it. The sites
@@ -97,16 +99,17 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
     config = {"cohort.size": len(data), "round.limit": rounds, "round.deadline": "30d", **retry,
               **(settings or {}), "federation": NAME, "auth": "open"}
     jars = [plugins] if isinstance(plugins, (str, os.PathLike)) else plugins
-    with Jvm(config, jars) as jvm, tempfile.TemporaryDirectory(prefix="anabranch-") as folder:
-        publish(first, Invitation(NAME, [jvm.brokers]))
+    with Jvm(config, jars, keys=keys, sites=len(data)) as jvm, \
+            tempfile.TemporaryDirectory(prefix="anabranch-") as folder:
+        publish(first, Invitation(jvm.publish_to, [jvm.brokers]), ring=jvm.ring)
         console.now("starting the job")
         console.say(f"{len(data)} sites, {rounds} rounds; Flink's web UI: {jvm.submit()}")
         turn = threading.Lock()
         sites = {name: Site(Invitation(NAME, [jvm.brokers], name), models[name], in_turn(turn, fit),
                             own, tests[name], pathlib.Path(folder, name), metric, counts.get(name),
-                            lambda notice: say_if_local(notice, console), methods)
+                            lambda notice: say_if_local(notice, console), methods, floor=jvm.floor)
                  for name, own in data.items()}
-        results = run(sites, jvm, rounds, console)
+        results = run(sites, jvm, rounds, console, methods)
     if not quiet:
         print(table(results, data, counts))
     return results
@@ -152,8 +155,8 @@ class Site:
     def __init__(self, invitation: Invitation, model: Any, fit: Any, data: Any, test: Any,
                  state: pathlib.Path, metric: Metric = None, samples: int | None = None,
                  on_notice: Callable[[Notice], None] | None = None,
-                 methods: Iterable[ClientMethod] = ()) -> None:
-        self._methods = methods
+                 methods: Iterable[ClientMethod] = (), **options: Any) -> None:
+        self._methods, self._options = methods, options
         self._invitation, self._model, self._fit = invitation, model, fit
         self._data, self._test, self._state = data, test, state
         self._metric, self._samples, self._on_notice = metric, samples, on_notice
@@ -165,7 +168,7 @@ class Site:
         try:
             return join(self._invitation, self._model, self._fit, data=self._data, test=self._test,
                         state=self._state, quiet=True, metric=self._metric, samples=self._samples,
-                        on_notice=self._on_notice, methods=self._methods)
+                        on_notice=self._on_notice, methods=self._methods, **self._options)
         except AnabranchError as problem:
             raise AnabranchError(f"{self._invitation.client}: {problem}") from None
         finally:
@@ -178,7 +181,8 @@ class Site:
                 ctypes.c_ulong(self._thread), ctypes.py_object(KeyboardInterrupt))
 
 
-def run(sites: Mapping[str, Site], jvm: Jvm, rounds: int, console: Console) -> dict[str, Result]:
+def run(sites: Mapping[str, Site], jvm: Jvm, rounds: int, console: Console,
+        methods: Iterable[ClientMethod] = ()) -> dict[str, Result]:
     """Has all sites take part, and tells of the rounds."""
     topics = Topics(Invitation(NAME, [jvm.brokers]))
     with concurrent.futures.ThreadPoolExecutor(len(sites), "site") as pool, \
@@ -186,7 +190,7 @@ def run(sites: Mapping[str, Site], jvm: Jvm, rounds: int, console: Console) -> d
             topics.announcements() as plans:
         reports.begin()
         plans.poll(0)
-        commentary = Commentary(sites, rounds, console)
+        commentary = Commentary(sites, rounds, console, methods)
         under_way = {name: pool.submit(site.take_part) for name, site in sites.items()}
         try:
             while not all(each.done() for each in under_way.values()):
@@ -208,9 +212,10 @@ def run(sites: Mapping[str, Site], jvm: Jvm, rounds: int, console: Console) -> d
 class Commentary:
     """Prints what the rounds come to, and raises AnabranchError when none can complete."""
 
-    def __init__(self, sites: Collection[str], rounds: int, console: Console) -> None:
+    def __init__(self, sites: Collection[str], rounds: int, console: Console,
+                 methods: Iterable[ClientMethod] | None = None) -> None:
         self._sites, self._rounds, self._console = sites, rounds, console
-        self._watchdog = Watchdog(len(sites))
+        self._watchdog = Watchdog(len(sites), methods)
         self._outliers: set[str] = set()
         self._note = ""
 

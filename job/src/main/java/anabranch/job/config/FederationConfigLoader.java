@@ -1,13 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.job.config;
 
+import anabranch.protocol.message.Protection;
 import anabranch.udf.choice.PluginException;
 import java.io.IOException;
 import java.nio.charset.CharacterCodingException;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
+import java.util.Optional;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import org.slf4j.Logger;
@@ -57,6 +61,27 @@ public final class FederationConfigLoader {
   public static List<EffectiveValue> effective(Path file, List<String> settings)
       throws ConfigException {
     return evaluate(file, settings, LOG::warn, EffectiveValues::of);
+  }
+
+  /**
+   * The protection that settings ask for, directly or by a preset. Unlike {@link #load}, this does
+   * not require the keys of that protection, so a caller can create them first.
+   *
+   * @param settings as in {@link #load(Path, List)}
+   * @return empty if the setting is invalid, which {@link #load} reports
+   */
+  public static Optional<Protection.Kind> protection(List<String> settings) {
+    Map<String, ConfigEntry> given = new HashMap<>();
+    for (String setting : settings) {
+      String[] parts = setting.split("=", 2);
+      if (parts.length == 2) {
+        given.put(parts[0], new ConfigEntry(parts[0], parts[1], "--set"));
+      }
+    }
+    ConfigValues values = new ConfigValues(given, new ConfigErrors());
+    return values.has(PrivacyKeys.KIND)
+        ? Optional.of(values.get(PrivacyKeys.KIND))
+        : Optional.empty();
   }
 
   /** Validation calls the methods of plug-ins, so a failure may have to name one. */

@@ -3,6 +3,8 @@ package anabranch.local;
 
 import anabranch.client.protection.Opener;
 import anabranch.client.protection.OpenerService;
+import anabranch.client.topic.GlobalModel;
+import anabranch.client.topic.GlobalModelReader;
 import anabranch.client.topic.KafkaConnection;
 import anabranch.client.topic.ModelInitializer;
 import anabranch.job.Main;
@@ -14,10 +16,13 @@ import anabranch.kafka.broker.LocalBrokerSettings;
 import anabranch.kafka.topics.TopicParameters;
 import anabranch.kafka.topics.TopicSetup;
 import anabranch.kafka.topics.TopicTable;
+import anabranch.protocol.Topics;
 import anabranch.protocol.model.ModelManifest;
+import anabranch.protocol.privacy.ModelKey;
 import anabranch.udf.choice.Plugins;
 import java.io.IOException;
 import java.net.URI;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -230,10 +235,10 @@ public final class LocalFederation implements AutoCloseable {
     }
     config = how.config.load(bootstrapServers);
     if (how.withoutModel) {
-      createTopics(config);
+      createTopics(config, config.topics());
     } else if (how.manifest != null) {
       listener.accept("the federation: topics and model");
-      createTopics(config);
+      createTopics(config, config.topics());
       new ModelInitializer(connection(), config.topics())
           .publish(
               how.keys
@@ -256,7 +261,30 @@ public final class LocalFederation implements AutoCloseable {
     }
   }
 
-  private static void createTopics(FederationConfig config) {
+  /** Creates topics on which a client that cannot encrypt a model can publish it. */
+  Topics createPlainTopics() {
+    Topics plain = new Topics(config.federation() + "-plain");
+    createTopics(config, plain);
+    return plain;
+  }
+
+  /** Publishes the model on those topics as this federation's version 0, encrypted. */
+  void publishEncrypted(Topics plain, ModelKey key) {
+    try (GlobalModelReader reader = GlobalModelReader.ofAllBlocks(connection(), plain)) {
+      GlobalModel model =
+          reader
+              .newest(Duration.ofSeconds(STOP_SECONDS))
+              .orElseThrow(() -> new IllegalStateException("no model was published"));
+      ModelManifest manifest =
+          key.manifest(
+              model.manifest(), config.bounds().parameters(), config.privacy().bufferMaxExponent());
+      List<float[]> weights =
+          manifest.blocks().stream().map(block -> model.weights().get(block.index())).toList();
+      new ModelInitializer(connection(), config.topics()).publish(manifest, weights, key);
+    }
+  }
+
+  private static void createTopics(FederationConfig config, Topics names) {
     TopicParameters parameters =
         TopicParameters.singleBroker()
             .withPartitions(
@@ -268,7 +296,7 @@ public final class LocalFederation implements AutoCloseable {
     Map<String, String> client = new HashMap<>(config.kafka().properties());
     client.put("bootstrap.servers", config.kafka().bootstrapServers());
     try (TopicSetup topics = TopicSetup.connect(client)) {
-      topics.create(TopicTable.of(config.topics(), parameters));
+      topics.create(TopicTable.of(names, parameters));
     }
   }
 

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.local;
 
+import anabranch.job.config.ConfigException;
+import anabranch.job.config.FederationConfig;
+import anabranch.protocol.Topics;
 import anabranch.udf.choice.Plugins;
 import java.io.IOException;
 import java.io.InputStream;
@@ -13,10 +16,15 @@ import java.util.stream.Stream;
  * on standard output how far it is:
  *
  * <pre>
+ * floor NAME VALUE           an argument of the sites' PrivacyFloor
+ * ring VERSIONS              model.ring
+ * publish FEDERATION         where the plain model goes; it is encrypted from there if necessary
  * broker localhost:PORT      the topics are there: now the model is published, then a line comes in
  * job http://localhost:PORT  the job runs, and this is Flink's web UI
  * failed REASON              the end
  * </pre>
+ *
+ * <p>{@code --keys=FOLDER} names the user's key files, and {@code --sites=N} the number of sites.
  *
  * <p>It stops at a termination signal or at the end of its standard input, so it never outlives the
  * process that started it.
@@ -24,14 +32,25 @@ import java.util.stream.Stream;
 final class LocalFederationMain {
 
   private static final long LOOK_MILLIS = 500;
+  private static final String KEYS = "--keys=";
+  private static final String SITES = "--sites=";
+  private static final int MANY = Integer.MAX_VALUE;
 
   private LocalFederationMain() {}
 
   public static void main(String[] settings) {
-    try (LocalFederation federation =
-        LocalFederation.of(loadPlugins(settings)).withoutModel().prepare()) {
+    try (SimulationKeys keys = keys(loadPlugins(settings));
+        LocalFederation federation = prepare(keys)) {
+      FederationConfig config = federation.config();
+      keys.floor(config).forEach((name, value) -> say("floor " + name + " " + value));
+      say("ring " + config.modelRing());
+      Topics topics = keys.encrypts() ? federation.createPlainTopics() : config.topics();
+      say("publish " + topics.federation());
       say("broker " + federation.connection().bootstrapServers());
       if (hasLine(System.in)) {
+        if (keys.encrypts()) {
+          federation.publishEncrypted(topics, keys.local().modelKey());
+        }
         federation.submit(JobStart.PLAIN);
         say("job " + federation.webUi());
         follow(federation);
@@ -43,6 +62,26 @@ final class LocalFederationMain {
     }
     // Threads of Flink and Kafka would keep this JVM.
     System.exit(0);
+  }
+
+  private static SimulationKeys keys(String[] arguments) throws IOException {
+    Path given = values(arguments, KEYS).findFirst().map(Path::of).orElse(null);
+    int sites = values(arguments, SITES).findFirst().map(Integer::valueOf).orElse(MANY);
+    return SimulationKeys.of(
+        Stream.of(arguments).filter(each -> !each.startsWith("--")).toList(), given, sites);
+  }
+
+  private static Stream<String> values(String[] arguments, String option) {
+    return Stream.of(arguments)
+        .filter(argument -> argument.startsWith(option))
+        .map(argument -> argument.substring(option.length()));
+  }
+
+  private static LocalFederation prepare(SimulationKeys keys) throws ConfigException {
+    return LocalFederation.of(keys.local().settings().toArray(String[]::new))
+        .keys(keys.local())
+        .withoutModel()
+        .prepare();
   }
 
   /** Loads the jar of each {@code --plugin=JAR} and returns the other arguments. */
