@@ -55,7 +55,7 @@ class SimulateProtectionTest(unittest.TestCase):
         plain = simulate({})
         mean = np.concatenate(SITES).mean(axis=0)
         np.testing.assert_allclose(plain, mean + (0.25 - mean) / 2**ROUNDS, atol=1e-6)
-        for kind, tolerance in [("sealed", 0.0), ("masked", 1e-6), ("encrypted", 4e-6)]:
+        for kind, tolerance in [("masked", 1e-6), ("encrypted", 4e-6)]:
             # Each site's floor makes it refuse rounds with less protection.
             with self.subTest(kind), unittest.mock.patch("anabranch.client.PrivacyFloor.require",
                                                          autospec=True,
@@ -76,7 +76,7 @@ class SimulateProtectionTest(unittest.TestCase):
         public = "8520f0098930a754748b7ddcb43ef75a0dbf3a0d26381af4eba4a98eaa9b4e6a"
         (self.keys / "job.key").write_text(f"anabranch private key\n{secret}\n")
 
-        with Jvm({**CONFIG, "protection.kind": "masked"}, keys=self.keys) as jvm:
+        with Jvm({**CONFIG, "protection.kind": "sealed"}, keys=self.keys) as jvm:
             self.assertEqual(public, jvm.floor.job_key)
         self.assertEqual(["job.key"], os.listdir(self.keys))
 

@@ -11,7 +11,7 @@ import pathlib
 import pickle
 import tempfile
 import threading
-from typing import Any, Callable, Collection, Iterable, Mapping, Sequence
+from typing import Any, Callable, Collection, Iterable, Literal, Mapping, Sequence
 
 from anabranch.ask import Ask
 from anabranch.batches import reusable
@@ -32,6 +32,7 @@ from anabranch.publish import publish
 from anabranch.randomness import exclusive, secret, seeded
 from anabranch.records import Fields
 from anabranch.score import Metric, require_metric, verdict
+from anabranch.simulated_sites import Budgets, RepeatedFactory, budgets
 from anabranch.topics import Announcements, Topics
 from anabranch.wrappers import copy_model
 
@@ -46,8 +47,10 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
              rounds: int = 20, settings: Mapping[str, object] | None = None, quiet: bool = False,
              metric: Metric = None, samples: Mapping[str, int] | Sequence[int] | None = None,
              plugins: str | os.PathLike[str] | Iterable[str | os.PathLike[str]] = (),
-             methods: Iterable[ClientMethod] = (), keys: str | os.PathLike[str] | None = None
-             ) -> dict[str, Result]:
+             methods: Iterable[ClientMethod] = (), keys: str | os.PathLike[str] | None = None,
+             example: Any = None, stages: int | None = None, blocks: Any = None, local: Collection[str] = (),
+             base: Literal["kafka", "external"] = "kafka", micro_batches: bool = False,
+             memory: Budgets = None, max_memory: Budgets = None) -> dict[str, Result]:
     """Runs a federation on this computer: the broker, the Flink job and a client for each data set.
 
         results = anabranch.simulate(Readmission, fit, [load(f"hospital{n}.csv") for n in range(1, 7)])
@@ -68,6 +71,10 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
     methods: client methods of your own, as in `join`
     keys: a folder with your own job.key, opener-*.key or model.key. Other keys that `protection.kind` needs
         are created and deleted afterwards. The unmasking servers run with the job
+    example, stages, blocks, local, base, micro_batches: as in `publish`
+    memory, max_memory: as in `join`; one size for all sites, a dict by site name, or a list. Each site uses
+        the plan that it would choose in a process of its own, but the sites share this process, whose memory
+        is not limited. If `model` is a factory, sites with `max_memory` call it instead of getting a copy
     quiet: prints nothing
 
     Returns what `join` returns, by the sites' names, and prints for each whether it was worth it. The sites
@@ -90,9 +97,17 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
     if test is None:
         data, tests = held_out(data)
     require_metric(metric, next(iter(tests.values())))
+    limits = {"memory": budgets("memory", memory, data),
+              "max_memory": budgets("max_memory", max_memory, data)}
+    if limits["memory"] and example is None:
+        raise AnabranchError("`memory` needs `example`, a batch from which the memory of training is "
+                             "measured")
     makes = isinstance(model, type) or callable(model) and not hasattr(model, "state_dict")
-    first = model() if makes else model
-    models = {name: replica(first, model if makes else None) for name in data}
+    factory = RepeatedFactory(model) if makes else None
+    first = factory.first if factory else model
+    models = {name: factory if factory and name in limits["max_memory"]
+              else replica(first, model if makes else None) for name in data}
+    staged = {name: value for name, value in [("stages", stages), ("blocks", blocks)] if value is not None}
     console = Console(quiet)
     console.now("starting the broker")
     retry = {} if any(key.startswith("round.retry.") for key in settings or {}) else QUICK_RETRY
@@ -101,13 +116,15 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
     jars = [plugins] if isinstance(plugins, (str, os.PathLike)) else plugins
     with Jvm(config, jars, keys=keys, sites=len(data)) as jvm, \
             tempfile.TemporaryDirectory(prefix="anabranch-") as folder:
-        publish(first, Invitation(jvm.publish_to, [jvm.brokers]), ring=jvm.ring)
+        publish(first, Invitation(jvm.publish_to, [jvm.brokers]), ring=jvm.ring, local=local,
+                example=example, micro_batches=micro_batches, base=base, **staged)
         console.now("starting the job")
         console.say(f"{len(data)} sites, {rounds} rounds; Flink's web UI: {jvm.submit()}")
         turn = threading.Lock()
         sites = {name: Site(Invitation(NAME, [jvm.brokers], name), models[name], in_turn(turn, fit),
                             own, tests[name], pathlib.Path(folder, name), metric, counts.get(name),
-                            lambda notice: say_if_local(notice, console), methods, floor=jvm.floor)
+                            lambda notice: say_if_local(notice, console), methods, floor=jvm.floor,
+                            **{kind: sizes[name] for kind, sizes in limits.items() if name in sizes})
                  for name, own in data.items()}
         results = run(sites, jvm, rounds, console, methods)
     if not quiet:
