@@ -47,10 +47,14 @@ def publish(model: Any, where: str | os.PathLike[str] | Invitation, *, local: Co
     base: where sites get the parameters that do not require gradients. With "kafka" they download them once.
         With "external" only digests are published: every site loads the same base itself and keeps it frozen
     """
-    topics = Topics(invitation(where))
-    ours = model_of(built(model))
-    manifest = describe(ours, local, ring, example, micro_batches, base)
-    vectors = first_version(ours, manifest, topics.federation)
+    invited, ours = invitation(where), model_of(built(model))
+    write(ours, describe(ours, local, ring, example, micro_batches, base), invited)
+
+
+def write(model: Model, manifest: Fields, where: Invitation) -> None:
+    """Writes the manifest and version 0 in one transaction. model: the one that `describe` was given."""
+    topics = Topics(where)
+    vectors = first_version(model, manifest, topics.federation)
     name, now, encode = topics.name, int(time.time() * 1000), topics.records.encode
     raw = encoded_manifest(topics, manifest)
     size = sum(4 * len(vector) for vector in vectors.values())
