@@ -8,6 +8,7 @@ import pathlib
 from typing import Any
 
 from anabranch.block_cache import BlockCache
+from anabranch.errors import AnabranchError
 from anabranch.external_base import verify_base
 from anabranch.fixed import published_value
 from anabranch.layout import Layout
@@ -50,6 +51,8 @@ class Replica:
 
     def _prepare(self, digest: bytes) -> None:
         manifest = self._topics.manifest(digest)
+        if manifest["encryption"] and not self._topics.model_key.secret:
+            raise AnabranchError("the federation's model is encrypted: pass its key file as model_key=")
         self._topics.model_key.require_fits(manifest)
         verify_base(self._model, manifest)
         layout = Layout(deployed(manifest), self._model, self._topics.federation)
