@@ -48,12 +48,13 @@ class Novelty:
         if segment["role"] == "BUFFER":
             return encoder.silence_one(segment, self._new), None
         carried = self._before(segment) * self._decay
-        if not self.is_sent:
+        if not self.is_sent or encoder.method and encoder.method.is_silent(segment):
             return encoder.silence_one(segment, self._new), carried
         coded, left_out = encoder.encode_one(segment, self._old, self._new, {segment["index"]: -carried},
                                              feedback=True)
         assert left_out is not None
-        return coded, self._change(segment) - left_out
+        change = self._change(segment)
+        return coded, (encoder.method.values(segment, change) if encoder.method else change) - left_out
 
     def _change(self, segment: Fields) -> Floats:
         return self._new[segment["block"]][place(segment)] - self._old[segment["block"]][place(segment)]

@@ -2,15 +2,15 @@
 """What a client makes of trained weights for one plan: segments, transformed and encoded."""
 from __future__ import annotations
 
-import functools
 import hashlib
 import math
 import struct
-from typing import Any, Mapping
+from typing import Any, Iterable, Mapping
 
 import numpy as np
 import numpy.typing as npt
 
+from anabranch.codec.hooks import SegmentHooks
 from anabranch.codec.ranges import require_unclamped, saturated
 from anabranch.codec.segments import Encoded, encode_segment, place
 from anabranch.codec.splitmix import subset
@@ -60,31 +60,36 @@ class UpdateEncoder:
         digest = hashlib.sha256(struct.pack(">q", plan["seed"]) + client_id.encode()).digest()
         self.seed, = struct.unpack(">q", digest[:8])
         self._drawing = plan["seed"] if has_common_positions(plan) else self.seed
+        self.method: SegmentHooks | None = None
+        self._limits: dict[int, tuple[Fields, Transform, Mask]] = {}
 
     def restrict(self, vectors: Vectors) -> dict[int, Floats]:
         """Flat vectors by block, with what an update can express of them alone."""
         kept = {block: vector.copy() for block, vector in vectors.items()}
-        for segment, transform, unsaid in self.limits:
+        for segment, transform, unsaid in self._limits_of(s for s in self.segments if s["block"] in kept):
             vector = kept[segment["block"]][place(segment)]
             coefficients = transform.forward(vector).copy()
             coefficients[unsaid] = 0
             vector[:] = transform.inverse(coefficients)
         return kept
 
-    @functools.cached_property
+    @property
     def limits(self) -> list[tuple[Fields, Transform, Mask]]:
         """Of each segment that is restricted, the transform and which coefficients stay 0."""
-        limits = []
-        for segment in self.segments:
-            if segment["role"] != "BUFFER":
+        return self._limits_of(self.segments)
+
+    def _limits_of(self, segments: Iterable[Fields]) -> list[tuple[Fields, Transform, Mask]]:
+        restricted = [segment for segment in segments if segment["role"] != "BUFFER"]
+        for segment in restricted:
+            if segment["index"] not in self._limits:
                 transform = self.transform(segment)
                 unsaid = np.zeros(transform.coefficients, np.bool_)
                 if self.encoding["index"] == "SEEDED":
                     share = self.shares[segment["block"]]
                     unsaid[:] = True
                     unsaid[subset(self.seed_of(segment), share, len(unsaid))] = False
-                limits.append((segment, transform, unsaid))
-        return limits
+                self._limits[segment["index"]] = segment, transform, unsaid
+        return [self._limits[segment["index"]] for segment in restricted]
 
     def encode(
             self, old: Vectors, new: Vectors, residual: Mapping[int, Floats], feedback: bool = False
@@ -108,10 +113,16 @@ class UpdateEncoder:
         """Like `encode` for one segment. What it leaves out is None without error feedback."""
         index, block = segment["index"], segment["block"]
         encoding = OF_BUFFERS if segment["role"] == "BUFFER" else self.of(segment)
+        method = None if segment["role"] == "BUFFER" else self.method
+        fed_back = encoding["errorFeedback"] or feedback and segment["role"] != "BUFFER"
+        if method and method.is_silent(segment):
+            return self.silence_one(segment, new), residual.get(index) if fed_back else None
         values = new[block][place(segment)]
         if encoding["reference"] == "DELTA":
             values = values - old[block][place(segment)]
-        fed_back = encoding["errorFeedback"] or feedback and segment["role"] != "BUFFER"
+        if method:
+            values = method.values(segment, values)
+            encoding = {**encoding, "grid": method.grid}
         if fed_back and index in residual:
             values = values + residual[index]
         values = np.ascontiguousarray(values, np.float32)
@@ -122,6 +133,8 @@ class UpdateEncoder:
         encoded = encode_segment(transform.forward(values), encoding, self.seed_of(segment))
         coded = {"segment": index, "reference": encoding["reference"], "transform": transform.code,
                  **encoded.fields}
+        if method and method.wants_sent:
+            method.sent(segment, decoded(transform, encoded).astype(np.float32))
         return coded, remainder(values, transform, encoded) if fed_back else None
 
     def silence(self, new: Vectors) -> list[Fields]:
@@ -155,6 +168,11 @@ def remainder(values: Floats, transform: Transform, encoded: Encoded) -> Floats:
         left = values.copy()
         left[encoded.elements] -= encoded.values
         return left
-    said = np.zeros(transform.coefficients)
-    said[encoded.elements] = encoded.values
-    return (values - transform.inverse(said)).astype(np.float32)
+    return (values - decoded(transform, encoded)).astype(np.float32)
+
+
+def decoded(transform: Transform, encoded: Encoded) -> npt.NDArray[np.float64]:
+    """What the job reads for each element of a segment."""
+    coefficients = np.zeros(transform.coefficients)
+    coefficients[encoded.elements] = encoded.values
+    return transform.inverse(coefficients)

@@ -36,6 +36,8 @@ def quantize(values: Floats, asked: dict[str, Any], seed: int) -> tuple[Code, Wo
     values: all finite
     seed: of stochastic rounding
     """
+    if asked.get("grid"):
+        return on_grid(values, *asked["grid"])
     if asked["value"] == "F32":
         return (F32, {}), values
     if asked["value"] == "F16":
@@ -45,6 +47,14 @@ def quantize(values: Floats, asked: dict[str, Any], seed: int) -> tuple[Code, Wo
         rounded = (words & 0x7fffffff) + (words >> 16 & 1) + 0x7fff >> 16
         return (BF16, {}), (words >> 16 & 0x8000 | np.minimum(rounded, 0x7f7f)).astype("<u2")
     return affine(values, asked["bits"], asked["fit"], asked["rounding"] == "STOCHASTIC", seed)
+
+
+def on_grid(values: Floats, bits: int, lo: float, step: float) -> tuple[Code, Words]:
+    """The nearest codes on a grid that a client method has chosen. Values outside it get the outermost."""
+    most = 2**bits - 1
+    span = float(np.float32(lo) + np.float32(most) * np.float32(step)) - lo
+    exact = (values.astype(np.float64) - lo) * (most / span if span > 0 else 0.0) + 0.5
+    return (AFFINE, {"bits": bits, "lo": lo, "step": step}), np.clip(exact, 0, most).astype(np.int32)
 
 
 def halves(values: Floats) -> Words:
