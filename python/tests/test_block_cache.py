@@ -117,6 +117,44 @@ class BlockCacheTest(CacheTest):
         self.topics.tamper = lambda records: itertools.chain(records, later)
         self.fetch({**self.topics.named(0, 3, snapshot=1), "version": 5, "content": 3})
 
+    def test_deltas_are_preferred_to_a_newer_snapshot_while_they_are_usable(self) -> None:
+        def with_deltas(change: Any) -> Any:
+            return lambda records: itertools.chain.from_iterable(
+                change(each) if "change" in self.topics.records.decode(each.value) else [each]
+                for each in records)
+
+        def other_values(record: Any) -> Any:
+            delta = self.topics.records.decode(record.value)
+            segment = self.topics.model["segments"][delta["change"]["segment"]]
+            return [self.topics.delta(segment, 2, 1, self.topics.change(segment, 9))]
+
+        def only_latest(record: Any) -> Any:
+            return [record] * (self.topics.records.decode(record.value)["version"] == 3)
+
+        for name, version, change, topics in (
+                ("usable", 2, lambda record: [record], {"deltas"}),
+                ("larger than the block", 3, lambda record: [record], {"deltas", "model"}),
+                ("expired", 2, lambda record: [], {"deltas", "model"}),
+                ("broken chain", 3, only_latest, {"deltas", "model"}),
+                ("other digest", 2, other_values, {"deltas", "model"})):
+            with self.subTest(name):
+                self.setUp()
+                self.fetch(self.topics.named(0))
+                self.topics.tamper = with_deltas(change)
+                self.fetch(self.topics.named(0, version, snapshot=version))
+                self.assertEqual({topic for topic, _, _ in self.topics.delivered}, topics)
+                self.assertEqual(self.files(), [f"block-0-{version}-{1000 + version}"])
+
+    def test_only_a_wrong_result_makes_the_next_attempt_start_from_the_snapshot(self) -> None:
+        self.fetch(self.topics.named(0))
+        with mock.patch.object(self.topics, "read", side_effect=Away("no answer")):
+            self.assertRaises(Away, self.fetch, self.topics.named(0, 2, snapshot=1))
+        path = self.fetch(self.topics.named(0, 2, snapshot=1))[0].path
+        self.assertEqual({topic for topic, _, _ in self.topics.delivered}, {"deltas"})
+        path.write_bytes(bytes(768))
+        self.assertRaisesRegex(Away, "another digest", self.fetch, self.topics.named(0, 3, snapshot=1))
+        self.fetch(self.topics.named(0, 3, snapshot=1))
+
     def test_a_complete_block_survives_an_outage_and_a_wrong_digest_of_another(self) -> None:
         named = self.topics.named(0), self.topics.named(1, 2)
         self.topics.tamper = lambda records: itertools.islice(records, 1 if self.topics.delivered else 3)

@@ -8,8 +8,8 @@ import pathlib
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
 
-from anabranch.download import Download, content_digest, length_of, segments_by_block
-from anabranch.errors import AnabranchError, Away
+from anabranch.download import Download, WrongVersion, content_digest, length_of, segments_by_block
+from anabranch.errors import AnabranchError
 from anabranch.records import Fields
 from anabranch.topics import PATIENCE, Topics
 from anabranch.vector_file import FLOAT_BYTES, Draft, VectorFile, writing_to
@@ -120,7 +120,7 @@ class BlockCache:
                     identity = each["digest"] if is_plain else content_digest(draft, segments[block])
                     cached[block] = self._keep(each, draft, identity)
                     held.pop(block, None)
-            except Away:
+            except WrongVersion:
                 for block in held:  # it may be damaged, so the next attempt starts from a full version
                     cached[block].takes_deltas = False
                 raise

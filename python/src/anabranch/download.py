@@ -24,6 +24,12 @@ if TYPE_CHECKING:
 
 Target = TypeVar("Target", Floats, Draft)
 
+SHORTCUT_PATIENCE = 3  # seconds to wait for deltas that a full version can replace
+
+
+class WrongVersion(Away):
+    """The records that were read do not lead to the announced version."""
+
 
 class Download(Generic[Target]):
     """Writes versions of blocks into arrays or files."""
@@ -56,9 +62,16 @@ class Download(Generic[Target]):
         if self._topics.model_key.secret:  # an encrypted model has no deltas
             yield from self.whole(blocks)
             return
-        start = {block: held[block] for block, each in blocks.items()
-                 if block in held and each["snapshot"]
-                 and each["snapshot"]["version"] <= held[block]["version"] < each["version"]}
+        older = {block: each for block, each in blocks.items()
+                 if block in held and each["snapshot"] and held[block]["version"] < each["version"]}
+        start = {block: held[block] for block, each in older.items()
+                 if each["snapshot"]["version"] <= held[block]["version"]}
+        # A newer snapshot would repeat every unchanged tensor, so its deltas are tried first.
+        shortcuts = {block: each for block, each in older.items() if block not in start}
+        for block, vector in self.replayed(held, shortcuts, {}, optional=True):
+            if content_digest(vector, self._segments[block]) == blocks[block]["digest"]:
+                del blocks[block]
+                yield block, vector
         whole = {block: each["snapshot"] or each for block, each in blocks.items() if block not in start}
         snapshots: dict[int, Target] = {}
         for block, vector in self.whole(whole):
@@ -119,51 +132,50 @@ class Download(Generic[Target]):
         raise Away("a version of the model is announced and not there yet")
 
     def replayed(self, held: Mapping[int, Fields], wanted: Mapping[int, Fields],
-                 targets: Mapping[int, Target]) -> Iterator[tuple[int, Target]]:
+                 targets: Mapping[int, Target], optional: bool = False) -> Iterator[tuple[int, Target]]:
         """Yields the versions to which deltas lead from those that are held, unverified.
 
         Args:
             held: The starting versions by block, each with its "vector".
             wanted: The versions to reach.
             targets: Vectors that may be overwritten with the result. Other blocks get new ones.
+            optional: Whether to leave out a block whose deltas are incomplete or larger than the block.
         """
         if not wanted:
             return
-        vectors = {block: targets[block] if block in targets else self._new(block) for block in wanted}
-        missing = {segment["index"]: segment for block in wanted for segment in self._segments[block]}
-        left = collections.Counter(segment["block"] for segment in missing.values())
-        links: dict[tuple[int, int], Fields] = {}
+        vectors = dict(targets)
+        missing = {block: {s["index"]: s for s in self._segments[block]} for block in wanted}
+        allowance = {block: FLOAT_BYTES * length_of(self._segments[block]) for block in wanted}
         since = min(held[block]["publishedAt"] for block in wanted)
-        # Only the last delta shows which earlier ones belong to a discarded history, so those wait on disk.
-        with Spool[Fields](self._folder) as waiting:
-            for record in self._topics.read("deltas", since, self._patience):
-                if not Records.is_marked(record.value):
+        with Spool[Fields](self._folder) as spool:
+            chains = DeltaChains(spool)
+            for delta in self._deltas(since, SHORTCUT_PATIENCE if optional else self._patience):
+                block, change = delta["block"], delta["change"]
+                if change["segment"] not in missing.get(block, ()):
                     continue
-                delta = self._topics.records.decode(record.value or b"", branches=True)
-                index = delta["change"]["segment"]
-                if index not in missing:
-                    continue
-                block = missing[index]["block"]
                 first, last = held[block]["version"], wanted[block]["version"]
-                changes: Iterable[Fields]
-                if (delta["fromVersion"], delta["version"]) == (first, last):
-                    changes = [delta["change"]]
-                elif first < delta["version"] <= last:
-                    links[index, delta["version"]] = {"fromVersion": delta["fromVersion"],
-                                                      "change": {"at": waiting.append(delta["change"])}}
-                    if (path := delta_chain(links, index, first, last)) is None:
-                        continue
-                    changes = (waiting[link["at"]] for link in path)
-                else:
+                if not first < delta["version"] <= last:
                     continue
-                where = place(missing.pop(index))
-                vectors[block][where] = functools.reduce(changed, changes, held[block]["vector"][where])
-                left[block] -= 1
-                if not left[block]:
-                    yield block, vectors[block]
+                changes = chains.add(delta, first, last)
+                allowance[block] -= len(change["index"]) + len(change["values"])
+                if optional and (allowance[block] < 0 or changes is None and delta["version"] == last):
+                    del missing[block]
+                elif changes is not None:
+                    where = place(missing[block].pop(change["segment"]))
+                    if block not in vectors:
+                        vectors[block] = self._new(block)
+                    vectors[block][where] = functools.reduce(changed, changes, held[block]["vector"][where])
+                    if not missing[block]:
+                        del missing[block]
+                        yield block, vectors[block]
                 if not missing:
                     return
-        raise Away("no changes lead from the version that is here to the one that is announced")
+        if not optional:
+            raise WrongVersion("no changes lead from the version that is here to the one that is announced")
+
+    def _deltas(self, since: int, patience: float) -> Iterator[Fields]:
+        return (self._topics.records.decode(record.value or b"", branches=True)
+                for record in self._topics.read("deltas", since, patience) if Records.is_marked(record.value))
 
     def _new(self, block: int) -> Target:
         return self._allocate(block, length_of(self._segments[block]))
@@ -172,6 +184,24 @@ class Download(Generic[Target]):
         if content_digest(vector, self._segments[announced["block"]]) != announced["digest"]:
             raise other_digest(announced["block"], announced)
         return vector
+
+
+class DeltaChains:
+    """Only a segment's last delta shows which earlier ones were rolled back, so those wait in a spool."""
+
+    def __init__(self, spool: Spool[Fields]) -> None:
+        self._spool = spool
+        self._links: dict[tuple[int, int], Fields] = {}
+
+    def add(self, delta: Fields, start: int, end: int) -> Iterable[Fields] | None:
+        """Returns the changes of the delta's segment from `start` to `end`, once all have arrived."""
+        change = delta["change"]
+        if (delta["fromVersion"], delta["version"]) == (start, end):
+            return [change]
+        self._links[change["segment"], delta["version"]] = {
+            "fromVersion": delta["fromVersion"], "change": {"position": self._spool.append(change)}}
+        links = delta_chain(self._links, change["segment"], start, end)
+        return None if links is None else (self._spool[link["position"]] for link in links)
 
 
 def segments_by_block(manifest: Fields) -> dict[int, list[Fields]]:
@@ -210,6 +240,6 @@ def delta_chain(deltas: Mapping[tuple[int, int], Fields], segment: int, start: i
     return changes[::-1] if end == start else None
 
 
-def other_digest(block: int, version: Fields) -> Away:
+def other_digest(block: int, version: Fields) -> WrongVersion:
     """Returns the error for a version whose content is not the announced one."""
-    return Away(f"version {version['version']} of block {block} has another digest than announced")
+    return WrongVersion(f"version {version['version']} of block {block} has another digest than announced")
