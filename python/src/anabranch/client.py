@@ -2,22 +2,22 @@
 """One client of a federation: follows the plans, answers those that draw it, takes the receipts."""
 from __future__ import annotations
 
-from typing import Any, Callable, Iterable, Mapping, NamedTuple, Protocol, runtime_checkable
+from typing import Any, Callable, Collection, Iterable, Mapping, NamedTuple, Protocol, runtime_checkable
 
 import numpy as np
 
+from anabranch import frozen
 from anabranch.block_cache import BlockCache
 from anabranch.codec import UpdateEncoder, draws
 from anabranch.codec.update import has_common_positions
 from anabranch.errors import AnabranchError, Away, SitOut
 from anabranch.features import declare_all
-from anabranch.innovation import is_asked
+from anabranch.innovation import Novelty, is_asked
 from anabranch.invitation import Invitation
 from anabranch.method_run import HOOKS, MethodRun, overrides, requested
 from anabranch.method_store import MethodStore
 from anabranch.methods import BUILT_IN, ClientMethod, by_name
 from anabranch.notices import Notice
-from anabranch.novelty import Novelty
 from anabranch.outbox import Outbox, each_record
 from anabranch.privacy.floor import PrivacyFloor
 from anabranch.privacy.protector import Protector
@@ -51,11 +51,23 @@ class Trained(NamedTuple):
     metrics: dict[str, float]
 
 
+class _Work(NamedTuple):
+    """A finished training, from which an update can be encoded."""
+
+    first_plan: int
+    assignment: Fields
+    trained: Trained
+    received: Mapping[int, Sliced]
+    run: MethodRun | None
+    tensors: Collection[str] | None  # those that were trained; None for all
+
+
 class Trainer(Protocol):
     """Trains for a client.
 
     A trainer with the attribute `streams = True` receives `VectorFile`s instead of arrays. Any trainer may
-    return `Sliced` vectors.
+    return `Sliced` vectors. If it has `trained_tensors()`, only the tensors with those names are uploaded.
+    If it has `settle()`, that is called before a training is used again for a reopened round.
     """
 
     def require_fit(self, manifest: Fields) -> None:
@@ -123,6 +135,8 @@ class Client:
         self._manifest: Fields | None = None
         self._manifest_digest = b""
         self._blocks = BlockCache(state.folder)
+        self._uploads = frozen.Uploads()
+        self._reusable: _Work | None = None  # kept while the job may reopen its round
         self._receipts: Receipts | None = None
         self._refusals: Receipts | None = None
 
@@ -267,6 +281,11 @@ class Client:
     def _settle_by(self, announcement: Fields) -> None:
         update, receipts, plan = self.state.pending, announcement["receipts"], announcement["plan"]
         assert update
+        if plan and plan["round"] == update.round and frozen.supersedes(plan, update.plan_id, update.round):
+            # The round is not over, so there is no receipt to report.
+            self._method_store.settle(update.plan_id, False)
+            self.state.settle(False)
+            return
         if self._is_awaited(update.plan_id, receipts):
             return
         earlier = self._earlier(receipts, update.plan_id)
@@ -370,35 +389,50 @@ class Client:
         try:
             method, parameters = requested(plan, self._methods)
             self._protector.admit(plan, self.state.samples)
-            plan = within(plan, manifest, self.memory)
-            if isinstance(self.trainer, NarrowingTrainer):
-                plan = self.trainer.narrow(plan, manifest)
-            needed = plan["assignment"]["trainBlocks"] + plan["assignment"]["holdBlocks"]
-            streams = getattr(self.trainer, "streams", False)
-            received: Any = (self.download if streams else self.bring_up_to_date)(announcement, needed)
-            if not plan["assignment"]["trainBlocks"]:
-                self._report(announcement, self.trainer.evaluate(plan, received))
-                return
-            if self.state.follow_rollbacks(announcement):
-                self.listener.say("the model was rolled back: residuals of earlier rounds are dropped, "
-                                  "local tensors are kept")
-            encoder = UpdateEncoder(self.me, plan, manifest)
-            task, run = {**announcement, "plan": plan}, None
-            if not overrides(method, *HOOKS):  # hooks cost copies of the model
-                trained = self.trainer.train(task, manifest, received, encoder)
-            elif isinstance(self.trainer, MethodTrainer):
-                kept = self._method_store.load(method, announcement)
-                run = MethodRun(method, parameters, task, self.state.samples, kept)
-                trained = self.trainer.train_with(run, task, manifest, received, encoder)
-            else:
-                raise AnabranchError(f"the client method '{method.name}' needs a trainer with train_with")
-            self._prepare(announcement, plan, encoder, trained, received, run)
+            if self._reusable and self._reusable.first_plan != frozen.first_plan(plan):
+                self._reusable = None
+            if self._reusable and hasattr(self.trainer, "settle"):
+                self.trainer.settle()  # what it staged belongs to the first plan
+            work = self._reusable or self._work(announcement, manifest, method, parameters)
+            if work:
+                self._reusable = work if frozen.may_reopen(plan) else None
+                plan = {**plan, "assignment": work.assignment}
+                self._prepare(announcement, plan, UpdateEncoder(self.me, plan, manifest), work.trained,
+                              work.received, work.run, work.tensors)
         except SitOut as reason:
             self._sat_out = plan["planId"]
             self.listener.say(f"round {plan['round']} is skipped: {reason}")
             self._note(Notice(plan["round"], self.me, "SKIPPED", str(reason)))
             self.uplink.skip({"clientId": self.me, "session": self.state.session, "planId": plan["planId"],
                               "reason": str(reason)})
+
+    def _work(self, announcement: Fields, manifest: Fields, method: ClientMethod,
+              parameters: Mapping[str, float]) -> _Work | None:
+        """Downloads and trains. For an evaluation round it writes the answer and returns None."""
+        plan = within(announcement["plan"], manifest, self.memory)
+        if isinstance(self.trainer, NarrowingTrainer):
+            plan = self.trainer.narrow(plan, manifest)
+        needed = plan["assignment"]["trainBlocks"] + plan["assignment"]["holdBlocks"]
+        streams = getattr(self.trainer, "streams", False)
+        received: Any = (self.download if streams else self.bring_up_to_date)(announcement, needed)
+        if not plan["assignment"]["trainBlocks"]:
+            self._report(announcement, self.trainer.evaluate(plan, received))
+            return None
+        if self.state.follow_rollbacks(announcement):
+            self.listener.say("the model was rolled back: residuals of earlier rounds are dropped, "
+                              "local tensors are kept")
+        encoder = UpdateEncoder(self.me, plan, manifest)
+        task, run = {**announcement, "plan": plan}, None
+        if not overrides(method, *HOOKS):  # hooks cost copies of the model
+            trained = self.trainer.train(task, manifest, received, encoder)
+        elif isinstance(self.trainer, MethodTrainer):
+            kept = self._method_store.load(method, announcement)
+            run = MethodRun(method, parameters, task, self.state.samples, kept)
+            trained = self.trainer.train_with(run, task, manifest, received, encoder)
+        else:
+            raise AnabranchError(f"the client method '{method.name}' needs a trainer with train_with")
+        tensors = self.trainer.trained_tensors() if hasattr(self.trainer, "trained_tensors") else None
+        return _Work(frozen.first_plan(plan), plan["assignment"], trained, received, run, tensors)
 
     def _head(self, plan: Fields, samples: int, metrics: dict[str, float]) -> Fields:
         return {"clientId": self.me, "session": self.state.session, "planId": plan["planId"],
@@ -407,25 +441,37 @@ class Client:
     def _report(self, announcement: Fields, metrics: dict[str, float]) -> None:
         """Writes the answer to an evaluation round."""
         samples = max(1, int(metrics.get("heldOutSamples", self.state.samples)))
+        self._prepare_without_values(announcement, samples, metrics, [], evaluates=True)
+
+    def _prepare_without_values(self, announcement: Fields, samples: int, metrics: dict[str, float],
+                                entries: list[Fields], evaluates: bool = False) -> None:
         head = self._head(announcement["plan"], samples, metrics)
         record = ProtectedUpdate(announcement, head, self.topics, self.uplink.signer).sealed(
-            self.topics.records.encode("ClientUpdate", {**head, "part": 0, "parts": 1, "segments": []}))
-        self.state.prepare(announcement, samples, metrics, [record], {}, evaluates=True)
+            self.topics.records.encode("ClientUpdate", {**head, "part": 0, "parts": 1, "segments": entries}))
+        self.state.prepare(announcement, samples, metrics, [record], {}, evaluates=evaluates)
 
     def _prepare(self, announcement: Fields, plan: Fields, encoder: UpdateEncoder, trained: Trained,
-                 received: Mapping[int, Sliced], run: MethodRun | None = None) -> None:
-        metrics = self._protector.release(plan, self.state.samples, trained.metrics)
+                 received: Mapping[int, Sliced], run: MethodRun | None = None,
+                 tensors: Collection[str] | None = None) -> None:
+        assigned = encoder.segments
+        expected = self.state.expected_on_disk(announcement, assigned) if is_asked(plan) else None
+        # The job applies an expectation until an update cancels it.
+        pending = {index for index, values in expected.vectors.items() if values.any()} if expected else ()
+        upload = self._uploads.choose(announcement, plan, encoder.manifest, tensors, pending)
+        if upload.is_request:
+            self._prepare_without_values(announcement, self.state.samples, {}, upload.entries)
+            return
+        metrics = self._protector.release(plan, self.state.samples, dict(trained.metrics))
         more: list[int] = []
-        with Outbox(self.state.folder, encoder, trained.old, trained.new) as outbox:
-            if is_asked(plan):
-                expected = self.state.expected_on_disk(announcement, encoder.segments)
+        with Outbox(self.state.folder, encoder, upload, trained.old, trained.new) as outbox:
+            if expected:
                 novelty = Novelty(plan, encoder.segments, trained.old, trained.new, expected)
                 outbox.encode_innovation(novelty)
                 more, metrics = [novelty.decayed, int(novelty.is_sent)], {**metrics, **novelty.metrics}
             elif run and not run.uploads and can_be_empty(plan):
                 outbox.encode_silence()
             else:
-                outbox.encode(self.state.residual_on_disk(announcement, encoder.segments))
+                outbox.encode(self.state.residual_on_disk(announcement, assigned))
             if run:
                 state = run.after_encoding(outbox.segments, encoder, trained.new)
                 self._method_store.stage(run.method, announcement, state)
@@ -437,7 +483,7 @@ class Client:
             outbox.protect(protected, received)
             records = each_record(update, outbox.segments,
                                   lambda part: self.topics.records.encode("ClientUpdate", part),
-                                  MOST_BYTES - protected.overhead)
+                                  MOST_BYTES - protected.overhead, upload.entries)
             self.state.prepare(announcement, samples, metrics, map(protected.sealed, records), outbox.kept,
                                more)
         if protected.clipped:  # the job cannot see this in a masked or encrypted update

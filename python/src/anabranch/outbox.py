@@ -7,9 +7,12 @@ import itertools
 import pathlib
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 
+import numpy as np
+
 from anabranch.codec import UpdateEncoder, place
 from anabranch.codec.values import Floats
-from anabranch.novelty import Novelty
+from anabranch.frozen import Upload
+from anabranch.innovation import Novelty
 from anabranch.privacy.update import ProtectedUpdate
 from anabranch.records import Fields
 from anabranch.spool import Spool
@@ -27,10 +30,16 @@ class Outbox:
         kept: By block, the residuals or expectations that apply once the update is aggregated.
     """
 
-    def __init__(self, folder: pathlib.Path, encoder: UpdateEncoder, old: Mapping[int, Sliced],
-                 new: Mapping[int, Sliced]) -> None:
-        """old, new: The trained blocks before and after training."""
-        self._folder, self._encoder, self._old, self._new = folder, encoder, old, new
+    def __init__(self, folder: pathlib.Path, encoder: UpdateEncoder, upload: Upload,
+                 old: Mapping[int, Sliced], new: Mapping[int, Sliced]) -> None:
+        """Narrows the encoder to the upload's segments.
+
+        old, new: The trained blocks before and after training.
+        """
+        self._folder, self._encoder, self._upload, self._old, self._new = folder, encoder, upload, old, new
+        sent = {segment["index"] for segment in upload.segments}
+        self._omitted = [segment for segment in encoder.segments if segment["index"] not in sent]
+        encoder.segments = [segment for segment in encoder.segments if segment["index"] in sent]
         self._files = contextlib.ExitStack()
         self.segments = self._spooled(())
         self.kept: dict[int, Draft] = {}
@@ -44,8 +53,24 @@ class Outbox:
     def encode(self, residual: Mapping[int, Floats]) -> None:
         """Encodes the changes. residual: What earlier updates left out, by segment."""
         for segment in self._encoder.segments:
-            coded, left_out = self._encoder.encode_one(segment, self._old, self._new, residual)
-            self._add(segment, coded, left_out)
+            self._add(segment, *self._encode_trained(segment, residual))
+        for segment in self._omitted:  # a block's file is replaced as a whole
+            if segment["block"] in self.kept and segment["index"] in residual:
+                self.kept[segment["block"]][place(segment)] = residual[segment["index"]]
+
+    def _encode_trained(self, segment: Fields, residual: Mapping[int, Floats]
+                        ) -> tuple[Fields, Floats | None]:
+        """The residual of an untrained tensor is not sent, and waits until the tensor is trained again."""
+        index, untrained = segment["index"], self._upload.untrained(segment)
+        if not (untrained and self._encoder.encoding["errorFeedback"]):
+            return self._encoder.encode_one(segment, self._old, self._new, residual)
+        waits = np.zeros(segment["length"], np.bool_)
+        for run in untrained:
+            waits[run] = True
+        before = residual[index] if index in residual else np.zeros(len(waits), np.float32)
+        coded, left_out = self._encoder.encode_one(segment, self._old, self._new,
+                                                   {index: np.where(waits, np.float32(0), before)})
+        return coded, None if left_out is None else np.where(waits, before, left_out)
 
     def encode_silence(self) -> None:
         """Encodes an update without changes."""
@@ -56,15 +81,20 @@ class Outbox:
         """Encodes what the job does not expect, or nothing if that is below the threshold."""
         for segment in self._encoder.segments:
             self._add(segment, *novelty.encode_one(self._encoder, segment))
+        # Omitted segments expect zeros. Their files are renewed, because all must record the same decay.
+        for segment in self._omitted:
+            if novelty.has_stored(segment):
+                self._draft(segment["block"])
 
     def protect(self, update: ProtectedUpdate, received: Mapping[int, Sliced]) -> None:
         """Replaces the segments by their clipped, noised, masked or encrypted forms."""
         if update.changes_segments:
             with self.segments as coded:
-                self.segments = self._spooled(update.protect_each(coded, self._encoder, received))
+                self.segments = self._spooled(
+                    update.protect_each(coded, self._encoder, received, self._upload.untrained))
 
     def _add(self, segment: Fields, coded: Fields, kept: Floats | None) -> None:
-        self.segments.append(coded)
+        self.segments.append(self._upload.compact(segment, coded))
         if kept is not None:
             self._draft(segment["block"])[place(segment)] = kept
 
@@ -82,22 +112,24 @@ class Outbox:
 
 
 def each_record(update: Fields, segments: Sequence[Fields] | Spool[Fields], encode: Callable[[Fields], bytes],
-                max_bytes: int) -> Iterator[bytes]:
+                max_bytes: int, leading: Sequence[Fields] = ()) -> Iterator[bytes]:
     """Yields the fewest records that hold the segments in their order.
 
     Every record states the number of parts, so the segments are measured in a first pass.
+
+    leading: Entries that precede the segments.
     """
-    head = {**update, "part": 0, "parts": len(segments), "segments": []}
+    head = {**update, "part": 0, "parts": len(leading) + len(segments), "segments": []}
     empty = len(encode(head))
     counts, size = [0], empty + COUNT_BYTES
-    for segment in segments:
+    for segment in itertools.chain(leading, segments):
         more = len(encode({**head, "segments": [segment]})) - empty
         if counts[-1] and size + more > max_bytes:
             counts.append(0)
             size = empty + COUNT_BYTES
         counts[-1] += 1
         size += more
-    remaining = iter(segments)
+    remaining = itertools.chain(leading, segments)
     for part, count in enumerate(counts):
         yield encode({**update, "part": part, "parts": len(counts),
                       "segments": list(itertools.islice(remaining, count)),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 import math
-from typing import Iterable, Iterator, Mapping
+from typing import Callable, Iterable, Iterator, Mapping
 
 import numpy as np
 import numpy.typing as npt
@@ -64,9 +64,12 @@ class ProtectedUpdate:
         """Whether the plan asks for more than sealing."""
         return self._noise["by"] == "CLIENTS" or self._kind not in ("plain", "sealed")
 
-    def protect_each(self, coded: Iterable[Fields], encoder: UpdateEncoder, old: Mapping[int, Sliced]
-                     ) -> Iterator[Fields]:
-        """Like `protect`, one segment at a time. With a clip, `coded` is iterated twice."""
+    def protect_each(self, coded: Iterable[Fields], encoder: UpdateEncoder, old: Mapping[int, Sliced],
+                     untrained: Callable[[Fields], list[slice]] = lambda segment: []) -> Iterator[Fields]:
+        """Like `protect`, one segment at a time. With a clip, `coded` is iterated twice.
+
+        untrained: returns the runs of a segment's elements that the update's tensor list excludes
+        """
         if not self.changes_segments:
             yield from coded
             return
@@ -90,7 +93,12 @@ class ProtectedUpdate:
             for part, segment, x, is_clipped in each():
                 if is_clipped and norm > clip:
                     x[:] = (clip / norm * x).astype(np.float32)
-                yield {**part, **self._fields(self._noised(x) if noised else x, segment, encoder, old)}
+                x = self._noised(x) if noised else x
+                # The job cannot remove noise from a part of a ciphertext.
+                if self._kind == "encrypted" and segment["role"] != "BUFFER":
+                    for run in untrained(segment):
+                        x[run] = 0
+                yield {**part, **self._fields(x, segment, encoder, old)}
         except OutOfRange as error:
             LOG.warning("round %d: %s (found %g)", self._plan["round"], error, error.found)
             raise
