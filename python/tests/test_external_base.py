@@ -105,7 +105,7 @@ class ExternalBaseTest(unittest.TestCase):
         model, before = network("bfloat16"), network("bfloat16")
         site = self.site(model, fit, self.publish(before), pathlib.Path(folder.name))
         for number in 1, 2:
-            site.train(number)
+            site.train(number, epochs=2)
         site.training.settle()
         self.assertFalse(torch.equal(model[1].weight, before[1].weight))
         self.assertFalse(torch.equal(model[0][1].running_mean, before[0][1].running_mean))

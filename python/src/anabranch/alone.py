@@ -66,17 +66,22 @@ class Alone:
             initial = training.initial() if self._initial is None else self._initial
             model.write(initial)
             model.write(self._weights)
+            frozen = model.frozen()
+
+            def altered() -> set[str]:
+                views = model.views()
+                return {name for name in together if not (
+                    name in frozen and isinstance(initial, Snapshot) and initial.has(name, views[name]))}
+
             for round_ in range(self._rounds + 1, self._kept.rounds + 1):
                 self._console.progress("training alone", round_ - 1, self._kept.rounds)
-                training.fit(0, round_, frozenset(together), None, self._kept.task_folder(f"alone {round_}"))
+                training.fit(0, round_, frozenset(together), None, self._kept.task_folder(f"alone {round_}"),
+                             stored=altered)
                 self._newest = training.score()
                 if (self._best is None or math.isnan(self._best.value)
                         or self._newest.value > self._best.value):
                     self._best = self._newest
-            views = model.views()
-            unchanged = {name for name in model.frozen()
-                         if isinstance(initial, Snapshot) and initial.has(name, views[name])}
-            self._rounds, self._weights = self._kept.rounds, model.snapshot(together.keys() - unchanged)
+            self._rounds, self._weights = self._kept.rounds, model.snapshot(altered())
         finally:
             model.write(together)
             set_global_random(random)

@@ -2,23 +2,30 @@
 """What a round asks of a user's training loop, and where that may keep how far it has come."""
 from __future__ import annotations
 
+import collections
 import dataclasses
 import io
 import os
 import pathlib
 import pickle
+import sys
 import time
 import zlib
-from typing import Any, Callable, Iterator, Mapping
+from typing import Any, Callable, Collection, Iterator, Mapping
 
 import numpy as np
 
-from anabranch.model import Adjust, Array
+from anabranch.model import Adjust, Array, storage_of
 from anabranch.randomness import global_random, set_global_random
 from anabranch.steps import StepCounter
 
 SHORT = 0.05  # seconds: what is written so fast is written after every epoch
 REST = 10  # else training goes on for so many times as long as the writing took
+PARTIAL = "anabranch_partial"  # attribute of a state dict without the unchanged frozen tensors
+
+
+def _private() -> Any:
+    return dataclasses.field(default=None, kw_only=True, repr=False, compare=False)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -49,6 +56,7 @@ class Ask:
         noise_clip, and adds noise of noise_multiplier * noise_clip to their sum. The global random
         generators are then seeded by the operating system: do not seed them again. The loop returns
         {"noisySteps": ask.steps}, or nothing is sent. The local-only baseline gets noise_clip but no noise
+    samples: the rows that this site joined with; 0 while they are being counted
     """
 
     round: int
@@ -72,6 +80,18 @@ class Ask:
     noise_multiplier: float = dataclasses.field(default=0, kw_only=True)
     noise_clip: float = dataclasses.field(default=0, kw_only=True)
     _counter: StepCounter | None = dataclasses.field(default=None, kw_only=True, repr=False, compare=False)
+    samples: int = dataclasses.field(default=0, kw_only=True)
+    _mentor: Callable[[Any, Any], Any] | None = _private()
+    _pack: Callable[[Any], Any] | None = _private()  # prepares a checkpoint for pickling
+    _unchanged: Callable[[], Collection[Any]] | None = _private()  # storage that a checkpoint can omit
+
+    def mentor(self, loss: Any, labels: Any) -> Any:
+        """Adds the nHSIC terms of block-wise training to a custom loss, the mean over one batch.
+
+        Returns a loss of the same value, whose gradient includes the terms. PyTorch's common loss functions
+        get them without this call, and they never count twice. Does nothing if lambda_ and gamma are 0.
+        """
+        return self._mentor(loss, labels) if self._mentor else loss
 
     def each_epoch(self, *state: Any) -> Iterator[int]:
         """Counts the epochs from 0, and goes on behind the last whole one if the process was killed.
@@ -99,7 +119,8 @@ class Ask:
             yield epoch
             now = time.monotonic()
             if now >= not_before and epoch + 1 < self.epochs:
-                self.keep({"epochs": epoch + 1, "state": [held_of(each) for each in state],
+                omitted = self._unchanged() if self._unchanged else ()
+                self.keep({"epochs": epoch + 1, "state": [held_of(each, omitted) for each in state],
                            "random": None if self.noise_multiplier else global_random()})
                 taken = time.monotonic() - now
                 not_before = 0.0 if taken < SHORT else now + (REST + 1) * taken
@@ -110,7 +131,8 @@ class Ask:
 
         state: whatever can be pickled
         """
-        write(self.folder / "kept", state, self._counter.total if self._counter else None)
+        write(self.folder / "kept", self._pack(state) if self._pack else state,
+              self._counter.total if self._counter else None)
 
     def kept(self) -> Any:
         """What was kept last in this round's training, before the process was killed; else None."""
@@ -159,7 +181,17 @@ def read_all(file: pathlib.Path) -> list[Any]:
     return values
 
 
-def held_of(each: Any) -> Any:
+def held_of(each: Any, omitted: Collection[Any] = ()) -> Any:
+    """omitted: the storage of tensors that a restarted site gets from elsewhere, such as a frozen base"""
+    torch = sys.modules.get("torch")
+    if omitted and torch and isinstance(each, torch.nn.Module):
+        held = each.state_dict()
+        names = [name for name, value in held.items() if torch.is_tensor(value) and storage_of(value) in omitted]
+        if names and isinstance(held, collections.OrderedDict):
+            for name in names:
+                del held[name]
+            vars(held)[PARTIAL] = True
+        return held
     if isinstance(each, dict):
         return {name: np.array(array) for name, array in each.items()}
     if isinstance(each, np.random.Generator):
@@ -172,6 +204,8 @@ def restore(each: Any, held: Any) -> None:
         each.update(held)
     elif isinstance(each, np.random.Generator):
         each.bit_generator.state = held
+    elif getattr(held, PARTIAL, False):
+        each.load_state_dict(held, strict=False)
     elif hasattr(each, "load_state_dict"):
         each.load_state_dict(held)
     else:

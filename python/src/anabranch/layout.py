@@ -66,6 +66,10 @@ class Layout:
         return {name: self._array(name, vectors[block][self._place[name]])
                 for name, block in self.block.items() if block in vectors}
 
+    def place(self, name: str) -> slice:
+        """Where a tensor is in the flat vector of its block."""
+        return self._place[name]
+
     def shape(self, name: str) -> tuple[int, ...]:
         """The shape that a tensor of a block has in the model."""
         return self._shape[name][:-1] if name in self._complex else self._shape[name]

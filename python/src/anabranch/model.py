@@ -198,22 +198,21 @@ class TorchModel:
         return found
 
     def _state(self) -> dict[str, Any]:
-        try:
-            state = dict(self._inner.state_dict(keep_vars=True))
-        except TypeError:  # an override without the standard arguments
-            state = dict(self._inner.state_dict())
+        # Attached tensors come first, so that they keep their names while they replace the module's own.
+        state: dict[str, Any] = {}
         for prefix, module in self._attached.items():
             state.update(module.state_dict(prefix=f"{prefix}.", keep_vars=True))
-        return state
+        try:
+            return {**state, **self._inner.state_dict(keep_vars=True)}
+        except TypeError:  # an override without the standard arguments
+            return {**state, **self._inner.state_dict()}
 
     def _named(self) -> Iterator[tuple[str, str, Any]]:
         """Name, first name and tensor: tensors that share their memory are one."""
         first: dict[Any, str] = {}
         for name, tensor in self._state().items():
             if isinstance(tensor, self._torch.Tensor) and tensor.numel():
-                address = id(tensor) if tensor.is_meta else tensor.data_ptr()
-                place = tensor.device, address, tensor.shape, tensor.stride()
-                yield name, first.setdefault(place, name), tensor
+                yield name, first.setdefault(storage_of(tensor), name), tensor
 
     def tensors(self) -> dict[str, Any]:
         """The parameters and buffers themselves, by name."""
@@ -346,6 +345,11 @@ class TorchModel:
     def predict(self, x: Any) -> Array:
         with self.predicting() as predict:
             return np.concatenate([predict(batch) for batch in input_batches(x)])
+
+
+def storage_of(tensor: Any) -> tuple[Any, ...]:
+    """Equal for tensors that are the same view of the same memory."""
+    return tensor.device, id(tensor) if tensor.is_meta else tensor.data_ptr(), tensor.shape, tensor.stride()
 
 
 def chosen(views: dict[str, TensorView], names: Collection[str] | None, external: Collection[str]

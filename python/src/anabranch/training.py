@@ -27,7 +27,7 @@ from anabranch.local import LocalTensors
 from anabranch.features import users_extras
 from anabranch.manifest import Layout, some
 from anabranch.method_run import MethodRun
-from anabranch.model import Adjust, Array, Arrays, Model
+from anabranch.model import Adjust, Array, Arrays, Model, TorchModel, storage_of
 from anabranch.randomness import preserved, secret
 from anabranch.records import Fields
 from anabranch.reported import as_number, limited, sendable
@@ -72,9 +72,11 @@ class Training:
         self.warn = WarnOnce(site)
         self.extensions: list[SiteExtension] = []
         self.keeps_initial = False
+        self.base: frozenset[str] = frozenset()  # see Result
         self._initial: Snapshot | None = None
         self._stepped: set[str] = set()
         self._changed: set[str] = set()
+        self._frozen: set[str] = set()  # when the last fit began
         model.scratch = state.folder
 
     def initial(self) -> Snapshot:
@@ -172,7 +174,8 @@ class Training:
             if method and method.adjusts:
                 gradients = method.adjust(gradients)
             if plan["encoding"]["restricted"]:
-                kept = layout.arrays(encoder.restrict(layout.vectors(gradients, blocks)))
+                graded = {layout.block[name] for name in gradients if name in layout.block}.intersection(blocks)
+                kept = layout.arrays(encoder.restrict(layout.vectors(gradients, graded)))
                 gradients = {name: kept.get(name, array) for name, array in gradients.items()}
             if proximal:
                 now = self.model.read(gradients)
@@ -285,9 +288,15 @@ class Training:
             return sendable(returned.metrics, self.warn)
         asked = settings or self.asked
         assert asked
+        self._frozen = self.model.frozen()
         counter = StepCounter(self.model.module, local, resumed=has_checkpoint(folder))
         ask = self._ask(round_, seed, trained, adjust, folder, asked)
-        ask = amend(dataclasses.replace(ask, _counter=counter))
+        ask = amend(dataclasses.replace(ask, _counter=counter, _unchanged=lambda: self._unchanged(stored)))
+        if round_ and self._trains_only_others(trained):
+            self.warn("a round was assigned only tensors that this site has frozen, so fit was not called and "
+                      "the update has no changes. Use schedule.blocks: whole, or publish with stages=")
+            self._stepped = set()
+            return {}
         start = time.perf_counter()
         with self.model.training(trained, adjust, local), counter.counting(), \
                 recording_steps(self.model) as self._stepped, contextlib.ExitStack() as stack:
@@ -304,9 +313,21 @@ class Training:
             self.warn(f"round {round_} reports no metric '{STEPS}', because fit resumed from its own "
                       f"checkpoint. Return '{STEPS}' from fit, or use ask.each_epoch or ask.keep")
         if round_:
-            fit_result.store(folder, self.model, stored() if stored else self.model.types(),
+            fit_result.store(folder, self.model, stored() if stored else self.model.types().keys() - self.model.external,
                              fit_result.FitResult(metrics, self._stepped))
         return metrics
+
+    def _trains_only_others(self, trained: Collection[str]) -> bool:
+        """Whether the loop's backward pass would fail because no parameter is left that needs a gradient."""
+        trainable = self.model.parameters().keys() - self._frozen if isinstance(self.model, TorchModel) else ()
+        return bool(trainable) and not any(name in trained for name in trainable)
+
+    def _unchanged(self, stored: Callable[[], Collection[str]] | None) -> set[Any]:
+        """The storage of the frozen tensors that an epoch's checkpoint can omit."""
+        if not isinstance(self.model, TorchModel):
+            return set()
+        names = self.model.external | (self._frozen.difference(stored()) if stored else set())
+        return {storage_of(tensor) for name, tensor in self.model.tensors().items() if name in names}
 
     def _ask(self, round_: int, seed: int, trained: frozenset[str], adjust: Adjust | None,
              folder: pathlib.Path, asked: Fields) -> Ask:
@@ -326,7 +347,7 @@ class Training:
                    lambda done, of: self._console.progress(what, done, of),
                    micro_batch_size=asked.get("microBatchSize") or asked["batchSize"],
                    mask_absent_labels=asked.get("maskAbsentLabels", False),
-                   noise_multiplier=multiplier, noise_clip=inside["clip"])
+                   noise_multiplier=multiplier, noise_clip=inside["clip"], samples=self._state.samples)
 
 
 def has_checkpoint(folder: pathlib.Path) -> bool:
