@@ -8,6 +8,7 @@
 """
 from anabranch.ask import Ask
 from anabranch.errors import AnabranchError, AnabranchWarning
+from anabranch.follow import ModelVersion, export_adapter, follow
 from anabranch.invitation import Invitation
 from anabranch.join import Result, join
 from anabranch.methods import ClientMethod, MethodRound
@@ -16,4 +17,4 @@ from anabranch.publish import publish
 from anabranch.simulate import simulate
 
 __all__ = ["AnabranchError", "AnabranchWarning", "Ask", "ClientMethod", "Invitation", "MethodRound",
-           "PrivacyFloor", "Result", "join", "publish", "simulate"]
+           "ModelVersion", "PrivacyFloor", "Result", "export_adapter", "follow", "join", "publish", "simulate"]

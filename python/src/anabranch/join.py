@@ -7,11 +7,13 @@ import os
 import pathlib
 from typing import Any, Callable, Iterable, Literal, Sequence
 
+from anabranch import adapter
 from anabranch.alone import Alone
 from anabranch.batches import reusable
 from anabranch.client import Client
 from anabranch.console import Console
 from anabranch.errors import AnabranchError, Away
+from anabranch.external_base import ExternalBase
 from anabranch.inputs import count_rows, possible_rows
 from anabranch.invitation import Invitation, invitation
 from anabranch.methods import BUILT_IN, ClientMethod, by_name
@@ -45,6 +47,7 @@ class Result:
     rounds: of each receipt, what became of the round's update and what was measured in it
     finished: whether the federation has ended, and not only this client's part
     notices: each round that this client skipped, and each of its updates that was rejected, clipped or capped
+    base: the tensors of a PEFT model that no round has changed, which `save_adapter` leaves out
     """
 
     model: Any
@@ -54,6 +57,11 @@ class Result:
     rounds: list[dict[str, Any]]
     finished: bool
     notices: list[Notice] = dataclasses.field(default_factory=list)
+    base: frozenset[str] = dataclasses.field(default=frozenset(), repr=False)
+
+    def save_adapter(self, folder: str | os.PathLike[str]) -> None:
+        """Saves the model's PEFT adapter, for `peft.PeftModel.from_pretrained`."""
+        adapter.save_adapter(self.model, folder, self.base)
 
     def __str__(self) -> str:
         if self.together is None:
@@ -133,6 +141,7 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
     try:
         training = Training(ours, fit, test, kept, invited.federation, console, evaluate, metric,
                             invited.client)
+        training.extensions.append(ExternalBase())
         training.keeps_initial = bool(alone) and not limit and test is not None
         apart = Alone(training, None, kept, console)
         if alone == "live":
@@ -155,7 +164,7 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
         baseline = None
         if alone and not limit and finished and together and kept.rounds and training.asked:
             baseline = apart.best()
-        return Result(model, kept.rounds, together, baseline, console.rounds, finished, client.notices)
+        return Result(model, kept.rounds, together, baseline, console.rounds, finished, client.notices, training.base)
     finally:
         console.now("")
         kept.close()
@@ -199,7 +208,8 @@ def bring_home(client: Client, training: Training, newest: Fields) -> None:
     deployed = manifest["stages"][-1] if manifest["stages"] else None
     blocks = (sorted(deployed["trainBlocks"] + deployed["holdBlocks"]) if deployed
               else [block["index"] for block in manifest["blocks"]])
-    training.load(client.bring_up_to_date(newest, blocks))
+    training.load(client.download(newest, blocks))
+    training.base = adapter.unchanged_base(manifest, newest, training.model)
 
 
 def count_samples(training: Training, initial: Arrays, kept: State,
