@@ -7,16 +7,25 @@ import numpy.typing as npt
 
 HIDDEN = "anabranch.protocol.Hidden"
 Numbers = npt.NDArray[np.int64]
+RUN = 8192  # numbers whose bits are spread over bytes at a time; a multiple of 8, so a run ends on a byte
 
 
 def pack(numbers: Numbers, bits: int) -> bytes:
     """The low bits of each number; they fill a byte from its lowest."""
-    each = np.unpackbits(numbers.astype("<i8").view(np.uint8).reshape(-1, 8), 1, bits, "little")
-    return np.packbits(each, bitorder="little").tobytes()
+    runs = (numbers[at:at + RUN].astype("<i8").view(np.uint8).reshape(-1, 8)
+            for at in range(0, len(numbers), RUN))
+    return b"".join(np.packbits(np.unpackbits(run, 1, bits, "little"), bitorder="little").tobytes()
+                    for run in runs)
 
 
 def unpack(data: bytes, count: int, bits: int) -> Numbers:
     """The first numbers of what was packed."""
-    each = np.zeros((count, 64), np.uint8)
-    each[:, :bits] = np.unpackbits(np.frombuffer(data, np.uint8), 0, count * bits, "little").reshape(-1, bits)
-    return np.packbits(each, bitorder="little").view("<i8")
+    numbers, stream = np.empty(count, np.int64), np.frombuffer(data, np.uint8)
+    for at in range(0, count, RUN):
+        each = np.zeros((min(RUN, count - at), 64), np.uint8)
+        run = stream[at * bits // 8:(at + RUN) * bits // 8]
+        if not len(run):  # NumPy pads a short run with zeros, but leaves an empty one undefined
+            run = np.zeros(1, np.uint8)
+        each[:, :bits] = np.unpackbits(run, 0, len(each) * bits, "little").reshape(-1, bits)
+        numbers[at:at + RUN] = np.packbits(each, bitorder="little").view("<i8")
+    return numbers

@@ -12,7 +12,7 @@ from anabranch.privacy.keys import KEY_BYTES, KeyStream, derive
 ROWS, COLUMNS, BITS, SCALE_BITS = 1920, 8192, 40, 14
 GROUP = 5  # rows whose entries of a column are drawn one after the other
 ERROR_BITS = 21  # an error is the difference of two counts of ones among so many bits
-AT_ONCE = 128  # rows as float64
+AT_ONCE = 32  # rows as float64
 
 
 class Lwe:
@@ -21,16 +21,22 @@ class Lwe:
     def __init__(self, key: bytes) -> None:
         self.public = derive(key, "id").hex()
         stream, digits = KeyStream(derive(key, "secret")), np.zeros(0, np.int8)
-        while len(digits) < ROWS * COLUMNS:
-            drawn = stream.take(1 << 20, "i1")[:, None] >> np.arange(0, 8, 2, dtype=np.int8) & 3
-            digits = np.append(digits, drawn[drawn < 3] - 1)
-        self._secret = digits[:ROWS * COLUMNS].reshape(-1, COLUMNS, GROUP).swapaxes(1, 2).reshape(ROWS, -1)
+        self._secret = np.empty((ROWS, COLUMNS), np.int8)
+        for row in range(0, ROWS, GROUP):
+            while len(digits) < GROUP * COLUMNS:
+                drawn = stream.take(1 << 14, "i1")[:, None] >> np.arange(0, 8, 2, dtype=np.int8) & 3
+                digits = np.append(digits, drawn[drawn < 3] - 1)
+            self._secret[row:row + GROUP] = digits[:GROUP * COLUMNS].reshape(COLUMNS, GROUP).T
+            digits = digits[GROUP * COLUMNS:]
 
     def encrypt(self, numbers: Numbers, seed: bytes | None = None, errors: bytes | None = None) -> bytes:
         """An update: the seed of its a, then all b. Both keys must be fresh, and are unless given."""
         seed, count = seed or os.urandom(KEY_BYTES), len(numbers)
-        coins = np.unpackbits(KeyStream(errors).take(8 * count, "u1"), bitorder="little").reshape(count, 64)
-        ones = coins[:, :2 * ERROR_BITS].reshape(count, 2, ERROR_BITS).sum(axis=2, dtype=np.int64)
+        stream, ones = KeyStream(errors), np.empty((count, 2), np.int64)
+        for at in range(0, count, COLUMNS):
+            run = ones[at:at + COLUMNS]
+            coins = np.unpackbits(stream.take(8 * len(run), "u1"), bitorder="little").reshape(-1, 64)
+            run[:] = coins[:, :2 * ERROR_BITS].reshape(-1, 2, ERROR_BITS).sum(axis=2, dtype=np.int64)
         b = (numbers << SCALE_BITS) + ones[:, 0] - ones[:, 1] - self._times(expand(seed, count), count)
         return seed + pack(b, BITS)
 
