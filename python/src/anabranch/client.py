@@ -9,6 +9,7 @@ import numpy as np
 from anabranch import frozen
 from anabranch.block_cache import BlockCache
 from anabranch.codec import UpdateEncoder, draws
+from anabranch.codec.hooks import SegmentHooks
 from anabranch.codec.update import has_common_positions
 from anabranch.errors import AnabranchError, Away, SitOut
 from anabranch.features import declare_all
@@ -16,7 +17,7 @@ from anabranch.innovation import Novelty, is_asked
 from anabranch.invitation import Invitation
 from anabranch.method_run import HOOKS, MethodRun, overrides, requested
 from anabranch.method_store import MethodStore
-from anabranch.methods import BUILT_IN, ClientMethod, by_name
+from anabranch.methods import ClientMethod, by_name
 from anabranch.notices import Notice
 from anabranch.outbox import Outbox, each_record
 from anabranch.privacy.floor import PrivacyFloor
@@ -33,7 +34,7 @@ from anabranch.vectors import Sliced
 
 MOST_BYTES = 900_000  # of a record
 AGENT = "anabranch for Python"
-PLAIN_ON_THE_WIRE = "", *(method.name for method in BUILT_IN[1:])  # deprecated: see anabranch.methods
+PLAIN_ON_THE_WIRE = "", "fedcom", "sign-sgd", "ditto", "personal-top-k"  # deprecated: see anabranch.methods
 AFTER_THE_END = 60  # polls for a receipt that may still come when the federation is finished
 
 Vectors = Mapping[int, Vector]
@@ -59,6 +60,7 @@ class _Work(NamedTuple):
     trained: Trained
     received: Mapping[int, Sliced]
     run: MethodRun | None
+    hooks: SegmentHooks | None
     tensors: Collection[str] | None  # those that were trained; None for all
 
 
@@ -397,8 +399,9 @@ class Client:
             if work:
                 self._reusable = work if frozen.may_reopen(plan) else None
                 plan = {**plan, "assignment": work.assignment}
-                self._prepare(announcement, plan, UpdateEncoder(self.me, plan, manifest), work.trained,
-                              work.received, work.run, work.tensors)
+                encoder = UpdateEncoder(self.me, plan, manifest)
+                encoder.method = work.hooks
+                self._prepare(announcement, plan, encoder, work.trained, work.received, work.run, work.tensors)
         except SitOut as reason:
             self._sat_out = plan["planId"]
             self.listener.say(f"round {plan['round']} is skipped: {reason}")
@@ -432,7 +435,8 @@ class Client:
         else:
             raise AnabranchError(f"the client method '{method.name}' needs a trainer with train_with")
         tensors = self.trainer.trained_tensors() if hasattr(self.trainer, "trained_tensors") else None
-        return _Work(frozen.first_plan(plan), plan["assignment"], trained, received, run, tensors)
+        return _Work(frozen.first_plan(plan), plan["assignment"], trained, received, run, encoder.method,
+                     tensors)
 
     def _head(self, plan: Fields, samples: int, metrics: dict[str, float]) -> Fields:
         return {"clientId": self.me, "session": self.state.session, "planId": plan["planId"],

@@ -14,15 +14,8 @@ class SegmentHooks(Protocol):
     def grid(self) -> tuple[int, float, float] | None:
         """The bits, lowest value and step of affine codes, if the method chooses them."""
 
-    @property
-    def wants_sent(self) -> bool:
-        """Whether `sent` has to be called."""
-
     def is_silent(self, segment: dict[str, Any]) -> bool:
         """Whether the segment is sent without changes."""
 
     def values(self, segment: dict[str, Any], values: Floats, /) -> Floats:
         """Returns the values to encode, before any residual is added."""
-
-    def sent(self, segment: dict[str, Any], values: Floats, /) -> None:
-        """Receives what the job decodes for each element, with 0 where nothing is sent."""

@@ -133,8 +133,6 @@ class UpdateEncoder:
         encoded = encode_segment(transform.forward(values), encoding, self.seed_of(segment))
         coded = {"segment": index, "reference": encoding["reference"], "transform": transform.code,
                  **encoded.fields}
-        if method and method.wants_sent:
-            method.sent(segment, decoded(transform, encoded).astype(np.float32))
         return coded, remainder(values, transform, encoded) if fed_back else None
 
     def silence(self, new: Vectors) -> list[Fields]:
@@ -168,11 +166,6 @@ def remainder(values: Floats, transform: Transform, encoded: Encoded) -> Floats:
         left = values.copy()
         left[encoded.elements] -= encoded.values
         return left
-    return (values - decoded(transform, encoded)).astype(np.float32)
-
-
-def decoded(transform: Transform, encoded: Encoded) -> npt.NDArray[np.float64]:
-    """What the job reads for each element of a segment."""
-    coefficients = np.zeros(transform.coefficients)
-    coefficients[encoded.elements] = encoded.values
-    return transform.inverse(coefficients)
+    said = np.zeros(transform.coefficients)
+    said[encoded.elements] = encoded.values
+    return (values - transform.inverse(said)).astype(np.float32)
