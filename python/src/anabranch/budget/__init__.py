@@ -1,0 +1,70 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`max_memory`: an upper bound on how far a site's resident memory grows. See docs/memory.md.
+
+This module does not import PyTorch. The others in the package do, and are loaded only for a budget.
+"""
+from __future__ import annotations
+
+import contextlib
+import contextvars
+import pathlib
+import sys
+from collections.abc import Callable, Iterator
+from typing import TYPE_CHECKING, Any
+
+from anabranch.errors import AnabranchError
+from anabranch.spans import bytes_of
+
+if TYPE_CHECKING:
+    from anabranch.budget.site import Budget
+
+# Set in the thread of a simulated site. The site plans as usual, but cannot measure its own memory.
+shared_process = contextvars.ContextVar("shared_process", default=False)
+
+
+def limit_of(max_memory: int | str | None) -> int:
+    """The budget in bytes; 0 for None."""
+    try:
+        return bytes_of(max_memory)
+    except AnabranchError:
+        raise AnabranchError(f"max_memory is {max_memory!r}: give a size above 0, such as '256mb' or '2gb'"
+                             ) from None
+
+
+@contextlib.contextmanager
+def site_budget(max_memory: int | str | None, folder: pathlib.Path, say: Callable[[str], None]
+                ) -> Iterator[Budget | None]:
+    """Applies a budget to the calling thread, counted from now. Yields None without one.
+
+    folder: for the files that back the weights
+    """
+    limit = limit_of(max_memory)
+    if not limit:
+        yield None
+        return
+    if sys.platform != "linux":
+        raise AnabranchError("max_memory requires Linux, where a process can release mapped pages. Use "
+                             "memory= on this system")
+    if "torch" not in sys.modules:
+        raise AnabranchError("max_memory requires a PyTorch model: import torch before calling join")
+    from anabranch.budget.process import Meter, eager_free
+
+    shared = shared_process.get()
+    with contextlib.nullcontext() if shared else eager_free():
+        meter = Meter(limit, shared)
+        from anabranch.budget.site import Budget
+
+        budget = Budget(meter, folder, say)
+        with budget.guard:
+            yield budget
+
+
+def is_factory(model: Any) -> bool:
+    """Whether this is a class or function that builds the model."""
+    return isinstance(model, type) or callable(model) and not hasattr(model, "state_dict")
+
+
+def build(model: Any, budget: Budget | None) -> Any:
+    """The model itself, or the one that a factory builds. Under a budget its weights are mapped."""
+    factory = model if is_factory(model) else lambda: model
+    return budget.build(factory) if budget else factory()

@@ -1,0 +1,136 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Measures the resident memory of this process, and returns unused pages to Linux."""
+from __future__ import annotations
+
+import contextlib
+import ctypes
+import gc
+import mmap
+import os
+import weakref
+from collections.abc import Iterator
+
+import numpy as np
+
+from anabranch.budget.errors import OverBudget, mib
+from anabranch.errors import AnabranchError
+
+MIB = 1 << 20
+PAGE = mmap.PAGESIZE
+FOLIO = 2 * MIB  # the most that one page fault maps of a file
+RESERVE = 10 * MIB  # kept free for what no check sees coming: library code, Python objects, Kafka's threads
+SMALL = 8 * MIB
+M_TRIM_THRESHOLD, M_MMAP_THRESHOLD = -1, -3
+PR_SET_THP_DISABLE, PR_GET_THP_DISABLE = 41, 42
+PRESENT_FILE_PAGE = np.uint64(1 << 63 | 1 << 61)  # bits of an entry in /proc/self/pagemap
+
+libc = ctypes.CDLL(None, use_errno=True)
+libc.mmap.restype = ctypes.c_void_p
+libc.mmap.argtypes = ctypes.c_void_p, ctypes.c_size_t, ctypes.c_int, ctypes.c_int, ctypes.c_int, ctypes.c_long
+libc.munmap.argtypes = ctypes.c_void_p, ctypes.c_size_t
+libc.madvise.argtypes = ctypes.c_void_p, ctypes.c_size_t, ctypes.c_int
+libc.prctl.argtypes = ctypes.c_int, *[ctypes.c_ulong] * 4
+
+
+class Meter:
+    """The growth of resident memory since its creation. In a shared process it always reads 0."""
+
+    def __init__(self, limit: int, shared: bool) -> None:
+        self.limit, self.shared = limit, shared
+        try:
+            self._file = os.open("/proc/self/statm", os.O_RDONLY)
+        except OSError as problem:
+            raise AnabranchError(f"max_memory cannot read /proc/self/statm ({problem.strerror}): mount /proc"
+                                 ) from None
+        weakref.finalize(self, os.close, self._file)
+        self._baseline = self._resident()
+        self.rebase()
+
+    def _resident(self) -> int:
+        return int(os.pread(self._file, 128, 0).split()[1]) * PAGE
+
+    def rebase(self) -> None:
+        """Lowers the baseline by what has been freed, so that earlier garbage does not enlarge the budget."""
+        if not self.shared:
+            gc.collect()
+            trim()
+            self._baseline = min(self._baseline, self._resident())
+
+    def used(self) -> int:
+        """Bytes above the baseline."""
+        return 0 if self.shared else self._resident() - self._baseline
+
+    def has_room(self, size: int) -> bool:
+        """Whether so many more bytes fit."""
+        return self.shared or self.used() + size + RESERVE <= self.limit
+
+    def require(self, size: int, what: object) -> None:
+        """OverBudget unless so many more bytes fit, if necessary after collecting garbage."""
+        for free in trim, gc.collect, trim:
+            if self.has_room(size):
+                return
+            free()
+        if not self.has_room(size):
+            raise OverBudget(f"{what} needs {mib(size + RESERVE)} while {mib(self.used())} are in use, which "
+                             f"exceeds max_memory ({mib(self.limit)})")
+
+    def require_large(self, size: int, what: object) -> None:
+        """Lets small operations pass, so that a site can find its smallest budget after large imports."""
+        if size > SMALL:
+            self.require(size, what)
+
+
+def trim() -> None:
+    """Returns the free pages of glibc's heap. Other C libraries do so by themselves."""
+    if hasattr(libc, "malloc_trim"):
+        libc.malloc_trim(0)
+
+
+@contextlib.contextmanager
+def eager_free() -> Iterator[None]:
+    """Makes resident memory follow the live allocations.
+
+    By default glibc keeps freed blocks of up to 32 MiB in its heap, and huge pages round allocations up.
+    """
+    def thresholds(mapped: int) -> None:
+        if hasattr(libc, "mallopt"):
+            libc.mallopt(M_MMAP_THRESHOLD, mapped)
+            libc.mallopt(M_TRIM_THRESHOLD, 2 * mapped)
+
+    were_disabled = libc.prctl(PR_GET_THP_DISABLE, 0, 0, 0, 0) > 0
+    libc.prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0)
+    thresholds(64 << 10)
+    try:
+        yield
+    finally:
+        thresholds(32 * MIB)  # glibc cannot resume adapting them; this is where its adaptation ends
+        libc.prctl(PR_SET_THP_DISABLE, were_disabled, 0, 0, 0)
+
+
+def drop_clean_pages(address: int, size: int) -> None:
+    """Unmaps the pages of a range that equal their file. Written and anonymous pages stay."""
+    with contextlib.suppress(OSError):  # without these files the pages stay, and the meter counts them
+        if not len(_clean_runs(address, address + size)):
+            return
+        # A fault also maps neighbouring pages, which nothing else would drop.
+        first, last = _mapping_around(address, address + size)
+        for begin, end in _clean_runs(max(first, address - FOLIO), min(last, address + size + FOLIO)):
+            libc.madvise(int(begin), int(end - begin), mmap.MADV_DONTNEED)
+
+
+def _clean_runs(begin: int, end: int) -> np.typing.NDArray[np.int64]:
+    first, last = begin // PAGE, -(-end // PAGE)
+    with open("/proc/self/pagemap", "rb", buffering=0) as pagemap:
+        entries = np.frombuffer(os.pread(pagemap.fileno(), 8 * (last - first), 8 * first), np.uint64)
+    clean = entries & PRESENT_FILE_PAGE == PRESENT_FILE_PAGE
+    edges = np.flatnonzero(np.diff(clean, prepend=False, append=False)).astype(np.int64)
+    return ((first + edges) * PAGE).reshape(-1, 2)
+
+
+def _mapping_around(begin: int, end: int) -> tuple[int, int]:
+    with open("/proc/self/maps", "rb") as maps:
+        for line in maps:
+            first, last = (int(each, 16) for each in line[:line.index(b" ")].split(b"-"))
+            if first <= begin < last:
+                return first, max(last, end)
+    return begin, end
