@@ -1,0 +1,136 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Checks every PyTorch operator of a thread against the budget, and drops mapped pages after it."""
+from __future__ import annotations
+
+import contextlib
+import enum
+import os
+from collections.abc import Callable, Iterator
+from typing import Any
+
+from anabranch.budget.operators import UNINITIALIZED, Cost, Spec, cost_of, facts_of
+from anabranch.budget.pieces import pieces_of
+from anabranch.budget.process import Meter
+from anabranch.budget.pytorch import DispatchMode, storage_key, tensors_in, torch
+from anabranch.budget.spool import SMALLEST, Spool, touched_by
+from anabranch.errors import AnabranchError
+
+Handler = Callable[[Any, Any, Any], Any]  # operator, args, kwargs
+ONLY_CPU = ("max_memory requires a model on the CPU, because a GPU runtime's host memory cannot be bounded. "
+            "For Hugging Face's Trainer, set use_cpu=True")
+
+
+class Weights(enum.IntEnum):
+    """How mapped tensors are used, from the fastest to the leanest."""
+
+    RESIDENT = 0  # their pages stay
+    MAPPED = 1  # their pages are dropped after each operator
+    TILED = 2  # in addition, large matrices are multiplied in tiles
+
+
+def unchecked(operator: Any, args: Any, kwargs: Any) -> Any:
+    """The handler that only runs the operator."""
+    return operator(*args, **kwargs)
+
+
+class Guard(DispatchMode):  # type: ignore[misc]
+    """Sees operators below autograd, and therefore those of backward passes and optimizers too."""
+
+    def __init__(self, meter: Meter, spool: Spool) -> None:
+        super().__init__()
+        self.meter, self.spool = meter, spool
+        self._handler: Handler = self.lenient
+        self._weights = Weights.TILED
+        self._resident: set[int] = set()
+        self._process = os.getpid()
+
+    @classmethod
+    def _should_skip_dynamo(cls) -> bool:
+        return False  # the default imports torch._dynamo on the first operator
+
+    def __torch_dispatch__(self, operator: Any, types: Any, args: Any = (), kwargs: Any = None) -> Any:
+        if os.getpid() != self._process:  # a forked DataLoader worker
+            return operator(*args, **kwargs or {})
+        return self._handler(operator, args, kwargs or {})
+
+    @contextlib.contextmanager
+    def handled_by(self, handler: Handler) -> Iterator[None]:
+        """Replaces `lenient` for a while."""
+        before, self._handler = self._handler, handler
+        try:
+            yield
+        finally:
+            self._handler = before
+
+    @contextlib.contextmanager
+    def using(self, weights: Weights) -> Iterator[None]:
+        """Sets how mapped tensors are used for a while."""
+        before, self._weights = self._weights, weights
+        try:
+            yield
+        finally:
+            self._weights = before
+            self._resident.clear()
+            self.spool.drop_all()
+
+    def checked(self, operator: Any, args: Any, kwargs: Any) -> Any:
+        """Runs an operator, or raises OverBudget."""
+        return self.run(operator, args, kwargs, self.meter.require)
+
+    def lenient(self, operator: Any, args: Any, kwargs: Any) -> Any:
+        """Like `checked`, for this package's own operators, which work on small pieces."""
+        return self.run(operator, args, kwargs, self.meter.require_large)
+
+    def run(self, operator: Any, args: Any, kwargs: Any, require: Callable[[int, Any], None]) -> Any:
+        """Runs an operator after telling `require` how many bytes it needs."""
+        facts = facts_of(operator)
+        if facts.aliases:
+            return operator(*args, **kwargs)
+        require_cpu(kwargs)
+        cost = cost_of(operator, args, kwargs)
+        mapped = self.read_by(operator, args, kwargs)
+        if self._weights is Weights.RESIDENT:
+            new = {storage_key(each): each.untyped_storage().nbytes() for each in mapped
+                   if storage_key(each) not in self._resident}
+            require(cost.outputs + cost.workspace + sum(new.values()), operator)
+            self._resident.update(new)
+            return _committed(operator, cost, operator(*args, **kwargs))
+        pieces = pieces_of(operator, facts, cost, args, kwargs, mapped)
+        try:
+            if pieces and (pieces.exact or self._weights is Weights.TILED):
+                require(cost.outputs + pieces.workspace, operator)
+                return pieces.run(_empty, self._release)
+            require(cost.outputs + cost.workspace + sum(map(touched_by, mapped)), operator)
+            return _committed(operator, cost, operator(*args, **kwargs))
+        finally:
+            for each in mapped:
+                self._release(each)
+
+    def read_by(self, operator: Any, args: Any, kwargs: Any) -> list[Any]:
+        """The mapped tensors whose values a call uses."""
+        name = facts_of(operator).name
+        if name.endswith("_like") or name.startswith("new_"):
+            return []
+        return [each for each in tensors_in((*args, *kwargs.values())) if self.spool.owns(each)]
+
+    def _release(self, tensor: Any) -> None:
+        if self.spool.owns(tensor):
+            self.spool.drop(tensor)
+
+
+def require_cpu(kwargs: Any) -> None:
+    """AnabranchError if an operator would create a tensor on an accelerator."""
+    device = kwargs.get("device")
+    if device is not None and device.type not in ("cpu", "meta"):
+        raise AnabranchError(f"a tensor was to be placed on {device}, but {ONLY_CPU}")
+
+
+def _empty(spec: Spec) -> Any:
+    return torch.empty_strided(spec.shape, spec.strides, dtype=spec.dtype, device="cpu")
+
+
+def _committed(operator: Any, cost: Cost, result: Any) -> Any:
+    """An uninitialized tensor would become resident only later, after other checks have ignored it."""
+    if cost.outputs >= SMALLEST and facts_of(operator).name in UNINITIALIZED:
+        result.untyped_storage().fill_(0)
+    return result

@@ -1,0 +1,191 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Predicts what one call of a PyTorch operator allocates, without running it."""
+from __future__ import annotations
+
+import functools
+import math
+from typing import Any, NamedTuple
+
+from anabranch.budget.pytorch import extent, is_dense, size_of, tensors_in, torch
+
+CACHED_CALLS = 2048
+MATRIX_PRODUCTS = frozenset({"mm", "addmm", "bmm", "baddbmm", "mv", "addmv"})
+UNINITIALIZED = frozenset({"empty", "empty_like", "empty_strided", "new_empty", "new_empty_strided"})
+FILLS = frozenset({"zero_", "fill_", "normal_", "uniform_"})
+COPIES = frozenset({"copy_", "_to_copy", "clone"})
+# These read strided inputs where they are.
+WITHOUT_COPIES = UNINITIALIZED | FILLS | COPIES | {
+    "zeros", "ones", "full", "rand", "randn", "zeros_like", "ones_like", "full_like", "rand_like",
+    "randn_like", "new_zeros", "new_ones", "new_full", "sum", "mean", "any", "all", "cat", "stack", "index",
+    "gather", "embedding", "slice_backward", "select_backward", "linalg_vector_norm", "constant_pad_nd",
+    "masked_fill_", "_local_scalar_dense", "argmax"}
+# These make their inputs contiguous, but need no other large temporary.
+WITHOUT_TEMPORARIES = MATRIX_PRODUCTS | {
+    "_softmax", "_log_softmax", "_softmax_backward_data", "_log_softmax_backward_data", "native_layer_norm",
+    "native_layer_norm_backward", "native_batch_norm", "native_group_norm", "nll_loss_forward",
+    "nll_loss_backward", "max_pool2d_with_indices", "max_pool2d_with_indices_backward", "index_select",
+    "embedding_dense_backward", "gelu", "gelu_backward", "threshold_backward"}
+RNN_WORKSPACE = 16  # times the output: oneDNN's gates and states, which the meta kernel leaves out
+
+
+class Facts(NamedTuple):
+    """What an operator's schema tells.
+
+    aliases: whether it only creates or changes a view
+    written: position and name of the arguments that it modifies
+    """
+
+    name: str
+    aliases: bool
+    written: tuple[tuple[int, str], ...]
+    pointwise: bool
+
+
+class Spec(NamedTuple):
+    """A tensor without its values."""
+
+    shape: tuple[int, ...]
+    strides: tuple[int, ...]
+    dtype: Any
+
+    @classmethod
+    def of(cls, tensor: Any) -> Spec:
+        return cls(tuple(tensor.shape), tensor.stride(), tensor.dtype)
+
+    @property
+    def size(self) -> int:
+        """The bytes of its storage."""
+        return extent(self.shape, self.strides, self.dtype.itemsize)
+
+
+class Cost(NamedTuple):
+    """The memory of one call.
+
+    result: what the operator returns, with a Spec for each tensor; None if that is unknown
+    outputs: bytes of the new tensors
+    workspace: bytes that are freed again before the call returns
+    """
+
+    result: Any
+    outputs: int
+    workspace: int
+
+
+@functools.cache
+def facts_of(operator: Any) -> Facts:
+    """Facts about an operator overload."""
+    schema = operator._schema
+    name = schema.name.partition("::")[2]
+    aliases = (operator.is_view or torch.Tag.inplace_view in operator.tags and name != "resize_"
+               or name in ("_unsafe_view", "set_", "unsafe_split") or operator.namespace == "profiler")
+    written = tuple((position, argument.name) for position, argument in enumerate(schema.arguments)
+                    if argument.alias_info and argument.alias_info.is_write)
+    return Facts(name, aliases, written, torch.Tag.pointwise in operator.tags)
+
+
+def written_by(facts: Facts, args: Any, kwargs: Any) -> list[Any]:
+    """The arguments that a call modifies."""
+    return [args[position] if position < len(args) else kwargs.get(name) for position, name in facts.written]
+
+
+def cost_of(operator: Any, args: Any, kwargs: Any) -> Cost:
+    """What a call allocates."""
+    try:
+        return _cost(operator, _described(args), tuple((name, _described(kwargs[name])) for name in kwargs))
+    except TypeError:  # a sparse or nested tensor, or another argument that cannot be described
+        return _unknown(tensors_in((*args, *kwargs.values())))
+
+
+class _Number(NamedTuple):
+    """Keeps 1, 1.0 and True apart in the cache, because they promote types differently."""
+
+    kind: type
+    value: Any
+
+
+def _described(value: Any) -> Any:
+    if isinstance(value, torch.Tensor):
+        if not is_dense(value):
+            raise TypeError
+        return Spec.of(value)
+    if isinstance(value, (list, tuple)):
+        return tuple(map(_described, value))
+    if isinstance(value, torch.Generator):
+        return None
+    return _Number(type(value), value) if isinstance(value, (bool, float)) else value
+
+
+def _on_meta(value: Any) -> Any:
+    if isinstance(value, Spec):
+        return torch.empty_strided(value.shape, value.strides, dtype=value.dtype, device="meta")
+    if isinstance(value, _Number):
+        return value.value
+    return list(map(_on_meta, value)) if isinstance(value, tuple) else value
+
+
+def _specs(value: Any) -> Any:
+    if isinstance(value, torch.Tensor):
+        return Spec.of(value)
+    return type(value)(map(_specs, value)) if isinstance(value, (list, tuple)) else value
+
+
+def _unknown(inputs: list[Any]) -> Cost:
+    return Cost(None, 0, 2 * sum(map(size_of, inputs)))
+
+
+@functools.lru_cache(CACHED_CALLS)
+def _cost(operator: Any, described: Any, keywords: Any) -> Cost:
+    facts = facts_of(operator)
+    args, kwargs = _on_meta(described), {name: _on_meta(value) for name, value in keywords}
+    inputs = tensors_in((*args, *kwargs.values()))
+    written = tensors_in(written_by(facts, args, kwargs))
+    if facts.name == "_local_scalar_dense":
+        return Cost(None, 0, 0)
+    if written and facts.name.endswith("_") and facts.name != "resize_":
+        return Cost(None, 0, _workspace(facts, args, inputs, written))
+    if any(argument.name == "device" and argument.kwarg_only for argument in operator._schema.arguments):
+        kwargs["device"] = torch.device("meta")
+        kwargs.pop("pin_memory", None)
+    elif not inputs:
+        return _unknown(inputs)
+    before = sum(map(size_of, written))
+    try:
+        result = operator(*args, **kwargs)
+    except Exception:  # no meta kernel, a size that depends on values, or an error that the real call reports
+        if facts.name == "index":  # by a mask, which selects at most everything
+            return Cost(None, 0, size_of(args[0]) + 8 * sum(each.numel() * each.ndim for each in inputs[1:]))
+        return _unknown(inputs)
+    if facts.name == "mkldnn_rnn_layer" and torch.is_tensor(result[3]):
+        result = *result[:3], result[3].new_empty(RNN_WORKSPACE * size_of(result[0]), dtype=torch.uint8)
+    outputs = tensors_in([result])
+    if any(each.layout is not torch.strided for each in outputs):
+        return _unknown(inputs)
+    size = max(0, sum(Spec.of(each).size for each in outputs) - before)
+    return Cost(_specs(result), size, _workspace(facts, args, inputs, outputs))
+
+
+def _workspace(facts: Facts, args: Any, inputs: list[Any], outputs: list[Any]) -> int:
+    """An upper estimate of the temporaries of the CPU kernel."""
+    name = facts.name
+    if name in WITHOUT_COPIES or not outputs:
+        return 0
+    everything = sum(map(size_of, (*inputs, *outputs)))
+    if name in ("convolution", "convolution_backward"):
+        # oneDNN reorders every operand. The kernels for other types unfold the input instead.
+        image, weight = (outputs[0], args[1]) if name == "convolution" else (args[0], args[2])
+        unfolded = size_of(image) // max(1, image.shape[1]) * math.prod(weight.shape[1:])
+        return everything + (0 if weight.dtype is torch.float32 else everything + unfolded)
+    if facts.pointwise and not name.startswith("gelu"):  # operands of another type are converted first
+        widest = max(each.element_size() for each in (*inputs, *outputs))
+        types = {each.dtype for each in inputs if each.ndim}
+        return sum(each.numel() * widest for each in inputs
+                   if each.element_size() < widest or len(types) > 1 and not each.is_floating_point())
+    copies = sum(size_of(each) for each in inputs if not each.is_contiguous()
+                 and not (name in MATRIX_PRODUCTS and each.ndim > 1 and each.mT.is_contiguous()))
+    if name in MATRIX_PRODUCTS and outputs[0].element_size() < 4:  # may be computed in float32
+        return copies + 2 * everything
+    if name in WITHOUT_TEMPORARIES:
+        return copies
+    if name.startswith("mkldnn_rnn_layer"):
+        return everything
+    return copies + max(map(size_of, (*inputs, *outputs)))
