@@ -1,0 +1,170 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs PyTorch code without computing what depends on the model, and counts the memory it would need.
+
+Such results are hollow: ordinary CPU tensors on pages that are never written, which read as zeros and take
+no memory. Unlike fake tensors, they support `item()` and NumPy, so that training loops run unchanged.
+Operators on the data alone are computed, because shapes and control flow may depend on their values.
+"""
+from __future__ import annotations
+
+import contextlib
+import mmap
+import weakref
+from collections.abc import Iterable, Iterator
+from typing import Any
+
+from anabranch.budget.guard import Guard, Weights, require_cpu
+from anabranch.budget.operators import Cost, Facts, Spec, cost_of, facts_of, written_by
+from anabranch.budget.pieces import pieces_of
+from anabranch.budget.process import PAGE, SMALL
+from anabranch.budget.pytorch import is_dense, size_of, storage_key, tensors_in, torch, view_of
+from anabranch.budget.spool import touched_by
+
+TINY = 256  # bytes; operators up to this size are computed, so that checks such as isfinite(loss) pass
+PER_TENSOR = 1024  # bytes of headers and autograd nodes
+
+Peaks = tuple[int, ...]  # bytes for each member of Weights
+
+
+class DryRun:
+    """An operator handler. Tensors that existed before it are never modified.
+
+    live: bytes of the tensors that were created and are still alive
+    real: the part of `live` that is not hollow
+    assumed: bytes that the caller knows a real run to hold in addition
+    normalizes: whether batch statistics were computed
+    passes: backward passes so far
+    """
+
+    def __init__(self, guard: Guard, model_tensors: Iterable[Any]) -> None:
+        self._guard = guard
+        # Held, so that no other storage can get their keys.
+        self._model = [each.untyped_storage() for each in model_tensors
+                       if is_dense(each) and (each.is_floating_point() or each.is_complex())]
+        self._derived = {int(each._cdata) for each in self._model}
+        self._created: dict[int, Any] = {}
+        self._generators: dict[int, tuple[Any, Any]] = {}
+        self._read: dict[int, int] = {}
+        self._peaks = [0] * len(Weights)
+        self._graph_task = -1
+        self.in_memory: set[int] = set()  # keys of mapped storages that a real run would have moved
+        self.live = self.real = self.assumed = self.passes = 0
+        self.normalizes = False
+
+    @contextlib.contextmanager
+    def running(self) -> Iterator[None]:
+        """Handles the operators of the calling thread, and afterwards rewinds the generators they used."""
+        try:
+            with self._guard.handled_by(self):
+                yield
+        finally:
+            for generator, state in self._generators.values():
+                generator.set_state(state)
+
+    def take_peaks(self) -> Peaks:
+        """The peaks since the last call."""
+        peaks, self._peaks = self._peaks, [0] * len(Weights)
+        peaks[Weights.RESIDENT] += sum(self._read.values())
+        return tuple(peaks)
+
+    def has_created(self, tensor: Any) -> bool:
+        """Whether the tensor's storage is from this run."""
+        return storage_key(tensor) in self._created
+
+    def __call__(self, operator: Any, args: Any, kwargs: Any) -> Any:
+        facts = facts_of(operator)
+        if facts.aliases:
+            result = operator(*args, **kwargs)
+            if facts.name == "lift_fresh" and is_dense(result) and result.untyped_storage().resizable():
+                self._track(result, derived=False, real=True)  # torch.tensor() has no other operator
+            return result
+        require_cpu(kwargs)
+        cost = cost_of(operator, args, kwargs)
+        self._observe(facts, args, kwargs)
+        self._count(operator, facts, cost, args, kwargs)
+        inputs = tensors_in((*args, *kwargs.values()))
+        written = tensors_in(written_by(facts, args, kwargs))
+        derived = any(storage_key(each) in self._derived for each in inputs)
+        size = cost.outputs + cost.workspace
+        if derived:  # batch normalization updates its statistics, although its schema does not say so
+            computed = ("batch_norm" not in facts.name and size <= TINY
+                        and all(size_of(each) <= TINY for each in inputs))
+        else:
+            computed = size <= SMALL or self._guard.meter.has_room(size)
+        if written and not (computed and all(map(self.has_created, written))):
+            return self._skip_writes(operator, facts, cost, args, kwargs)
+        if not computed and cost.result is not None:
+            return self.hollow(cost.result, fill=facts.name != "any")
+        result = self._guard.lenient(operator, args, kwargs)
+        for each in (*tensors_in([result]), *written):
+            self._track(each, derived, real=True)
+        return result
+
+    def hollow(self, result: Any, fill: bool = True) -> Any:
+        """Hollow tensors for the Specs in a result. fill: make scalars 1, which is safe to divide by."""
+        if not isinstance(result, Spec):
+            if isinstance(result, (list, tuple)):
+                return type(result)(self.hollow(each, fill) for each in result)
+            return result
+        if result.size < PAGE:
+            tensor = torch.empty_strided(result.shape, result.strides, dtype=result.dtype, device="cpu")
+            tensor.untyped_storage().fill_(0)
+            if fill and not result.shape and (result.dtype.is_floating_point or result.dtype is torch.bool):
+                tensor.fill_(1)
+        else:
+            pages = torch.frombuffer(mmap.mmap(-1, result.size, mmap.MAP_PRIVATE), dtype=torch.uint8)
+            tensor = view_of(pages.untyped_storage(), result.dtype, result.shape, result.strides)
+        self._track(tensor, derived=True, real=result.size < PAGE)
+        return tensor
+
+    def _observe(self, facts: Facts, args: Any, kwargs: Any) -> None:
+        if (task := torch._C._current_graph_task_id()) > self._graph_task:
+            self._graph_task, self.passes = task, self.passes + 1
+        if facts.name == "native_batch_norm" and args[5] and len(args[0]) > 1:  # InstanceNorm has one row
+            self.normalizes = True
+        if (generator := kwargs.get("generator")) is not None and generator._cdata not in self._generators:
+            self._generators[generator._cdata] = generator, generator.get_state()
+
+    def _count(self, operator: Any, facts: Facts, cost: Cost, args: Any, kwargs: Any) -> None:
+        """Mirrors what Guard.run requires."""
+        mapped = [each for each in self._guard.read_by(operator, args, kwargs)
+                  if storage_key(each) not in self.in_memory]
+        self._read.update({storage_key(each): each.untyped_storage().nbytes() for each in mapped})
+        whole = cost.workspace + sum(map(touched_by, mapped))
+        pieces = pieces_of(operator, facts, cost, args, kwargs, mapped)
+        needs = (cost.workspace, pieces.workspace if pieces and pieces.exact else whole,
+                 pieces.workspace if pieces else whole)
+        held = self.live + self.assumed + cost.outputs
+        self._peaks = [max(peak, held + need) for peak, need in zip(self._peaks, needs, strict=True)]
+
+    def _skip_writes(self, operator: Any, facts: Facts, cost: Cost, args: Any, kwargs: Any) -> Any:
+        written = written_by(facts, args, kwargs)
+        self._derived.update(storage_key(each) for each in tensors_in(written) if self.has_created(each))
+        returns = operator._schema.returns
+        if not all(each.alias_info for each in returns):
+            return self.hollow(cost.result)
+        if cost.result is not None:  # an out= argument takes the shape of the result
+            specs = [cost.result] if len(returns) == 1 else cost.result
+            for tensor, spec in zip(written, specs, strict=False):
+                if isinstance(spec, Spec) and spec.shape != tensor.shape and self.has_created(tensor):
+                    tensor.set_(self.hollow(spec))
+        return tuple(written[:len(returns)]) if len(returns) > 1 else written[0] if returns else None
+
+    def _track(self, tensor: Any, derived: bool, real: bool) -> None:
+        key = storage_key(tensor)
+        if key and derived:
+            self._derived.add(key)
+        if not key or key in self._created:
+            return
+        storage = tensor.untyped_storage()
+        size = storage.nbytes() + PER_TENSOR + (PAGE if storage.nbytes() >= PAGE else 0)
+
+        def freed(_: Any) -> None:
+            self.live -= size
+            self.real -= size * real
+            self._derived.discard(key)
+            del self._created[key]
+
+        self._created[key] = weakref.ref(storage, freed)
+        self.live += size
+        self.real += size * real

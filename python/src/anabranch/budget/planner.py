@@ -1,0 +1,90 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Chooses the fastest way to train that fits into a number of bytes."""
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from typing import NamedTuple
+
+from anabranch.budget.guard import Weights
+from anabranch.budget.rehearsal import Measurement
+
+WEIGHTS = {Weights.RESIDENT: "weights in memory", Weights.MAPPED: "mapped weights",
+           Weights.TILED: "mapped weights, large matrices in tiles"}
+
+
+class Plan(NamedTuple):
+    """How `fit` runs.
+
+    rows: of a micro-batch; the batch size if batches are not split
+    peak: bytes of tensors
+    """
+
+    rows: int
+    recompute: bool
+    weights: Weights
+    peak: int
+
+    def describe(self, batch_size: int) -> str:
+        """The plan in words."""
+        batches = (f"micro-batches of {self.rows} in batches of {batch_size}" if self.rows < batch_size
+                   else "whole batches")
+        return ", ".join([WEIGHTS[self.weights], batches, *["activation checkpointing"] * self.recompute])
+
+
+class Planner:
+    """Tries mapped weights, then micro-batches, then activation checkpointing.
+
+    measure: a dry run with so many rows at once, with or without checkpointing; None if `fit` fails that way
+    whole: the measurement with neither
+    divisible: whether micro-batches would give the gradient of the whole batch
+    """
+
+    def __init__(self, measure: Callable[[int, bool], Measurement | None], batch_size: int,
+                 whole: Measurement, divisible: bool) -> None:
+        self._measure, self.batch_size, self.whole, self._divisible = measure, batch_size, whole, divisible
+        self._measured: dict[tuple[int, bool], Measurement | None] = {(batch_size, False): whole}
+
+    def _plans(self, rows: int, recompute: bool) -> list[Plan]:
+        if (rows, recompute) not in self._measured:
+            self._measured[rows, recompute] = self._measure(rows, recompute)
+        found = self._measured[rows, recompute]
+        return [Plan(rows, recompute, each, found.peaks[each]) for each in Weights] if found else []
+
+    def _within(self, rows: int, recompute: bool, room: int) -> Plan | None:
+        return next((plan for plan in self._plans(rows, recompute) if plan.peak <= room), None)
+
+    def fewest_rows(self) -> int:
+        """The smallest micro-batch that helps; the batch size if the loop ignores the request."""
+        # Code with squeeze() often fails on a single row.
+        for rows in range(1, min(3, self.batch_size)) if self._divisible else ():
+            if plans := self._plans(rows, False):
+                return rows if plans[-1].peak < self.whole.peaks[-1] else self.batch_size
+        return self.batch_size
+
+    def choose(self, room: int) -> Plan | None:
+        """The fastest plan whose peak is at most `room`."""
+        for recompute in False, True:
+            if plan := self._within(self.batch_size, recompute, room):
+                return plan
+            whole = self._plans(self.batch_size, recompute)
+            least = self._within(self.fewest_rows(), recompute, room)
+            if whole and least:
+                return self._widest(least, whole, room)
+        return None
+
+    def _widest(self, least: Plan, whole: list[Plan], room: int) -> Plan:
+        weights = max(least.weights, Weights.MAPPED)
+        low, high = self._plans(least.rows, least.recompute)[weights].peak, whole[weights].peak
+        rows = least.rows + (room - low) * (self.batch_size - least.rows) // max(1, high - low)
+        while (rows := math.ceil(self.batch_size / math.ceil(self.batch_size / max(1, rows)))) > least.rows:
+            if plan := self._within(rows, least.recompute, room):
+                return plan
+            rows = rows * 3 // 4
+        return least
+
+    def leanest(self) -> Plan:
+        """The plan with the lowest peak."""
+        options = [plan for recompute in (False, True) if self._plans(self.batch_size, recompute)
+                   for rows in (self.batch_size, self.fewest_rows()) for plan in self._plans(rows, recompute)]
+        return min(options, key=lambda plan: plan.peak)
