@@ -46,6 +46,12 @@ def _has_shared_inputs(x: Any, targets: int | None) -> bool:
     return len(counts) > 1 and (targets is None or targets in counts)
 
 
+def is_divisible(x: Any, rows: int) -> bool:
+    """Whether a batch of inputs can be cut into parts with `take_rows`."""
+    return not _has_shared_inputs(x, rows) and rows_of(x, rows) == rows and (
+        is_array(x) or isinstance(x, (Mapping, tuple, list)) and not hasattr(x, "batch_sizes"))
+
+
 def input_batches(x: Any, targets: int | None = None) -> Iterator[Any]:
     """Cuts model inputs into batches."""
     if isinstance(x, list) and targets is None and x and all(map(is_array, x)):
@@ -98,7 +104,7 @@ def interpretations(test: Any) -> list[Any]:
     return [test, Batches(test)]
 
 
-def labelled_batches(test: Any) -> Iterator[tuple[Any, Any]]:
+def labelled_batches(test: Any, dataset_rows: int = SAMPLE_BATCH) -> Iterator[tuple[Any, Any]]:
     """The inputs and targets of a test set, batch by batch."""
     if isinstance(test, Batches):
         yield from map(split_targets, test)
@@ -116,7 +122,7 @@ def labelled_batches(test: Any) -> Iterator[tuple[Any, Any]]:
         for number, batch in enumerate(input_batches(x, len(y))):
             yield batch, y[number * size:(number + 1) * size]
     else:
-        yield from map(split_targets, _test_loader(test))
+        yield from map(split_targets, _test_loader(test, dataset_rows))
 
 
 def _collate(rows: list[Any]) -> Any:
@@ -127,7 +133,7 @@ def _collate(rows: list[Any]) -> Any:
                              "collate_fn") from error
 
 
-def _test_loader(test: Any) -> Any:
+def _test_loader(test: Any, dataset_rows: int) -> Any:
     utils = sys.modules.get("torch.utils.data")
     if utils and isinstance(test, utils.DataLoader):
         indices = loader_indices(test)
@@ -139,7 +145,7 @@ def _test_loader(test: Any) -> Any:
         return test
     if utils and is_dataset(test):
         return utils.DataLoader(test.with_format("torch") if hasattr(test, "with_format") else test,
-                                SAMPLE_BATCH, collate_fn=_collate)
+                                dataset_rows, collate_fn=_collate)
     if is_opaque(test):
         return test
     raise AnabranchError(f"{TEST_FORMS}, not {type(test).__name__}")

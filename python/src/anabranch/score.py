@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import contextlib
+import contextvars
 import dataclasses
 import math
-from typing import Any, Callable
+from typing import Any, Callable, Protocol
 
 import numpy as np
 
-from anabranch.batches import interpretations, labelled_batches
+from anabranch.batches import SAMPLE_BATCH, interpretations, labelled_batches
 from anabranch.errors import AnabranchError
 from anabranch.inputs import to_numpy
 from anabranch.metrics import CHOICES, IGNORED, MAYBE_UNLABELLED, MEASURES, Measure, choose
@@ -25,6 +26,18 @@ REPORTED_AS = {"AUC": "heldOutAuc", "macro AUC": "heldOutAuc", "accuracy": "held
                "element accuracy": "heldOutAccuracy"}
 DRAWS = 400  # of samples, by which a difference is judged
 MOST_SAMPLES = 20_000  # of each draw
+
+
+class BatchLimit(Protocol):
+    """Keeps scoring within a memory budget."""
+
+    dataset_rows: int
+
+    def predict(self, predict: Callable[[Any], Array], x: Any, rows: int) -> Array:
+        """The predictions for a batch, which may be computed in parts."""
+
+
+batch_limit: contextvars.ContextVar[BatchLimit | None] = contextvars.ContextVar("batch_limit", default=None)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -116,11 +129,11 @@ def predictions(model: Model, test: Any) -> tuple[Array, Array]:
 
 
 def _predictions(model: Model, test: Any) -> tuple[Array, Array]:
-    answers, truth = [], []
+    answers, truth, limit = [], [], batch_limit.get()
     with model.predicting() as predict:
-        for x, y in labelled_batches(test):
+        for x, y in labelled_batches(test, limit.dataset_rows if limit else SAMPLE_BATCH):
             truth.append(to_numpy(y, "the targets of `test`"))
-            answers.append(predict(x))
+            answers.append(limit.predict(predict, x, len(truth[-1])) if limit else predict(x))
             if len(truth[-1]) == 1 and answers[-1].shape[:1] != (1,):  # squeeze() removed the batch axis
                 answers[-1] = answers[-1][None]
             if answers[-1].shape[:1] != truth[-1].shape[:1]:

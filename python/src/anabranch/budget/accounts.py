@@ -1,0 +1,62 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The memory of a site apart from the tensors of `fit` and of scoring."""
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable
+
+from anabranch.budget.process import MIB, RESERVE, Meter
+from anabranch.budget.pytorch import size_of, torch
+from anabranch.budget.spool import Spool
+from anabranch.layout import Layout
+from anabranch.methods import ClientMethod
+from anabranch.model import TorchModel
+from anabranch.records import Fields
+
+# What is resident after planning when nothing had to be imported: this package, Kafka's clients, the caches
+# of the dry runs. Assuming it, instead of measuring it, makes plans reproducible.
+EXPECTED = 28 * MIB
+KERNELS = 30 * MIB  # library code and generated kernels that only real computation touches
+PER_THREAD = 6 * MIB  # stack and BLAS buffers
+VARIATION = 4 * MIB  # of a measurement from one process to the next
+LOCAL_COPIES = 5  # before and after training, staged, and twice while that is pickled
+PROXIMAL_COPIES, RESTRICTED_COPIES = 3, 7
+
+
+class Accounts:
+    """fixed: bytes that are needed whatever is trained. imported: the part of them that was measured."""
+
+    def __init__(self, meter: Meter, spool: Spool, model: TorchModel) -> None:
+        self._meter, self._spool, self._model = meter, spool, model
+        self.imported = 0
+        self.is_settled = False  # real computation has begun, so that measuring would count KERNELS twice
+
+    def observe(self, unexplained: int) -> None:
+        """Takes note of the resident bytes that a dry run could not attribute to its tensors."""
+        if not self.is_settled:
+            self.imported = max(self.imported, unexplained - self._unmapped() - EXPECTED)
+
+    def _unmapped(self) -> int:
+        module = self._model.module
+        tensors = {id(each): each for each in (*self._model.tensors().values(), *module.buffers())}
+        return sum(size_of(each) for each in tensors.values() if not self._spool.owns(each))
+
+    @property
+    def fixed(self) -> int:
+        return int(EXPECTED + self.imported + KERNELS + PER_THREAD * torch.get_num_threads() + RESERVE
+                   + self._unmapped())
+
+    def budget_for(self, size: int) -> int:
+        """MiB that leave this many bytes beside `fixed`, also in another process."""
+        may_vary = self._meter.used() > EXPECTED - VARIATION
+        return math.ceil((self.fixed + size + VARIATION * may_vary) / MIB)
+
+    def copies(self, plan: Fields, layout: Layout, trained: int, methods: Iterable[ClientMethod]) -> int:
+        """Bytes of the NumPy copies that a round holds. trained: bytes of the trained parameters."""
+        tensors = self._model.tensors()
+        local = sum(max(size_of(tensor), 4 * tensor.numel()) for name, tensor in tensors.items()
+                    if name not in layout.block and name not in self._model.external)
+        buffers = sum(4 * tensors[name].numel() for name in layout.buffers)
+        count = (PROXIMAL_COPIES * bool(plan["training"]["proximal"])
+                 + RESTRICTED_COPIES * plan["encoding"]["restricted"])
+        return int(LOCAL_COPIES * local + count * (trained + buffers))

@@ -1,0 +1,113 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Scores test data in batches that fit."""
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Callable
+from typing import Any
+
+import numpy as np
+
+from anabranch.batches import interpretations, is_divisible, labelled_batches
+from anabranch.budget.dry_run import DryRun
+from anabranch.budget.errors import OverBudget
+from anabranch.budget.guard import Guard, Weights
+from anabranch.budget.pytorch import size_of, torch
+from anabranch.budget.rehearsal import signature_of
+from anabranch.errors import AnabranchError
+from anabranch.forward import Forward, predictions_of
+from anabranch.inputs import take_rows, to_numpy
+from anabranch.model import Array, TorchModel
+from anabranch.randomness import preserved
+from anabranch.wrappers import unwrap
+
+OUTPUT_COPIES = 6  # of all predictions: the batches, their concatenation, earlier scores and the metric's own
+
+
+class Scorer:
+    """Implements `score.BatchLimit`.
+
+    room: bytes for one forward pass
+    outputs: bytes for the predictions of all test rows
+    least: bytes of the smallest forward pass, or of the user's own function
+    """
+
+    dataset_rows = 8
+
+    def __init__(self, guard: Guard, model: TorchModel) -> None:
+        self._guard, self._model = guard, model
+        self._peaks: dict[Any, int] = {}
+        self.room = self.outputs = self.least = 0
+
+    def _dry_run(self) -> DryRun:
+        module = self._model.module
+        return DryRun(self._guard, [*module.parameters(), *module.buffers()])
+
+    def measure_function(self, function: Callable[[], Any]) -> None:
+        """Measures a user's `test` or `evaluate`, whose batches cannot be split from outside."""
+        dry = self._dry_run()
+        # It may reject the meaningless outputs of a dry run. The peak up to that point still counts.
+        with preserved(), self._model.evaluating(()), contextlib.suppress(Exception), dry.running():
+            function()
+        self.least = max(self.least, dry.take_peaks()[Weights.TILED])
+
+    def measure_data(self, test: Any) -> None:
+        """Measures single rows of the test data. AnabranchError if the model cannot be called on them."""
+        likely, *others = interpretations(test)
+        with preserved(), self._model.evaluating(()), torch.no_grad():
+            try:
+                self._measure_rows(likely)
+            except (AnabranchError, IndexError):
+                for other in others:
+                    with contextlib.suppress(AnabranchError, IndexError):
+                        return self._measure_rows(other)
+                raise
+
+    def _measure_rows(self, test: Any) -> None:
+        dry, forward = self._dry_run(), Forward(unwrap(self._model.module))
+        row_bytes: dict[Any, int] = {}
+        outputs = 0
+        with dry.running():
+            for x, y in labelled_batches(test, self.dataset_rows):
+                rows = len(y)
+                taken = min(2, rows) if is_divisible(x, rows) else rows  # squeeze() often fails on one row
+                part = take_rows(x, slice(0, taken), rows) if taken < rows else x
+                if (signature := signature_of(part)) not in row_bytes:
+                    predicted = predictions_of(forward(part))
+                    row_bytes[signature] = (max(4 * predicted.numel(), size_of(predicted))
+                                            + to_numpy(y[:taken], "the targets of `test`").nbytes) // taken
+                    del predicted
+                outputs += rows * row_bytes[signature]
+        self.outputs = OUTPUT_COPIES * outputs
+        self.least = max(self.least, dry.take_peaks()[Weights.TILED])
+
+    def predict(self, predict: Callable[[Any], Array], x: Any, rows: int) -> Array:
+        """The predictions for a batch, computed in as few parts as fit."""
+        if not is_divisible(x, rows):
+            return predict(x)
+        size = rows
+        while size > 2 and self._peak(take_rows(x, slice(0, size), rows)) > self.room:
+            size = (size + 1) // 2
+        while True:
+            try:
+                return predict(x) if size == rows else np.concatenate([
+                    _with_rows(predict(take_rows(x, slice(at, at + size), rows)), min(size, rows - at))
+                    for at in range(0, rows, size)])
+            except OverBudget:
+                if size == 1:
+                    raise
+            size //= 2
+
+    def _peak(self, x: Any) -> int:
+        if (signature := signature_of(x)) not in self._peaks or not signature:
+            dry = self._dry_run()
+            # The real call reports a failure, and the guard checks it if only the dry run fails.
+            with contextlib.suppress(Exception), dry.running():
+                Forward(unwrap(self._model.module))(x)
+            self._peaks[signature] = dry.take_peaks()[Weights.TILED]
+        return self._peaks[signature]
+
+
+def _with_rows(predictions: Array, rows: int) -> Array:
+    """Restores the batch axis, which squeeze() removes from a single row."""
+    return predictions[None] if rows == 1 and predictions.shape[:1] != (1,) else predictions

@@ -1,0 +1,303 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The site extension that plans each round for a budget and enforces the plan."""
+from __future__ import annotations
+
+import contextlib
+import dataclasses
+import gc
+import pathlib
+import tempfile
+from collections.abc import Callable, Iterable, Iterator
+from typing import Any, TypeVar
+
+from anabranch import score
+from anabranch.ask import Ask
+from anabranch.budget import checkpoints
+from anabranch.budget.accounts import Accounts
+from anabranch.budget.errors import OverBudget, TrainAgain, mib
+from anabranch.budget.factory import build_mapped
+from anabranch.budget.guard import Guard, unchecked
+from anabranch.budget.planner import Plan, Planner
+from anabranch.budget.process import MIB, Meter, trim
+from anabranch.budget.recompute import recomputing
+from anabranch.budget.rehearsal import Enough, Measurement, Rehearsal
+from anabranch.budget.scoring import Scorer
+from anabranch.budget.span_levels import highest_level, levels_of, with_span
+from anabranch.budget.spool import Spool
+from anabranch.budget.workload import Trial, batch_size_of, couples_rows, key_of, noise_of, planner_for
+from anabranch.errors import AnabranchError, SitOut
+from anabranch.extension import SiteExtension
+from anabranch.layout import Layout
+from anabranch.methods import ClientMethod
+from anabranch.model import Model, TorchModel
+from anabranch.privacy.floor import kind_of
+from anabranch.randomness import exclusive, seeded
+from anabranch.records import Fields
+from anabranch.state import State
+from anabranch.training import Fit, Training, asked_by
+from anabranch.transport_memory import transport_bytes
+from anabranch.wrappers import unwrap
+
+T = TypeVar("T")
+
+
+@dataclasses.dataclass
+class Work:
+    """One kind of training.
+
+    copies: bytes that the package holds throughout the round
+    ceiling: the highest peak that is still trusted, once a plan has needed more than its dry run
+    """
+
+    planner: Planner
+    settings: Fields
+    copies: int = 0
+    ceiling: float = float("inf")
+
+
+class Budget(SiteExtension):
+    """Must be the last extension, so that its dry runs see what the others do to the model.
+
+    description: the newest plan in words
+    declare: tells the job the memory by which it assigns spans
+    """
+
+    def __init__(self, meter: Meter, folder: pathlib.Path, say: Callable[[str], None]) -> None:
+        self._meter, self._folder, self._say = meter, folder, say
+        self.guard = Guard(meter, Spool(folder))
+        self.description: str | None = None
+        self.declare: Callable[[int], object] = lambda size: None
+        self._works: dict[object, Work] = {}
+        self._chosen: tuple[Work, Plan] | None = None
+        self._rehearsal: tuple[Rehearsal, Trial] | None = None
+        self._transport = 0
+
+    def build(self, factory: Callable[[], Any]) -> Any:
+        """The factory's module, with mapped weights."""
+        with exclusive:
+            module = build_mapped(factory, self.guard)
+        self._meter.rebase()  # the weights of a module that was built before join count as well
+        return module
+
+    def attach(self, training: Training, state: State, test: Any, evaluate: Fit | None = None,
+               methods: Iterable[ClientMethod] = ()) -> None:
+        """Adds this extension, and checks the test data in a dry run."""
+        assert isinstance(training.model, TorchModel)
+        self._training, self._state, self._model = training, state, training.model
+        self._evaluate, self._methods = evaluate, list(methods)
+        self._accounts = Accounts(self._meter, self.guard.spool, self._model)
+        self._scorer = Scorer(self.guard, self._model)
+        training.extensions.append(self)
+        if callable(test):
+            self._scorer.measure_function(lambda: test(self._model.module))
+        elif test is not None:
+            self._scorer.measure_data(test)
+
+    def prepare(self, model: Model, manifest: Fields) -> None:
+        with self.guard.handled_by(unchecked):  # other extensions may have attached tensors
+            self.guard.spool.adopt(self._model.tensors().values())
+        self._transport = transport_bytes(bool(manifest.get("encryption")))
+
+    def narrow(self, plan: Fields, manifest: Fields) -> Fields:
+        assignment = plan["assignment"]
+        if not assignment["trainBlocks"]:
+            return plan
+        layout = Layout(manifest, self._model, "")
+
+        def work_of(blocks: list[int]) -> Work:
+            trained = frozenset(name for name in self._model.types() if name not in self._model.external
+                                and layout.block.get(name, blocks[0]) in blocks)
+            work = self._work(trained, asked_by(plan))
+            work.copies = self._accounts.copies(plan, layout, work.planner.whole.trained, self._methods)
+            return work
+
+        whole = assignment["trainBlocks"]
+        spans = [span["trainBlocks"] for span in assignment["spans"] if set(span["trainBlocks"]) < set(whole)]
+        for blocks in whole, *spans:
+            if chosen := self._choose(work := work_of(blocks)):
+                names = ", ".join(manifest["blocks"][block]["name"] for block in blocks)
+                self._follow(work, chosen, f", only the blocks {names}" if blocks != whole
+                             else f", stage {assignment['stage']}" if manifest["stages"] else "")
+                return plan if blocks == whole else with_span(plan, blocks)
+        hidden = kind_of(plan) in ("masked", "encrypted")
+        levels = {} if hidden else levels_of(plan, manifest)
+        needed = self._smallest_budget(work_of(whole))
+        if level := highest_level(levels, lambda blocks: self._choose(work_of(blocks)) is not None):
+            self.declare(level)
+            raise SitOut(f'training the whole model needs max_memory="{needed}mb", so this site has asked '
+                         "for a span of it from the next round on")
+        if levels:
+            needed = min(needed, max(self._smallest_budget(work_of(each)) for each in levels[min(levels)]))
+        problem = self._too_small(work_of(whole), needed)
+        if hidden:
+            problem += f". Updates are {kind_of(plan)}, so a site cannot train a span of its own"
+        if len(manifest["stages"]) > 1:  # another stage may fit
+            raise SitOut(f"in stage {assignment['stage']}, {problem}")
+        raise AnabranchError(problem)
+
+    def baseline(self, train: Callable[[], T]) -> T | None:
+        """Trains the local-only baseline, or says why it does not fit."""
+        assert self._training.asked
+        settings = {**self._training.asked, "noise": None}
+        work = self._work(frozenset(self._model.types().keys() - self._model.external), settings)
+        work.copies = self._chosen[0].copies if self._chosen else 0
+        while plan := self._choose(work):
+            self._chosen = work, plan
+            try:
+                return train()
+            except TrainAgain as reason:
+                self._say(f"training alone: {reason}")
+            except OverBudget as problem:
+                self._say(f"the local-only baseline is left out: {problem}")
+                return None
+        needed = self._smallest_budget(work)
+        self._say(f'the local-only baseline is left out: it needs max_memory="{needed}mb"')
+        return None
+
+    def _work(self, trained: frozenset[str], settings: Fields) -> Work:
+        key = key_of(trained, self._model.frozen(), settings)
+        if key not in self._works:
+            try:
+                planner = planner_for(lambda trial: self._rehearse(trained, settings, trial), settings,
+                                      self._state.samples)
+            except Exception as problem:
+                self._training.warn(
+                    f"fit failed in the dry run that plans for max_memory, in which the model's outputs are "
+                    f"meaningless ({type(problem).__name__}: {problem}). Training uses whole batches and "
+                    "stops if they do not fit. Skip the failing code when ask.round is 0")
+                unknown = Measurement((self._meter.limit, self._meter.limit, 0))
+                planner = Planner(lambda rows, recompute: None, batch_size_of(settings), unknown, False)
+            self._works[key] = Work(planner, settings)
+        return self._works[key]
+
+    def _rehearse(self, trained: frozenset[str], settings: Fields, trial: Trial) -> Measurement:
+        rehearsal = Rehearsal(self.guard, self._model, trial.shortcuts, trial.most_steps, trial.most_rows)
+        asks: list[Ask] = []
+
+        def amend(ask: Ask) -> Ask:
+            asks.append(dataclasses.replace(ask, noise_multiplier=noise_of(settings),
+                                            micro_batch_size=trial.rows))
+            return asks[0]
+
+        self._rehearsal = rehearsal, trial
+        with tempfile.TemporaryDirectory(prefix="dry-run-", dir=self._folder) as folder, seeded(trial.seed):
+            try:
+                self._training.fit(0, trial.seed, trained, None, pathlib.Path(folder),
+                                   {**settings, "epochs": 1, "steps": 0}, amend=amend)
+            except Enough:
+                pass
+            finally:
+                self._rehearsal = None
+            if evaluate := self._evaluate:
+                self._evaluate = None  # once is enough
+                ask = dataclasses.replace(asks[0], trained=frozenset(), noise_multiplier=0)
+                self._scorer.measure_function(lambda: evaluate(self._model.module, ask))
+        found = rehearsal.finish()
+        self._accounts.observe(found.unexplained)
+        return found
+
+    def _between_fits(self, work: Work) -> int:
+        """The peak while the site transfers or scores."""
+        return work.planner.whole.kept + self._scorer.outputs + max(self._transport, self._scorer.least)
+
+    def _choose(self, work: Work) -> Plan | None:
+        while True:
+            fixed = self._accounts.fixed
+            room = self._meter.limit - fixed - work.copies
+            if room < self._between_fits(work):
+                return None
+            plan = work.planner.choose(int(min(room - self._scorer.outputs, work.ceiling)))
+            if fixed == self._accounts.fixed:  # a further dry run may have imported more
+                return plan
+
+    def _needed(self, work: Work, plan: Plan) -> int:
+        return work.copies + max(plan.peak + self._scorer.outputs, self._between_fits(work))
+
+    def _smallest_budget(self, work: Work) -> int:
+        return self._accounts.budget_for(self._needed(work, work.planner.leanest()))
+
+    def _too_small(self, work: Work, needed: int) -> str:
+        planner = work.planner
+        text = (f"training does not fit into max_memory ({mib(self._meter.limit)}): the smallest budget is "
+                f'max_memory="{needed}mb"')
+        if self._accounts.imported > 16 * MIB:
+            text += (f". {mib(self._accounts.imported)} of it are Python objects and modules that were "
+                     "loaded after join began; modules imported earlier, such as torch._dynamo, do not count")
+        if planner.whole.normalizes:
+            return text + ". Batch normalization rules out micro-batches"
+        if planner.fewest_rows() == planner.batch_size > 1 and not couples_rows(work.settings):
+            return text + ". A loop that uses ask.micro_batches may need less"
+        return text
+
+    def _follow(self, work: Work, plan: Plan, scope: str) -> None:
+        self._chosen = work, plan
+        expected = self._accounts.fixed + self._needed(work, plan)
+        description = (f"{plan.describe(work.settings['batchSize'])}{scope}; at most {mib(expected)} of "
+                       f"{mib(self._meter.limit)}")
+        if description != self.description:
+            self._say(f"memory plan: {description}")
+        self.description = description
+
+    @contextlib.contextmanager
+    def around_scoring(self, assignment: Fields | None) -> Iterator[None]:
+        work = self._chosen[0] if self._chosen else None
+        held = work.copies + work.planner.whole.kept if work else 0
+        self._scorer.room = self._meter.limit - self._accounts.fixed - self._scorer.outputs - held
+        self._accounts.is_settled = True
+        token = score.batch_limit.set(self._scorer)
+        try:
+            with self.guard.handled_by(self.guard.checked):
+                yield
+        finally:
+            score.batch_limit.reset(token)
+            trim()
+
+    @contextlib.contextmanager
+    def around_fit(self, ask: Ask) -> Iterator[Ask]:
+        module = unwrap(self._model.module)
+        if self._rehearsal:
+            rehearsal, trial = self._rehearsal
+            with recomputing(module) if trial.recompute else contextlib.nullcontext(), rehearsal.running():
+                yield dataclasses.replace(ask, _pack=_nothing)
+            raise Enough  # the other extensions need not inspect weights that cannot have changed
+        if self._chosen is None:  # the trial that counts samples
+            with Rehearsal(self.guard, self._model, shortcuts=False).running():
+                yield dataclasses.replace(ask, _pack=_nothing)
+            return
+        work, plan = self._chosen
+        try:
+            with self._following(plan), recomputing(module) if plan.recompute else contextlib.nullcontext():
+                yield dataclasses.replace(ask, micro_batch_size=plan.rows,
+                                          _pack=checkpoints.Packer(ask.folder))
+        except OverBudget as problem:
+            leanest = work.planner.leanest()
+            if plan.peak <= leanest.peak:
+                raise OverBudget(f"training was stopped: {problem}. fit needs more than in its dry run, and "
+                                 "there is no leaner plan: raise max_memory") from None
+            work.ceiling = max(leanest.peak, plan.peak * 2 // 3)
+            raise TrainAgain(f"{problem}; training again with a leaner plan") from None
+
+    @contextlib.contextmanager
+    def _following(self, plan: Plan) -> Iterator[None]:
+        guard, spool = self.guard, self.guard.spool
+        self._accounts.is_settled = True
+        _collect()
+        moved = spool.movable(self._model.tensors().values())
+        self._meter.require(sum(each.untyped_storage().nbytes() for each in moved), "loading the weights")
+        token = checkpoints.loading_into.set(spool)
+        try:
+            with guard.handled_by(unchecked), spool.in_memory(moved), guard.using(plan.weights), \
+                    guard.handled_by(guard.checked):
+                yield
+        finally:
+            checkpoints.loading_into.reset(token)
+            _collect()
+
+
+def _nothing(state: Any) -> None:
+    """A dry run has nothing worth keeping."""
+
+
+def _collect() -> None:
+    gc.collect()  # a Trainer and its optimizer refer to each other
+    trim()
