@@ -15,6 +15,7 @@ from typing import Any, Callable, Collection, Iterator, Mapping
 
 import numpy as np
 
+from anabranch.budget.micro_batches import micro_batches
 from anabranch.model import Adjust, Array, storage_of
 from anabranch.randomness import global_random, set_global_random
 from anabranch.steps import StepCounter
@@ -92,6 +93,19 @@ class Ask:
         get them without this call, and they never count twice. Does nothing if lambda_ and gamma are 0.
         """
         return self._mentor(loss, labels) if self._mentor else loss
+
+    def micro_batches(self, *batch: Any, weights: Any = None) -> Iterator[tuple[Any, float]]:
+        """Splits a batch into parts that fit into memory, each with its share of the batch's mean loss.
+
+            for (xb, yb), share in ask.micro_batches(x, y):
+                (loss(model(xb), yb) * share).backward()
+
+        A single argument, such as a dict, yields its parts without a tuple.
+
+        weights: of each row in the mean, if the loss weights them
+        """
+        size = self.micro_batch_size if self.micro_batch_size < self.batch_size else None
+        return micro_batches(batch, size, weights)
 
     def each_epoch(self, *state: Any) -> Iterator[int]:
         """Counts the epochs from 0, and goes on behind the last whole one if the process was killed.

@@ -2,7 +2,9 @@
 """Taking part with a model and a training loop of one's own."""
 from __future__ import annotations
 
+import contextlib
 import dataclasses
+import functools
 import os
 import pathlib
 from typing import Any, Callable, Iterable, Literal, Sequence
@@ -10,6 +12,7 @@ from typing import Any, Callable, Iterable, Literal, Sequence
 from anabranch import adapter
 from anabranch.alone import Alone
 from anabranch.batches import reusable
+from anabranch.budget import build, is_factory, limit_of, site_budget
 from anabranch.client import Client
 from anabranch.console import Console
 from anabranch.errors import AnabranchError, Away
@@ -48,6 +51,7 @@ class Result:
     finished: whether the federation has ended, and not only this client's part
     notices: each round that this client skipped, and each of its updates that was rejected, clipped or capped
     base: the tensors of a PEFT model that no round has changed, which `save_adapter` leaves out
+    plan: how the site last fitted its training into `max_memory`
     """
 
     model: Any
@@ -58,6 +62,7 @@ class Result:
     finished: bool
     notices: list[Notice] = dataclasses.field(default_factory=list)
     base: frozenset[str] = dataclasses.field(default=frozenset(), repr=False)
+    plan: str | None = None
 
     def save_adapter(self, folder: str | os.PathLike[str]) -> None:
         """Saves the model's PEFT adapter, for `peft.PeftModel.from_pretrained`."""
@@ -79,14 +84,15 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
          evaluate: Fit | None = None, rounds: int | None = None,
          state: str | os.PathLike[str] | None = None, quiet: bool = False,
          memory: int | str | None = None, floor: PrivacyFloor = PrivacyFloor(), metric: Metric = None,
-         on_notice: Callable[[Notice], None] | None = None, methods: Iterable[ClientMethod] = ()) -> Result:
+         on_notice: Callable[[Notice], None] | None = None, methods: Iterable[ClientMethod] = (),
+         max_memory: int | str | None = None) -> Result:
     """Takes part in a federation until it is finished.
 
         result = anabranch.join("hospital-1.invite", Readmission(), fit, test=(x_test, y_test))
 
     invite: the file that the federation's operator has sent
-    model: a torch.nn.Module, or a dict of NumPy arrays, built as the operator has built it. It gets the
-        federation's weights before each round, and in the end
+    model: a torch.nn.Module, or a dict of NumPy arrays, built as the operator has built it, or a function
+        that returns one. It gets the federation's weights before each round, and in the end
     fit: fit(model, ask) trains the model, as long as it likes; `ask` says how (see Ask). It may return a
         dict of metrics, which the federation's reports have as means over the clients
     data: what fit takes behind `ask`: with data=(x, y) it is called as fit(model, ask, x, y)
@@ -107,6 +113,9 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
     memory: what training may take beside the copies of the weights that are sent and received, such as
         "200mb": only the blocks that fit get gradients, see `example` of publish. Nothing is trained alone
         then, since that would be the whole model
+    max_memory: an upper bound on how much this process's resident memory grows during the call, such as
+        "256mb"; see docs/memory.md. Pass a function as `model`, so that the weights are never all in memory.
+        To plan, fit is first called with ask.round == 0 in dry runs whose results are discarded
     floor: the least protection that this client accepts; without one it does what the federation asks
     on_notice: called with each entry of `Result.notices` when it arises
     methods: client methods that the federation may ask for with `training.method`, in addition to the
@@ -123,7 +132,9 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
         raise AnabranchError(f"samples is {samples}: nobody can take part without any")
     require_metric(metric, test)
     methods = [method for method in by_name(methods).values() if method not in BUILT_IN]
-    console, ours, limit = Console(quiet), model_of(model), bytes_of(memory)
+    console, limit, bound = Console(quiet), bytes_of(memory), limit_of(max_memory)
+    if not is_factory(model):
+        model_of(model)  # rejects other objects before a state folder is created
     test, readings = reusable(test), None
     if data is not None:
         given = data if isinstance(data, (tuple, list)) else (data,)
@@ -134,11 +145,15 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
         fit = behind_ask(fit, given)
     if limit and not samples and not readings:
         raise AnabranchError("with `memory`, give `data` or `samples`: counting would train the whole model")
-    if alone == "live" and (limit or test is None):
+    if alone == "live" and (limit or bound or test is None):
         raise AnabranchError('alone="live" needs `test`, and the memory for the whole model')
     folder = pathlib.Path(state) if state else default_folder(invited.federation, invited.client)
-    kept = State(folder, invited.federation, invited.client)
-    try:
+    with contextlib.ExitStack() as stack:
+        kept = stack.enter_context(contextlib.closing(State(folder, invited.federation, invited.client)))
+        stack.callback(console.now, "")
+        budget = stack.enter_context(site_budget(max_memory, folder, console.say))
+        model = build(model, budget)
+        ours = model_of(model)
         training = Training(ours, fit, test, kept, invited.federation, console, evaluate, metric,
                             invited.client)
         training.extensions.append(ExternalBase())
@@ -146,7 +161,9 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
         apart = Alone(training, None, kept, console)
         if alone == "live":
             training.beside = apart.metrics
-        if test is not None:
+        if budget:
+            budget.attach(training, kept, test, evaluate, methods)
+        elif test is not None:
             training.score()  # what does not work is to be seen now, and not by others who wait
         if limit and readings:
             samples = resolve(readings, Trial(), training.warn)
@@ -155,6 +172,8 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
         client = Client(invited, Topics(invited, ModelKey(floor.model_key)), kept, training, console, limit,
                         floor, methods)
         client.on_notice = on_notice
+        if budget:
+            budget.declare = functools.partial(declare_memory, client)
         try:
             finished = take_part(client, training, console, rounds)
         finally:
@@ -163,11 +182,15 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
         together = None if test is None else training.score()
         baseline = None
         if alone and not limit and finished and together and kept.rounds and training.asked:
-            baseline = apart.best()
-        return Result(model, kept.rounds, together, baseline, console.rounds, finished, client.notices, training.base)
-    finally:
-        console.now("")
-        kept.close()
+            baseline = budget.baseline(apart.best) if budget else apart.best()
+        return Result(model, kept.rounds, together, baseline, console.rounds, finished, client.notices, training.base,
+                      budget.description if budget else None)
+
+
+def declare_memory(client: Client, size: int) -> None:
+    """Tells the job the memory by which it assigns spans to this site."""
+    client.declared_memory = size
+    client.check_in()
 
 
 def behind_ask(fit: Fit, given: Sequence[Any]) -> Fit:
