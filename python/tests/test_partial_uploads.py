@@ -22,6 +22,7 @@ from streamed_site import (
 )
 
 from anabranch import frozen
+from anabranch.budget.errors import TrainAgain
 from anabranch.client import Client, Trained
 from anabranch.codec import decode_segment
 from anabranch.privacy.envelope import ExchangeKey
@@ -128,6 +129,13 @@ class PartialUploadTest(unittest.TestCase):
                         extra={frozen.MODE: frozen.OWN})
         numbers, = key.secret.encrypt.call_args.args
         self.assertEqual((numbers[:32].any(), numbers[32:].any()), (True, False))
+
+    def test_a_trainer_can_ask_to_narrow_the_plan_and_train_again(self) -> None:
+        narrow = mock.Mock(side_effect=[TrainAgain("too large"), announcement_of(MANIFEST)["plan"]])
+        with mock.patch.object(Trainer, "narrow", narrow, create=True):
+            self.assertEqual(self.answer(1, "abc")["planId"], 1)
+        self.listener.say.assert_called_once_with("round 1: too large")
+        self.client.uplink.skip.assert_not_called()
 
     def test_a_reopened_masked_round_is_not_trained_again(self) -> None:
         def asked(*segments: int, **extra: str) -> Fields:

@@ -8,6 +8,7 @@ import numpy as np
 
 from anabranch import frozen
 from anabranch.block_cache import BlockCache
+from anabranch.budget.errors import TrainAgain
 from anabranch.codec import UpdateEncoder, draws
 from anabranch.codec.hooks import SegmentHooks
 from anabranch.codec.update import has_common_positions
@@ -388,6 +389,7 @@ class Client:
     def _train(self, announcement: Fields) -> None:
         """Trains, and writes the update; none if the round is sat out."""
         plan, manifest = announcement["plan"], self.manifest(announcement)
+        again = False
         try:
             method, parameters = requested(plan, self._methods)
             self._protector.admit(plan, self.state.samples)
@@ -401,13 +403,19 @@ class Client:
                 plan = {**plan, "assignment": work.assignment}
                 encoder = UpdateEncoder(self.me, plan, manifest)
                 encoder.method = work.hooks
-                self._prepare(announcement, plan, encoder, work.trained, work.received, work.run, work.tensors)
+                self._prepare(announcement, plan, encoder, work.trained, work.received, work.run,
+                              work.tensors)
+        except TrainAgain as reason:
+            self.listener.say(f"round {plan['round']}: {reason}")
+            again = True
         except SitOut as reason:
             self._sat_out = plan["planId"]
             self.listener.say(f"round {plan['round']} is skipped: {reason}")
             self._note(Notice(plan["round"], self.me, "SKIPPED", str(reason)))
             self.uplink.skip({"clientId": self.me, "session": self.state.session, "planId": plan["planId"],
                               "reason": str(reason)})
+        if again:  # outside the handler, whose traceback holds the tensors of the failed attempt
+            self._train(announcement)
 
     def _work(self, announcement: Fields, manifest: Fields, method: ClientMethod,
               parameters: Mapping[str, float]) -> _Work | None:
