@@ -1,0 +1,88 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs the stage that each plan names at a site."""
+from __future__ import annotations
+
+import contextlib
+import dataclasses
+from collections.abc import Callable, Collection, Iterator
+from typing import TYPE_CHECKING
+
+from anabranch.errors import AnabranchError
+from anabranch.extension import SiteExtension
+from anabranch.model import Model, TorchModel
+from anabranch.records import Fields
+from anabranch.stages.description import described_in, output_name
+
+if TYPE_CHECKING:
+    from anabranch.ask import Ask
+    from anabranch.stages.network import StagedNetwork
+
+WITHOUT_STAGES = ("the curriculum's lambda and gamma have no effect unless fit applies ask.lambda_ and "
+                  "ask.gamma itself, because the model was not published with `example` and `stages`")
+
+
+class Stages(SiteExtension):
+    """Imports PyTorch only if the manifest has stages."""
+
+    def __init__(self, warn: Callable[[str], None]) -> None:
+        self._warn = warn
+        self._network: StagedNetwork | None = None
+        self._blocks: list[Fields] = []
+        self._metrics: dict[str, float] = {}
+
+    def prepare(self, model: Model, manifest: Fields) -> None:
+        description = described_in(manifest.get("settings", {}))
+        if description is None:
+            return
+        if not isinstance(model, TorchModel):
+            raise AnabranchError("the federation trains a torch.nn.Module in stages, which a dict of arrays "
+                                 "cannot do: join with the module that the federation's operator published")
+        from anabranch.stages.network import StagedNetwork
+
+        self._blocks = manifest["blocks"]
+        if self._network is None or self._network.description != description:
+            self._network = StagedNetwork(model.module, description)
+            self._network.attach_to(model)
+
+    def around_scoring(self, assignment: Fields | None) -> contextlib.AbstractContextManager[None]:
+        if not self._network or not assignment:
+            return contextlib.nullcontext()
+        blocks = assignment["trainBlocks"] + assignment["holdBlocks"]
+        return self._network.stage(self._stage_with(
+            {tensor["name"] for block in blocks for tensor in self._blocks[block]["tensors"]}))
+
+    @contextlib.contextmanager
+    def around_fit(self, ask: Ask) -> Iterator[Ask]:
+        self._metrics = {}
+        if not self._network:
+            if ask.round and (ask.lambda_ or ask.gamma):
+                self._warn(WITHOUT_STAGES)
+            yield ask
+        elif not ask.round:  # the local-only baseline is ordinary training of the whole module
+            yield dataclasses.replace(ask, lambda_=0.0, gamma=0.0)
+        else:
+            yield from self._train_stage(self._network, ask)
+
+    def metrics(self) -> dict[str, float]:
+        return self._metrics
+
+    def _train_stage(self, network: StagedNetwork, ask: Ask) -> Iterator[Ask]:
+        from anabranch.stages.mentor import Mentor
+        from anabranch.stages.optimizers import checking_optimizers
+
+        stage = self._stage_with(ask.trained)
+        mentor = Mentor(network, stage, ask.lambda_, ask.gamma) if ask.lambda_ or ask.gamma else None
+        with network.stage(stage), mentor.watching() if mentor else contextlib.nullcontext(), \
+                checking_optimizers(network, stage, self._warn):
+            yield dataclasses.replace(ask, _mentor=mentor.add_to) if mentor else ask
+        if mentor:
+            self._metrics = mentor.metrics(ask.epochs, ask.batch_size)
+            for problem in mentor.problems():
+                self._warn(problem)
+
+    def _stage_with(self, tensors: Collection[str]) -> int:
+        """The plan's stage number does not identify the network: it is 1 under `schedule.blocks=whole`."""
+        assert self._network
+        stages = self._network.outputs
+        return max((stage for stage in stages if f"{output_name(stage)}.projection" in tensors),
+                   default=len(stages))
