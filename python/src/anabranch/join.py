@@ -29,6 +29,7 @@ from anabranch.records import Fields
 from anabranch.schedule import Backoff
 from anabranch.score import Metric, Score, require_metric, verdict
 from anabranch.spans import bytes_of
+from anabranch.stages.extension import Stages
 from anabranch.state import State, default_folder
 from anabranch.topics import Topics
 from anabranch.training import Fit, Training
@@ -156,7 +157,7 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
         ours = model_of(model)
         training = Training(ours, fit, test, kept, invited.federation, console, evaluate, metric,
                             invited.client)
-        training.extensions.append(ExternalBase())
+        training.extensions += [ExternalBase(), Stages(training.warn)]
         training.keeps_initial = bool(alone) and not limit and test is not None
         apart = Alone(training, None, kept, console)
         if alone == "live":
