@@ -9,8 +9,7 @@ import numpy as np
 from memory_cluster import INVITE, MemoryCluster
 from offline_site import needs, optional, warned
 
-from anabranch import AnabranchError, publish
-from anabranch.follow import export_adapter
+from anabranch import AnabranchError, export_adapter, follow, publish
 
 torch, peft, transformers = optional("torch"), optional("peft"), optional("transformers")
 
@@ -124,6 +123,18 @@ class AdapterTest(unittest.TestCase):
 
         model, folder, _, _ = self.export(build, "external")
         self.assert_loads(bert(), folder, model)
+
+    def test_a_new_head_may_be_random_although_peft_keeps_a_frozen_copy(self):
+        def build():
+            model = bert()
+            torch.nn.init.normal_(model.classifier.weight, generator=generator)
+            return peft.get_peft_model(model, bert_lora())
+
+        MemoryCluster(self)
+        generator = torch.Generator().manual_seed(4)
+        published = build()
+        publish(published, INVITE, base="external")
+        self.assertTrue(torch.equal(logits(next(follow(INVITE, build)).model), logits(published)))
 
     def test_a_model_without_adapters_is_refused_before_the_download(self):
         with self.assertRaisesRegex(AnabranchError, "cannot be saved from a Sequential"):

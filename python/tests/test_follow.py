@@ -11,8 +11,7 @@ import numpy as np
 from memory_cluster import INVITE, MemoryCluster
 from offline_site import needs, optional
 
-from anabranch import AnabranchError, publish
-from anabranch.follow import follow
+from anabranch import AnabranchError, follow, publish
 
 torch = optional("torch")
 

@@ -4,7 +4,8 @@
 The setting `anabranch.base` is `sha256:` followed by one comma-separated entry for each tensor, in manifest
 order. An entry is empty, or the first 16 bytes of the tensor's digest in Base64. Names are not repeated,
 because the manifest must fit into one Kafka record. A LOCAL tensor with a digest is external: it is not on
-Kafka, and every site must have the same values.
+Kafka, and every site must have the same values. The entry `*` marks an external tensor whose values do not
+matter.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from collections.abc import Collection
 import numpy as np
 
 from anabranch.errors import AnabranchError
-from anabranch.model import Model
+from anabranch.model import Model, TorchModel
 from anabranch.records import Fields
 from anabranch.vectors import chunks
 from anabranch.views import TensorView
@@ -25,6 +26,7 @@ from anabranch.wrappers import match_names
 SETTING = "anabranch.base"
 ALGORITHM = "sha256"
 DIGEST_BYTES = 16
+ANY_VALUES = "*"
 
 
 def tensor_digest(view: TensorView) -> str:
@@ -43,9 +45,16 @@ def with_digests(manifest: Fields, model: Model, names: Collection[str]) -> Fiel
     """The manifest with the digests of these tensors. Its tensors must not be reordered afterwards."""
     if not names:
         return manifest
-    views = model.views()
-    entries = ",".join(tensor_digest(views[tensor["name"]]) if tensor["name"] in names else ""
-                       for tensor in _tensors(manifest))
+    views, unused = model.views(), _replaced_by_peft(model)
+
+    def entry(tensor: Fields) -> str:
+        if tensor["name"] not in names:
+            return ""
+        if tensor["role"] == "LOCAL" and unused.issuperset([tensor["name"], *tensor["aliases"]]):
+            return ANY_VALUES
+        return tensor_digest(views[tensor["name"]])
+
+    entries = ",".join(map(entry, _tensors(manifest)))
     return {**manifest, "settings": {**manifest["settings"], SETTING: f"{ALGORITHM}:{entries}"}}
 
 
@@ -73,6 +82,19 @@ def own_names(manifest: Fields, model: Model) -> dict[str, str]:
     published = [tensor["name"] for tensor in _tensors(manifest)]
     matched, aliases = match_names(published, model.unwrapped_names()), model.aliases()
     return {name: aliases.get(own := matched.get(name, name), own) for name in published}
+
+
+def _replaced_by_peft(model: Model) -> set[str]:
+    """PEFT trains a copy of each of `modules_to_save`, and keeps the original frozen and unused.
+
+    The original is often a new head, which every site initializes with other random values.
+    """
+    if not isinstance(model, TorchModel):
+        return set()
+    return {name for path, module in getattr(model.module, "_orig_mod", model.module).named_modules()
+            if type(module).__name__ == "ModulesToSaveWrapper"
+            and any(adapter in module.modules_to_save for adapter in module.active_adapters)
+            for name, _ in module.original_module.named_parameters(f"{path}.original_module", True, False)}
 
 
 def _tensors(manifest: Fields) -> list[Fields]:

@@ -7,7 +7,7 @@ import contextlib
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
-from anabranch.base_digests import own_names, published_base, tensor_digest
+from anabranch.base_digests import ANY_VALUES, own_names, published_base, tensor_digest
 from anabranch.errors import AnabranchError
 from anabranch.extension import SiteExtension
 from anabranch.layout import AVERAGED, some
@@ -43,12 +43,11 @@ def verify_base(model: Model, manifest: Fields) -> dict[str, str]:
             problems[name] = f"has shape {shape} instead of {expected}"
         elif not view.allocated:
             problems[name] = "has no values, because it is on the meta device"
-        elif tensor_digest(view) != tensor["digest"]:
+        elif tensor["digest"] not in (ANY_VALUES, digests.setdefault(name, tensor_digest(view))):
             dtype = AVERAGED.get(types[name], "")
             problems[name] = "has other values" + (
                 f" (it is {dtype} here and was published as {tensor['dtype']})"
                 if dtype and tensor["dtype"] not in ("", dtype) else "")
-        digests[name] = tensor["digest"]
     if problems:
         (name, problem), *others = problems.items()
         also = f"; also different: {some([other for other, _ in others])}" if others else ""
