@@ -39,8 +39,11 @@ def unchanged_base(manifest: Fields, announcement: Fields, model: Model) -> froz
     if not hasattr(unwrap(model.module), "peft_config"):
         return frozenset()
     own, views = own_names(manifest, model), model.views()
+    # Encryption rounds even version 0.
+    original = {block["block"] for block in announcement["blocks"]
+                if block["version"] == 0 and not manifest["encryption"]}
     names = {name for tensor in digested(manifest) if (name := own[tensor["name"]]) in views and (
-        tensor["role"] == "LOCAL" or announcement["blocks"][tensor["block"]]["version"] == 0
+        tensor["role"] == "LOCAL" or tensor["block"] in original
         or tensor_digest(views[name]) == tensor["digest"])}
     return frozenset({*names, *(alias for alias, first in model.aliases().items() if first in names)})
 
