@@ -46,13 +46,13 @@ def logits(model):
 
 @needs("torch", "peft", "transformers")
 class AdapterTest(unittest.TestCase):
-    def export(self, build, base="kafka", also=()):
+    def export(self, build, base="kafka", also=(), **options):
         """Changes the trainable tensors and these others in a federation, and exports its adapter.
 
         Returns the federation's model, the folder, the names in its file, and the warnings.
         """
         cluster, model, random = MemoryCluster(self), build(), np.random.default_rng(2)
-        publish(model, INVITE, base=base)
+        publish(model, INVITE, base=base, **options)
         trained = {name for name, p in model.named_parameters() if p.requires_grad}
         vectors = {block: vector.copy() for block, vector in cluster.vectors().items()}
         changed = {}
@@ -139,3 +139,11 @@ class AdapterTest(unittest.TestCase):
     def test_a_model_without_adapters_is_refused_before_the_download(self):
         with self.assertRaisesRegex(AnabranchError, "cannot be saved from a Sequential"):
             export_adapter(INVITE, convolutional, "unused")
+
+    def test_stages_add_nothing_to_the_adapter(self):
+        for base in "kafka", "external":
+            with self.subTest(base):
+                model, folder, saved, _ = self.export(lambda: peft.get_peft_model(bert(), bert_lora()), base,
+                                                      example=torch.randint(1, 50, (8, 6)), stages=2)
+                self.assertEqual(saved, set(peft.get_peft_model_state_dict(model)))
+                self.assert_loads(bert(), folder, model)

@@ -162,3 +162,17 @@ class FollowModuleTest(FollowCase):
         self.cluster.announce({0: [1, 2, 3]})
         version = next(self.follow(two_blocks(0).requires_grad_(True)))
         self.assertEqual(flat(version.model), flat(two_blocks(0)[0]) + [1, 2, 3])
+
+    def test_of_a_model_in_stages_only_the_deployed_blocks_are_downloaded(self):
+        def build(seed=1):
+            torch.manual_seed(seed)
+            nn = torch.nn
+            blocks = (nn.Sequential(nn.Linear(4, 4), nn.BatchNorm1d(4), nn.Tanh()) for _ in range(3))
+            return nn.Sequential(*blocks, nn.Linear(4, 2))
+
+        publish(build(0), INVITE, example=torch.randn(8, 4), blocks=["0", "1", "2"])
+        model, last = next(self.follow(build)).model, self.cluster.manifest["stages"][-1]
+        self.assertEqual(flat(model), flat(build(0)))
+        self.assertEqual(list(model.state_dict()), list(build().state_dict()))
+        downloaded = {int(key.split("/")[0]) for key in self.cluster.downloaded}
+        self.assertLessEqual(downloaded, {*last["trainBlocks"], *last["holdBlocks"]})

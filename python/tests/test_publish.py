@@ -59,6 +59,7 @@ class PublishTest(unittest.TestCase):
         for model, options, message in (
             ({"w": late_nan}, {}, "'w' that are not finite"),
             ({f"{n:0>400}": np.ones(1) for n in range(2600)}, {}, "2,600 tensors .* one Kafka record"),
+            ({"w": np.ones(1)}, {"stages": 2}, "require a torch.nn.Module"),
             ({"w": np.ones(1)}, {"base": "hub"}, "base is 'hub'"),
             ({"w": np.ones(1)}, {"base": "external"}, "this model has none"),
         ):

@@ -44,7 +44,7 @@ class Division(Protocol):
 
 
 def manifest_of(model: Model, local: Collection[str], ring: int, divided: bool = False, *,
-                external: Collection[str] = (), division: Division | None = None) -> Fields:
+                unsent: Collection[str] = (), division: Division | None = None) -> Fields:
     """A manifest of one block, as ./anabranch model init --from makes it of the same tensors.
 
     What is not floating point, such as counters of batches, stays with the clients; its initial values
@@ -52,7 +52,7 @@ def manifest_of(model: Model, local: Collection[str], ring: int, divided: bool =
     local: names of more tensors that do; * stands for any characters
     ring: versions that stay on the model topic
     divided: whether the module's children are blocks of their own instead
-    external: exact names of tensors that are not sent, because every site has them
+    unsent: exact names of further tensors that stay at the sites, such as an external base
     division: the blocks and stages, instead of `divided`
     """
     views, types, buffers = model.views(), model.types(), model.buffers()
@@ -62,7 +62,7 @@ def manifest_of(model: Model, local: Collection[str], ring: int, divided: bool =
     aliases = collections.defaultdict(list)
     for alias, first in model.aliases().items():
         aliases[first].append(alias)
-    chosen = matching(model, local).union(external)
+    chosen = matching(model, local).union(unsent)
     auxiliary = set(division.auxiliary if division else ())
     roles = {name: "LOCAL" if types[name] not in AVERAGED or name in chosen
              else "BUFFER" if name in buffers else "AUXILIARY" if name in auxiliary else "PARAMETER"

@@ -5,18 +5,19 @@ from __future__ import annotations
 import hashlib
 import os
 import time
-from typing import Any, Collection, Literal
+import warnings
+from typing import Any, Collection, Iterable, Literal
 
 from anabranch.base_digests import with_digests
 from anabranch.cluster import Cluster
-from anabranch.errors import AnabranchError
+from anabranch.errors import AnabranchError, AnabranchWarning
 from anabranch.factory import built
 from anabranch.finite import value_problem
 from anabranch.frozen_blocks import separate
 from anabranch.invitation import Invitation, invitation
 from anabranch.layout import AVERAGED, Layout
 from anabranch.manifest import manifest_of, matching
-from anabranch.model import Model, model_of
+from anabranch.model import Model, TorchModel, model_of
 from anabranch.records import Fields
 from anabranch.spans import costs
 from anabranch.topics import Topics
@@ -31,7 +32,8 @@ VISIBLE = 15  # seconds
 
 def publish(model: Any, where: str | os.PathLike[str] | Invitation, *, local: Collection[str] = (),
             ring: int = 4, example: Any = None, micro_batches: bool = False,
-            base: Literal["kafka", "external"] = "kafka") -> None:
+            base: Literal["kafka", "external"] = "kafka", stages: int | None = None,
+            blocks: Iterable[Any] | None = None) -> None:
     """Makes a model the first version of a federation's: for its operator, once, before the job begins.
 
         anabranch.publish(Readmission(), anabranch.Invitation("readmission", ["localhost:9092"]))
@@ -46,9 +48,12 @@ def publish(model: Any, where: str | os.PathLike[str] | Invitation, *, local: Co
     micro_batches: whether the clients' loops take no more than Ask.micro_batch_size samples at once
     base: where sites get the parameters that do not require gradients. With "kafka" they download them once.
         With "external" only digests are published: every site loads the same base itself and keeps it frozen
+    stages: the number of stages for block-wise training (SCALEFL); requires `example`. See docs/scalefl.md
+    blocks: the submodules to divide into stages, or their names, in the order in which they run. By default
+        they are detected. Without `stages`, each is a stage
     """
     invited, ours = invitation(where), model_of(built(model))
-    write(ours, describe(ours, local, ring, example, micro_batches, base), invited)
+    write(ours, describe(ours, local, ring, example, micro_batches, base, stages, blocks), invited)
 
 
 def write(model: Model, manifest: Fields, where: Invitation) -> None:
@@ -57,6 +62,9 @@ def write(model: Model, manifest: Fields, where: Invitation) -> None:
     vectors = first_version(model, manifest, topics.federation)
     name, now, encode = topics.name, int(time.time() * 1000), topics.records.encode
     raw = encoded_manifest(topics, manifest)
+    # A download starts at its block's timestamp. Stages need blocks at different times, and with one
+    # timestamp would read those before it again.
+    times = {block: now + block if manifest["stages"] else now for block in vectors}
     size = sum(4 * len(vector) for vector in vectors.values())
     producer = topics.cluster.producer(**{
         "transactional.id": f"anabranch-{topics.federation}-init", "message.timeout.ms": 60_000,
@@ -76,7 +84,7 @@ def write(model: Model, manifest: Fields, where: Invitation) -> None:
             producer.produce(
                 name("model"), encode("ModelSegment", {
                     "block": block, "segment": index, "version": 0, "values": values}),
-                f"{block}/{index}/0".encode(), partition=index % partitions, timestamp=now)
+                f"{block}/{index}/0".encode(), partition=index % partitions, timestamp=times[block])
             under_way += len(values)
             if under_way > UNDER_WAY:
                 producer.flush()
@@ -84,8 +92,8 @@ def write(model: Model, manifest: Fields, where: Invitation) -> None:
         producer.produce(name("plans"), encode("Announcement", {
             "federation": topics.federation, "incarnation": 0, "sequence": 0, "modelVersion": 0,
             "manifest": hashlib.sha256(raw).digest(),
-            "blocks": [{"block": block, "version": 0, "issued": 0, "publishedAt": now, "snapshot": None,
-                        "digest": digest.digest()} for block, digest in digests.items()],
+            "blocks": [{"block": block, "version": 0, "issued": 0, "publishedAt": times[block],
+                        "snapshot": None, "digest": digest.digest()} for block, digest in digests.items()],
             "state": "RUNNING", "stateReason": "", "plan": None, "receipts": None}),
             b"announcement/0", partition=0, timestamp=now)
         producer.commit_transaction(60)
@@ -93,8 +101,9 @@ def write(model: Model, manifest: Fields, where: Invitation) -> None:
 
 
 def describe(model: Model, local: Collection[str] = (), ring: int = 4, example: Any = None,
-             micro_batches: bool = False, base: str = "kafka") -> Fields:
-    """The manifest that `publish` writes."""
+             micro_batches: bool = False, base: str = "kafka", stages: int | None = None,
+             blocks: Iterable[Any] | None = None) -> Fields:
+    """The manifest that `publish` writes. Stages attach their auxiliary tensors to `model`."""
     if base not in ("kafka", "external"):
         raise AnabranchError(f'base is {base!r}: it must be "kafka" or "external"')
     kept, types = matching(model, local), model.types()
@@ -103,10 +112,21 @@ def describe(model: Model, local: Collection[str] = (), ring: int = 4, example: 
         raise AnabranchError('base="external" leaves out the frozen parameters, but this model has none: '
                              "set requires_grad=False on its base, as peft.get_peft_model does")
     external = frozen if base == "external" else set()
-    manifest = manifest_of(model, local, ring, divided=example is not None, external=external)
-    if example is not None:
-        manifest["spans"] = costs(model, manifest, example, micro_batches)
-    manifest = separate(manifest, frozen)
+    if stages is None and blocks is None:
+        manifest = manifest_of(model, local, ring, divided=example is not None, unsent=external)
+        if example is not None:
+            manifest["spans"] = costs(model, manifest, example, micro_batches)
+    else:
+        if not isinstance(model, TorchModel):
+            raise AnabranchError("`stages` and `blocks` require a torch.nn.Module: omit them for arrays")
+        if micro_batches:
+            warnings.warn("micro_batches has no effect with stages, because they publish no memory costs. "
+                          "Sites choose micro-batches with max_memory", AnabranchWarning, stacklevel=3)
+        from anabranch.stages.declaration import declare  # imports PyTorch
+
+        declared = declare(model, example, stages, blocks, kept)
+        manifest = manifest_of(model, (), ring, unsent=kept | external, division=declared)
+    manifest = separate(manifest, model.frozen())
     sent = {name for name in types if types[name] in AVERAGED} - kept
     # With the digests of buffers too, a saved adapter can omit those that the federation has not changed.
     return with_digests(manifest, model, external | (frozen | model.buffers()) & sent if frozen else ())

@@ -17,6 +17,8 @@ from anabranch.records import Fields
 from anabranch.topics import Topics
 from anabranch.weights import Version
 
+ATTACHED = "anabranch."  # the prefix of the tensors that stages add to a module
+
 
 class Replica:
     """A model that holds one whole version of a federation's deployed blocks at a time."""
@@ -66,7 +68,12 @@ def deployed(manifest: Fields) -> Fields:
     """The manifest's tensors without those that exist only for block-wise training."""
     last = manifest["stages"][-1] if manifest["stages"] else None
     kept = {*last["trainBlocks"], *last["holdBlocks"]} if last else range(len(manifest["blocks"]))
+
+    def is_deployed(block: Fields, tensor: Fields) -> bool:
+        # The running statistics of an auxiliary layer have the role BUFFER.
+        is_auxiliary = tensor["role"] == "AUXILIARY" or last and tensor["name"].startswith(ATTACHED)
+        return not is_auxiliary and (block["index"] in kept or tensor["role"] == "LOCAL")
+
     return {**manifest, "blocks": [
-        {**block, "tensors": [tensor for tensor in block["tensors"] if tensor["role"] == "LOCAL"
-                              or block["index"] in kept and tensor["role"] != "AUXILIARY"]}
+        {**block, "tensors": [tensor for tensor in block["tensors"] if is_deployed(block, tensor)]}
         for block in manifest["blocks"]]}
