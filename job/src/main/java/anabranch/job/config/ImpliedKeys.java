@@ -45,7 +45,11 @@ final class ImpliedKeys {
   /** The keys that imply others. */
   private static final List<ConfigKey<?>> CAUSES =
       List.of(
-          PrivacyKeys.PRESET, ClientKeys.TRAINING_METHOD, PrivacyKeys.NOISE_BY, PrivacyKeys.KIND);
+          PrivacyKeys.PRESET,
+          ScheduleKeys.SCHEDULE_PRESET,
+          ClientKeys.TRAINING_METHOD,
+          PrivacyKeys.NOISE_BY,
+          PrivacyKeys.KIND);
 
   private final Map<String, ConfigEntry> entries;
 
@@ -58,6 +62,9 @@ final class ImpliedKeys {
     ImpliedKeys all = new ImpliedKeys(given);
     for (Preset preset : Preset.values()) {
       all.where(PrivacyKeys.PRESET, Optional.of(preset), preset.keys);
+    }
+    for (ScheduleKeys.Preset preset : ScheduleKeys.Preset.values()) {
+      all.where(ScheduleKeys.SCHEDULE_PRESET, Optional.of(preset), preset.keys());
     }
     TrainingMethod method = all.value(ClientKeys.TRAINING_METHOD);
     if (method != null) {

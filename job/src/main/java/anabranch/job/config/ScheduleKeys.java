@@ -3,8 +3,10 @@ package anabranch.job.config;
 
 import anabranch.job.config.ValueType.Choice;
 import anabranch.job.config.ValueType.Decimal;
+import anabranch.job.config.ValueType.OrWord;
 import anabranch.job.config.ValueType.WholeNumber;
 import anabranch.udf.stage.StageSchedule;
+import java.util.Optional;
 
 /** What a round trains, and with which curriculum weights. */
 final class ScheduleKeys {
@@ -13,6 +15,33 @@ final class ScheduleKeys {
 
   private static final long BILLION = 1_000_000_000;
 
+  /** Published schedules, with the keys that each one implies. */
+  enum Preset {
+    SCALEFL(
+        "schedule.blocks=round-robin",
+        "curriculum.lambda.from=1",
+        "curriculum.lambda.to=0.1",
+        "curriculum.gamma.from=0.1",
+        "curriculum.gamma.to=1");
+
+    private final String[] keys;
+
+    Preset(String... keys) {
+      this.keys = keys;
+    }
+
+    String[] keys() {
+      return keys.clone();
+    }
+  }
+
+  static final ConfigKey<Optional<Preset>> SCHEDULE_PRESET =
+      TABLE.key(
+          "schedule.preset",
+          new OrWord<>("none", new Choice<>(Preset.class)),
+          "none",
+          "Defaults for the block schedule and the curriculum that follow"
+              + " [SCALEFL](stages.md#the-scalefl-preset).");
   static final ConfigKey<StageSchedule.Order> SCHEDULE_BLOCKS =
       TABLE.key(
           "schedule.blocks",

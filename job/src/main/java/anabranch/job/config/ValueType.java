@@ -229,7 +229,9 @@ sealed interface ValueType<T> {
     public String allowed() {
       List<String> words = Arrays.stream(type.getEnumConstants()).map(Choice::word).toList();
       int last = words.size() - 1;
-      return String.join(", ", words.subList(0, last)) + " or " + words.get(last);
+      return last == 0
+          ? words.get(0)
+          : String.join(", ", words.subList(0, last)) + " or " + words.get(last);
     }
 
     static String word(Enum<?> constant) {
