@@ -69,7 +69,9 @@ final class MigrateFederationCommand implements Callable<Integer> {
       throw new ParameterException(
           spec.commandLine(), "--savepoint and --output must be given together");
     }
-    FederationConfig config = options.load();
+    List<EffectiveValue> values = options.effective();
+    // The call above has logged the warnings.
+    FederationConfig config = options.load(warning -> {});
     KafkaConnection connection = FederationOptions.reach(config);
     LegacyFederation source = findSource(connection);
     requireOtherTopics(connection, config);
@@ -79,7 +81,7 @@ final class MigrateFederationCommand implements Callable<Integer> {
       setup.create(FederationTopics.table(config));
     }
     MigrationReport report = migration.writeTo(connection, output);
-    describeChangedDefaults(report);
+    describeChangedDefaults(values, report);
     report.print(spec.commandLine().getOut());
     return 0;
   }
@@ -106,9 +108,9 @@ final class MigrateFederationCommand implements Callable<Integer> {
     }
   }
 
-  private void describeChangedDefaults(MigrationReport report) throws ConfigException {
+  private void describeChangedDefaults(List<EffectiveValue> values, MigrationReport report) {
     List<String> unset =
-        options.effective().stream()
+        values.stream()
             .filter(value -> !value.given() && OLD_DEFAULTS.containsKey(value.path()))
             .map(EffectiveValue::path)
             // A savepoint keeps the grid.
