@@ -163,7 +163,8 @@ function draw() {
   const last = view.rounds.at(-1);
   const now = frozen ? { state: "FINISHED", plan: {}, version: last?.modelVersion }
     : view.now ?? { state: "WAITING", reason: "The federation has no model yet.", plan: {} };
-  const state = view.trouble ? "unreachable" : now.state === "RUNNING" && !now.plan.round ? "waiting" : words(now.state);
+  const state = view.offline ? "unreachable" : view.trouble ? "error"
+    : now.state === "RUNNING" && !now.plan.round ? "waiting" : words(now.state);
   document.title = `${view.federation} · Anabranch`;
   d3.select("h1").text(view.federation);
   d3.select("#state").attr("class", state).text(state);
@@ -200,7 +201,8 @@ async function look(before) {
     const news = JSON.parse(text);
     view = { ...news, rounds: [...view.rounds, ...news.rounds] };
   } catch {
-    view.trouble = view.now?.state === "FINISHED" ? null : "The dashboard server is not responding.";
+    view.offline = view.now?.state !== "FINISHED";
+    view.trouble = view.offline ? "The dashboard server is not responding." : null;
   }
   setTimeout(look, LOOK_MILLIS, text);
   if (text !== before) draw();
