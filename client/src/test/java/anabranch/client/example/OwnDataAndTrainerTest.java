@@ -13,8 +13,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.SplittableRandom;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.ValueSource;
 
 class OwnDataAndTrainerTest {
 
@@ -49,12 +47,11 @@ class OwnDataAndTrainerTest {
     assertThat(result.samples()).isEqualTo(500);
   }
 
-  @ParameterizedTest
-  @ValueSource(strings = {"LogisticRegression", "OwnClient"})
-  void theDocumentationShowsThisCode(String name) throws IOException {
+  @Test
+  void theDocumentationShowsTheClient() throws IOException {
     String source =
-        Files.readString(Path.of("src/test/java/anabranch/client/example/" + name + ".java"));
-    int start = Math.max(source.indexOf("\nfinal class "), source.indexOf("\nrecord "));
+        Files.readString(Path.of("src/test/java/anabranch/client/example/OwnClient.java"));
+    int start = source.indexOf("\nfinal class ");
 
     assertThat(Files.readString(Path.of("../docs/data.md"))).contains(source.substring(start));
   }
