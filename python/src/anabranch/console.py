@@ -10,11 +10,11 @@ from typing import Mapping
 from anabranch.records import Fields
 
 OUTCOMES = {
-    "FOLDED": "part of the model", "SURPLUS": "not needed: enough others were faster",
-    "LATE": "too late", "EXPIRED": "the round failed, or not all of it had come",
-    "REJECTED": "refused by the job", "DUPLICATE": "sent twice", "EVALUATED": "measured",
+    "FOLDED": "update aggregated", "SURPLUS": "update not needed: the round had enough",
+    "LATE": "update too late", "EXPIRED": "update expired: it was incomplete, or the round failed",
+    "REJECTED": "update rejected", "DUPLICATE": "duplicate update", "EVALUATED": "model evaluated",
     "NOT LISTED": "not counted: the round had already closed",
-    "LOST": "nobody knows whether it counted"}
+    "LOST": "outcome unknown: the receipt is no longer available"}
 BAR = 20
 
 
@@ -58,13 +58,13 @@ class Console:
             self.say(reason)
         self._reason = reason
         if plan:
-            self.now(f"round {plan['round']}: others train")
+            self.now(f"round {plan['round']}: other sites are training")
         elif announcement["state"] == "RUNNING":
             self.now("waiting for the next round")
 
     def sent(self, plan: Fields, metrics: Mapping[str, float], size: int) -> None:
         """An update is with the cluster."""
-        self.now(f"round {plan['round']}: {amount(size)} sent, waiting for the others")
+        self.now(f"round {plan['round']}: {amount(size)} sent, waiting for the other sites")
 
     def receipt(self, round_: int, metrics: Mapping[str, float], outcome: str) -> None:
         """What became of an update."""

@@ -49,7 +49,7 @@ record DeployedTensor(String name, Tensor tensor, FloatType type, float[] block)
   private static void requireFitting(ModelManifest manifest, Block block, float[] vector) {
     if (vector == null || vector.length != block.size()) {
       throw new IllegalArgumentException(
-          "block '%s' of %s has %d values, given are %s"
+          "block '%s' of %s has %d values, but got %s"
               .formatted(
                   block.name(),
                   manifest.architecture(),

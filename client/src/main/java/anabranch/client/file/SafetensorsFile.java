@@ -79,8 +79,7 @@ public record SafetensorsFile(byte[] bytes) {
     byte[] head = padded(header);
     if (end + head.length + Long.BYTES > Integer.MAX_VALUE) {
       throw new IllegalArgumentException(
-          "%s takes %,d bytes, more than 2 GB are not written"
-              .formatted(manifest.architecture(), end));
+          "%s would have %,d bytes, and the limit is 2 GB".formatted(manifest.architecture(), end));
     }
     ByteBuffer file =
         ByteBuffer.allocate(Long.BYTES + head.length + (int) end).order(ByteOrder.LITTLE_ENDIAN);

@@ -81,8 +81,9 @@ public final class StateDict {
       if (length < 2 || length > MOST_HEADER_BYTES || length > channel.size() - Long.BYTES) {
         throw new IOException(
             file
-                + " is no safetensors file. In Python, safetensors.torch.save_file("
-                + "module.state_dict(), 'weights.safetensors') writes one");
+                + " is not a safetensors file. In Python,"
+                + " safetensors.torch.save_file(module.state_dict(), 'weights.safetensors')"
+                + " writes one");
       }
       JsonNode header = JSON.readTree(read(channel, Long.BYTES, (int) length).array());
       Map<String, Stored> tensors = new LinkedHashMap<>();
@@ -124,7 +125,7 @@ public final class StateDict {
         FloatType.named(dtype).map(type -> end - begin == values * type.bytes()).orElse(true);
     if (begin < dataBegin || end < begin || end > fileEnd || !fits) {
       throw new IllegalArgumentException(
-          "tensor '%s' of type %s and shape %s lies from byte %d to %d of %d"
+          "tensor '%s' of type %s and shape %s occupies bytes %d to %d of %d"
               .formatted(name, dtype, shape, begin, end, fileEnd));
     }
     return new Stored(dtype, shape, begin, end);
@@ -281,7 +282,7 @@ public final class StateDict {
             .orElseThrow(
                 () ->
                     new IllegalArgumentException(
-                        "tensor '%s' is of type %s, expected are floating-point numbers"
+                        "tensor '%s' is of type %s, expected a floating-point type"
                             .formatted(tensor.name(), stored.dtype)));
     for (int done = 0; done < tensor.size(); done += VALUES_AT_ONCE) {
       int count = Math.min(VALUES_AT_ONCE, tensor.size() - done);

@@ -58,7 +58,7 @@ public record Invitation(
     brokers = List.copyOf(brokers);
     ParticipantSettings.requireId(clientId);
     if (brokers.isEmpty()) {
-      throw new IllegalArgumentException("there are no brokers, needed is at least one");
+      throw new IllegalArgumentException("at least one broker is required");
     }
     for (String broker : brokers) {
       if (!BROKER.matcher(broker).matches()) {
@@ -82,7 +82,7 @@ public record Invitation(
         throw new IllegalArgumentException("federation, client, brokers or kafka is missing");
       }
       if (brokers.contains(null) || kafka.containsValue(null)) {
-        throw new IllegalArgumentException("there is null among brokers or kafka");
+        throw new IllegalArgumentException("brokers or kafka contains null");
       }
       return new Invitation(
           new Topics(federation),
@@ -106,11 +106,12 @@ public record Invitation(
       if (format < 1) {
         throw new IOException(
             file
-                + " is no invitation: './anabranch invite NAME' of the federation's operator writes one");
+                + " is not an invitation: the federation's operator writes one with"
+                + " './anabranch invite NAME'");
       }
       if (format > FORMAT) {
         throw new IOException(
-            "%s is of a later release than this one: take the release that its sender has"
+            "%s was written by a newer release: use the same release as its sender"
                 .formatted(file));
       }
       for (String name : (Iterable<String>) members.path("kafka")::fieldNames) {

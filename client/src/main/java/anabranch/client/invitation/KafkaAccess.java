@@ -66,12 +66,12 @@ public record KafkaAccess(Map<String, String> settings) {
     }
     require(
         settings.containsKey(CERTIFICATE) == settings.containsKey(KEY),
-        "of %s and %s one is missing",
+        "%s and %s are both required",
         CERTIFICATE,
         KEY);
     require(
         UNCHECKED.equals(settings.getOrDefault(HOST_CHECK, UNCHECKED)),
-        "%s can be %s or is left out",
+        "%s must be %s or omitted",
         HOST_CHECK,
         UNCHECKED);
   }
@@ -83,7 +83,7 @@ public record KafkaAccess(Map<String, String> settings) {
   private static void requireOneOf(String name, String value, Set<String> allowed) {
     require(
         value != null && allowed.contains(value),
-        "%s is %s, allowed are %s",
+        "%s is %s, expected one of %s",
         name,
         value == null ? "missing" : value,
         String.join(", ", new TreeSet<>(allowed)));

@@ -103,8 +103,8 @@ final class SiteAccess {
       boolean answered = site.keySet().stream().anyMatch(SiteAccess::isCertificate);
       if (asked && !answered && !KafkaAccess.isSasl(protocol)) {
         throw new IllegalArgumentException(
-            "the brokers ask for a certificate, and yours is not passed on: the site's own is needed as"
-                + " ssl.keystore.location, or an empty one if sites need none");
+            "the brokers require a client certificate, and yours is not shared: pass the"
+                + " site's own as ssl.keystore.location, or an empty value if sites need none");
       }
     }
     return new KafkaAccess(access.found);
@@ -142,8 +142,8 @@ final class SiteAccess {
     }
     if (!found.containsKey(USERNAME) || !found.containsKey(PASSWORD)) {
       throw new IllegalArgumentException(
-          "the brokers ask for a password, and yours is not passed on: the site's own is needed as"
-              + " sasl.username and sasl.password");
+          "the brokers require a password, and yours is not shared: pass the site's own"
+              + " as sasl.username and sasl.password");
     }
   }
 
@@ -186,7 +186,7 @@ final class SiteAccess {
       }
     }
     if (trusted.isEmpty()) {
-      throw new IllegalArgumentException("the truststore has no certificate of an authority");
+      throw new IllegalArgumentException("the truststore has no CA certificate");
     }
     return pem(trusted);
   }
@@ -200,7 +200,7 @@ final class SiteAccess {
     }
     if (keys.size() != 1) {
       throw new IllegalArgumentException(
-          "the keystore has %d private keys, needed is one".formatted(keys.size()));
+          "the keystore has %d private keys, expected one".formatted(keys.size()));
     }
     String password =
         java.getOrDefault(

@@ -23,7 +23,7 @@ public record Bandwidth(long bitsPerSecond) {
   public Bandwidth {
     if (bitsPerSecond < 1) {
       throw new IllegalArgumentException(
-          "a line carries at least 1 bit a second, not " + bitsPerSecond);
+          "the bandwidth must be at least 1 bit per second, not " + bitsPerSecond);
     }
   }
 
@@ -50,8 +50,8 @@ public record Bandwidth(long bitsPerSecond) {
       }
     }
     throw new IllegalArgumentException(
-        ("bandwidth '%s' is not a number and one of bit, kbit, mbit, gbit (a second), such as"
-                + " 500kbit or 1.5mbit")
+        ("bandwidth '%s' is not a number and one of bit, kbit, mbit, gbit (per"
+                + " second), such as 500kbit or 1.5mbit")
             .formatted(text));
   }
 

@@ -39,11 +39,12 @@ public record PrivacyFloor(
     if (!(epsilon >= 0 && delta >= 0 && delta < 1)
         || epsilon > 0 && (noise == null || delta == 0)) {
       throw new IllegalArgumentException(
-          "a budget takes an ε above 0, a δ between 0 and 1, and who adds the noise");
+          "a privacy budget requires an ε above 0, a δ between 0 and 1, and a noise mode");
     }
     if (jobKey != null && !kind.seals() || openers != null && kind != Protection.Kind.MASKED) {
       throw new IllegalArgumentException(
-          "the job's key is for protection sealed or masked, openers are for masked; it is "
+          "a job key requires protection sealed or masked, and unmasking servers require"
+              + " masked; it is "
               + kind.keyword());
     }
   }
@@ -85,7 +86,8 @@ public record PrivacyFloor(
     return missing.isEmpty()
         ? Optional.empty()
         : Optional.of(
-            ("protection %s is not guaranteed: whoever writes plans can name keys of its own. Pin them with %s")
+            ("protection %s is not guaranteed: anyone who can write plans can"
+                    + " substitute their own keys. Pin the keys with %s")
                 .formatted(kind.keyword(), String.join(" and ", missing)));
   }
 
@@ -110,22 +112,22 @@ public record PrivacyFloor(
     Noise added = plan.training().noise();
     Refused.unless(
         asked.kind().compareTo(kind) >= 0,
-        "the plan asks for %s updates, and this client sends no less than %s ones",
+        "the plan asks for %s updates, but this client requires at least %s ones",
         asked.kind().keyword(),
         kind.keyword());
     Refused.unless(
         (modelKey != null) == (asked.kind() == Protection.Kind.ENCRYPTED),
-        "the plan asks for %s updates, and this client has %s key of the model",
+        "the plan asks for %s updates, but this client has %s model key",
         asked.kind().keyword(),
         modelKey == null ? "no" : "a");
     Refused.unless(
         jobKey == null || jobKey.equalsIgnoreCase(asked.jobKey()),
-        "the plan has another key of the job than %s",
+        "the plan's job key differs from %s",
         jobKey);
     Refused.unless(
         openers == null
             || asked.openers() != null && openers.equalsIgnoreCase(asked.openers().fingerprint()),
-        "the plan has other openers than %s",
+        "the plan's unmasking servers differ from %s",
         openers);
     Refused.unless(
         noise == null || added != null && added.by() == noise,

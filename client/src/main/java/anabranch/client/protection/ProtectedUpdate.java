@@ -110,7 +110,7 @@ public final class ProtectedUpdate {
       Consumer<SegmentUpdate> out) {
     Refused.unless(
         plain.stream().allMatch(part -> part.valueCode() instanceof F32),
-        "the plan's values are no float32");
+        "the plan's values are not float32");
     double scale = scale(plain);
     if (scale < 1 && noise == null) {
       LOG.warn(

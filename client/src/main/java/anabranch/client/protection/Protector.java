@@ -106,30 +106,32 @@ public final class Protector {
     Noise noise = plan.training().noise();
     Refused.unless(
         noise == null || !plan.evaluates(),
-        "the plan asks for measurements, which no noise covers");
+        "the plan asks for an evaluation, which differential privacy does not cover");
     Refused.unless(
         MethodTerms.nameIn(plan.training()).isEmpty()
             || noise == null && !plan.protectionOrPlain().kind().hides(),
-        "the plan has a method with memory, which neither sums nor noise cover");
+        "the plan uses a stateful client algorithm, which secure aggregation and"
+            + " differential privacy do not cover");
     if (plan.protectionOrPlain().needsCommonPositions(noise)) {
       Sparsification.Index index = plan.encoding().sparsification().index();
       Refused.unless(
           (index == Sparsification.Index.DENSE || index == Sparsification.Index.SEEDED)
               && InnovationTerms.of(plan.training()).isEmpty(),
-          "the plan has the data choose what is sent");
+          "the plan's encoding selects elements based on the data");
       // A job could make one client's residual its whole update, and have that sent beside zeros.
       Refused.unless(!plan.encoding().errorFeedback(), "the plan has error feedback");
     }
     if (noise != null) {
       Refused.unless(
           noise.by() == Noise.By.JOB || noise.clip() >= LEAST_CLIP,
-          "the plan's clip is below %s",
+          "the plan's clipping norm is below %s",
           LEAST_CLIP);
       Refused.unless(
           !noise.protectsClients()
               || !plan.protectionOrPlain().kind().hides()
               || plan.maxSamples() == 1,
-          "the plan weighs clients, and the noise of light ones hides no heavy one");
+          "the plan weights clients unequally, so the noise of small clients would not"
+              + " hide a large one");
       PrivacyLoss after =
           spent.plus(release(plan, samples, plan.training().stepsOf(samples)).loss());
       Refused.unless(
@@ -157,7 +159,9 @@ public final class Protector {
     String keys =
         "job key "
             + asked.jobKey()
-            + (asked.openers() == null ? "" : " and openers " + asked.openers().fingerprint());
+            + (asked.openers() == null
+                ? ""
+                : " and unmasking servers " + asked.openers().fingerprint());
     if (!keys.equals(warnedKeys)) {
       warnedKeys = keys;
       LOG.warn("Using {} from the plan; {}", keys, unpinned.get());
@@ -195,7 +199,8 @@ public final class Protector {
     double steps = trained.metrics().getOrDefault(Noise.STEPS, 0.0);
     Refused.unless(
         noise.protectsClients() || steps >= 1 && steps <= plan.training().stepsOf(samples),
-        "the plan asks for noise inside training, and the trainer does not report from 1 to as many %s as it has steps",
+        "the plan requires DP-SGD, but the trainer did not report %s between 1 and its"
+            + " number of steps",
         Noise.STEPS);
     Release release = release(plan, samples, steps);
     journal.append(release.toString());

@@ -355,7 +355,7 @@ public final class ClientRound {
       RoomForPlan.require(plan, manifest, state, Runtime.getRuntime().maxMemory());
     } catch (MemoryLimit.Exceeded | Refused e) {
       // Before anything is fetched: the blocks alone may be too much.
-      LOG.info("{} sits out round {}: {}", clientId, plan.round(), e.getMessage());
+      LOG.info("{} skips round {}: {}", clientId, plan.round(), e.getMessage());
       skip(plan, e);
       return Optional.empty();
     }
@@ -383,7 +383,7 @@ public final class ClientRound {
     } catch (StateException e) {
       throw e;
     } catch (RuntimeException e) {
-      LOG.warn("{} sits out round {}", clientId, plan.round(), e);
+      LOG.warn("{} skips round {}", clientId, plan.round(), e);
       skip(plan, e);
       return Optional.empty();
     }

@@ -34,14 +34,15 @@ record MemoryLimit(long bytes) {
   void require(Plan plan, Supplier<OptionalLong> expected) {
     if (bytes > 0) {
       require(plan.assignment().requiredMemoryBytes(), "needs", plan);
-      require(expected.get().orElse(0), "would take", plan);
+      require(expected.get().orElse(0), "would need", plan);
     }
   }
 
   private void require(long need, String takes, Plan plan) {
     if (need > bytes) {
       throw new Exceeded(
-          "stage %d %s %.1f MiB of memory and this client gives %.1f MiB: it waits for the next plan"
+          ("stage %d %s %.1f MiB of memory and this client's limit is %.1f MiB: it waits"
+                  + " for the next plan")
               .formatted(plan.assignment().stage(), takes, need / MEBIBYTE, bytes / MEBIBYTE));
     }
   }

@@ -36,7 +36,7 @@ public final class PeakMemory {
       Files.writeString(RESET, RESET_PEAK);
       return new PeakMemory(true);
     } catch (IOException | UnsupportedOperationException e) {
-      LOG.debug("the peak of memory cannot be measured here", e);
+      LOG.debug("peak memory cannot be measured on this system", e);
       return new PeakMemory(false);
     }
   }

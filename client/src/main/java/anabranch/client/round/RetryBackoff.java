@@ -36,7 +36,7 @@ final class RetryBackoff {
   void stalled(RuntimeException cause) {
     if (waitMillis == 0) {
       waitMillis = FIRST_WAIT_MILLIS;
-      LOG.warn("{} tries again until it works: {}", clientId, cause.toString());
+      LOG.warn("{} is retrying: {}", clientId, cause.toString());
       listener.troubled(cause);
     }
   }
@@ -46,7 +46,7 @@ final class RetryBackoff {
     boolean recovered = waitMillis > 0;
     if (recovered) {
       waitMillis = 0;
-      LOG.info("{} goes on", clientId);
+      LOG.info("{} has recovered", clientId);
       listener.recovered();
     }
     return recovered;

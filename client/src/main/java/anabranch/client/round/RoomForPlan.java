@@ -33,7 +33,8 @@ final class RoomForPlan {
     long arrays = Float.BYTES * (parameters(held, manifest) + trained);
     if (arrays > heap) {
       throw new MemoryLimit.Exceeded(
-          "the blocks of round %d, as received and as trained, take %.0f MiB of Java's heap, which has %.0f: start the client with -Xmx%dm or more"
+          ("the received and trained blocks of round %d need %.0f MiB of Java's heap,"
+                  + " which has %.0f: start the client with -Xmx%dm or more")
               .formatted(
                   plan.round(),
                   arrays / MEBIBYTE,
@@ -52,7 +53,8 @@ final class RoomForPlan {
     long free = state.freeBytes().orElse(Long.MAX_VALUE);
     if (disk > free) {
       throw new MemoryLimit.Exceeded(
-          "the update of round %d takes up to %.0f MiB of the disk with the client's state, which has %.0f free: make room, or choose another directory"
+          ("the update of round %d needs up to %.0f MiB on the disk with the client's"
+                  + " state, which has %.0f free: free some space, or choose another directory")
               .formatted(plan.round(), disk / MEBIBYTE, free / MEBIBYTE));
     }
   }

@@ -70,7 +70,8 @@ public final class UpdateEncoder {
     }
     if (seeded && !plain) {
       throw new IllegalArgumentException(
-          "%s: training can be restricted to drawn elements or to a transform's image, not to both"
+          ("%s: training can be restricted to a random subset or to a transform's image,"
+                  + " not to both")
               .formatted(encoding.preset()));
     }
     return Optional.of(

@@ -38,7 +38,7 @@ final class Uplink implements UpdateSender, AutoCloseable {
 
     private NoAnswerException() {
       super(
-          "the cluster has acknowledged nothing for %d s: is the line away?"
+          "the cluster has acknowledged nothing for %d s: check the connection"
               .formatted(PATIENCE.toSeconds()));
     }
   }
@@ -221,7 +221,7 @@ final class Uplink implements UpdateSender, AutoCloseable {
                     handOver(topics.clients(), Records.encode(checkIn)),
                     PATIENCE_AT_CLOSE.toNanos());
               } catch (KafkaException | InterruptedException e) {
-                LOG.debug("left without a good-bye", e);
+                LOG.debug("could not report leaving", e);
               }
             },
             Thread.currentThread().getName() + "-farewell");

@@ -74,7 +74,7 @@ public final class EncodedSegments extends AbstractList<SegmentUpdate> implement
       }
     } catch (IOException e) {
       throw new StateException(
-          "the update does not fit into %s (%s): make room for twice the size of the model"
+          "the update does not fit into %s (%s): it needs free space of twice the model's size"
               .formatted(file.getParent(), e),
           e);
     }

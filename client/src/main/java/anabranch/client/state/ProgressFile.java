@@ -64,7 +64,7 @@ final class ProgressFile implements TrainingProgress {
     try (DataInputStream in = open()) {
       return in.readUTF().equals(task) && isWhole();
     } catch (IOException e) {
-      LOG.warn("a training begins anew: {} cannot be read ({})", file, e.toString());
+      LOG.warn("training restarts from the beginning: {} cannot be read ({})", file, e.toString());
       return false;
     }
   }
@@ -99,7 +99,7 @@ final class ProgressFile implements TrainingProgress {
       in.readUTF();
       return Optional.of(in);
     } catch (IOException e) {
-      LOG.warn("a training begins anew: {} cannot be read ({})", file, e.toString());
+      LOG.warn("training restarts from the beginning: {} cannot be read ({})", file, e.toString());
       return Optional.empty();
     }
   }
@@ -117,7 +117,7 @@ final class ProgressFile implements TrainingProgress {
       kept = true;
     } catch (IOException e) {
       LOG.warn(
-          "a crash would begin this training anew: {} is not written ({})", file, e.toString());
+          "a crash would restart this training: {} cannot be written ({})", file, e.toString());
       delete(unfinished);
     }
     long now = System.nanoTime();
@@ -142,7 +142,7 @@ final class ProgressFile implements TrainingProgress {
     try {
       Files.deleteIfExists(file);
     } catch (IOException e) {
-      LOG.warn("{} takes room and cannot be deleted ({})", file, e.toString());
+      LOG.warn("{} cannot be deleted ({})", file, e.toString());
     }
   }
 }

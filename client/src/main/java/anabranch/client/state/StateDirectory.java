@@ -88,8 +88,8 @@ final class StateDirectory implements VectorStore, AutoCloseable {
       if (!tryLock(lock)) {
         lock.close();
         throw new StateException(
-            ("the state in %s is used by a client that runs now: stop that one, or give this one a"
-                    + " directory of its own")
+            ("the state in %s is in use by another client: stop that one, or give"
+                    + " this one its own directory")
                 .formatted(directory));
       }
       return new StateDirectory(directory, lock);
@@ -135,7 +135,7 @@ final class StateDirectory implements VectorStore, AutoCloseable {
     try {
       JsonNode tree = JSON.readTree(file.toFile());
       if (!tree.isObject()) {
-        throw damaged(file, "it is no JSON object");
+        throw damaged(file, "it is not a JSON object");
       }
       if (tree.has("client") && !tree.has("clientId")) {
         throw new StateException(
@@ -172,7 +172,7 @@ final class StateDirectory implements VectorStore, AutoCloseable {
     try {
       JsonNode tree = JSON.readTree(file.toFile());
       if (!tree.isObject()) {
-        throw damaged(file, "it is no JSON object");
+        throw damaged(file, "it is not a JSON object");
       }
       requireFormat(file, tree, RUN_FORMAT);
       return JSON.readerFor(StoredRun.class)
@@ -263,7 +263,7 @@ final class StateDirectory implements VectorStore, AutoCloseable {
       if (length != expected || checksum != update.crc32c()) {
         throw damaged(
             file,
-            "%d bytes with checksum %x, written were %d with %x"
+            "%d bytes with checksum %x, expected %d with %x"
                 .formatted(length, checksum, expected, update.crc32c()));
       }
       return EncodedParts.InFile.resumed(file, update.lengths());
@@ -384,7 +384,7 @@ final class StateDirectory implements VectorStore, AutoCloseable {
       throw damaged(file, e.toString());
     }
     if (checksum.getValue() != crc32c) {
-      throw damaged(file, "checksum %x, written was %x".formatted(checksum.getValue(), crc32c));
+      throw damaged(file, "checksum %x, expected %x".formatted(checksum.getValue(), crc32c));
     }
     return vector;
   }
@@ -427,7 +427,8 @@ final class StateDirectory implements VectorStore, AutoCloseable {
 
   private StateException unwritable(IOException cause) {
     return new StateException(
-        "the client's state in %s cannot be written (%s): make room or give it the right to write"
+        ("the client's state in %s cannot be written (%s): free some space or check the"
+                + " permissions")
             .formatted(directory, cause),
         cause);
   }

@@ -139,7 +139,7 @@ final class BlockReader {
         heardAt = System.nanoTime();
       } else if (System.nanoTime() - heardAt > PATIENCE.toNanos()) {
         throw new TimeoutException(
-            "%s delivers nothing of what it has for %d s: is the line away?"
+            "%s has delivered no records for %d s: check the connection"
                 .formatted(topic, PATIENCE.toSeconds()));
       }
       for (ConsumerRecord<byte[], byte[]> record : records) {
@@ -298,7 +298,7 @@ final class BlockReader {
                         version.version(),
                         there < all
                             ? "has %d of %d segments".formatted(there, all)
-                            : "has not the announced digest " + version.digest());
+                            : "does not have the announced digest " + version.digest());
               })
           .collect(Collectors.joining("; "));
     }

@@ -56,7 +56,7 @@ public final class CompactedTopic {
         }
         if (System.nanoTime() - heardAt > PATIENCE.toNanos()) {
           throw new TimeoutException(
-              "%s delivers nothing of what it has for %d s: is the line away?"
+              "%s has delivered no records for %d s: check the connection"
                   .formatted(topic, PATIENCE.toSeconds()));
         }
       }

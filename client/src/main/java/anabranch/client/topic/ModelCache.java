@@ -145,7 +145,8 @@ public final class ModelCache implements ModelSource, AutoCloseable {
           lacking.stream()
               .map(
                   version ->
-                      "block '%s' version %d: the changes since version %d are missing or lead elsewhere"
+                      ("block '%s' version %d: the deltas since version %d are missing or"
+                              + " give another digest")
                           .formatted(
                               model.blocks().get(version.block()).name(),
                               version.version(),

@@ -185,10 +185,10 @@ public final class ModelInitializer {
       List<Announcement> newest = reader.poll(Duration.ZERO);
       if (!newest.isEmpty()) {
         throw new ModelExistsException(
-            "federation '%s' has a model already (version %d, announcement %d): submit the job to go"
+            "federation '%s' has a model already (version %d, announcement %d): submit the job to"
                     .formatted(
                         topics.federation(), newest.get(0).modelVersion(), newest.get(0).sequence())
-                + " on with it, choose another name for a new one, or delete its topics first");
+                + " resume it, choose another name for a new one, or delete its topics first");
       }
     }
   }

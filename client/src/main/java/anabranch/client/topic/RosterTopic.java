@@ -54,7 +54,7 @@ public final class RosterTopic {
       clients.put(clientId, JsonRecords.decodeEnrolment(record.value()));
     } catch (UnreadableRecordException e) {
       // The job passes over it as well, and tells of it on the rejected topic.
-      LOG.warn("record {} of {} is no enrolment", record.offset(), record.topic(), e);
+      LOG.warn("record {} of {} is not an enrollment", record.offset(), record.topic(), e);
     }
   }
 
@@ -68,7 +68,7 @@ public final class RosterTopic {
     try (KafkaProducer<byte[], byte[]> producer = connection.openProducer()) {
       producer.send(new ProducerRecord<>(topic, key, JsonRecords.encode(enrolment))).get();
     } catch (ExecutionException e) {
-      throw new KafkaException("%s did not take it".formatted(topic), e.getCause());
+      throw new KafkaException("%s did not accept it".formatted(topic), e.getCause());
     } catch (InterruptedException e) {
       throw new InterruptException(e);
     }

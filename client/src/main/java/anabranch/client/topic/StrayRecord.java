@@ -43,7 +43,7 @@ final class StrayRecord {
     boolean stray = !Records.isMarked(record.value());
     if (stray) {
       LOG.warn(
-          "{}, partition {}, has something at offset {} that is no record of the protocol",
+          "{}, partition {}, has an invalid record at offset {}",
           record.topic(),
           record.partition(),
           record.offset());

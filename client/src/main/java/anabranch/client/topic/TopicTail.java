@@ -73,7 +73,7 @@ final class TopicTail {
       }
       if (System.nanoTime() > deadline) {
         throw new TimeoutException(
-            "%s does not deliver what it has within %d s"
+            "%s did not deliver its records within %d s"
                 .formatted(partition, PATIENCE.toSeconds()));
       }
     }

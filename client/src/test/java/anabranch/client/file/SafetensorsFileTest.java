@@ -134,6 +134,6 @@ class SafetensorsFileTest {
   void missingBlockIsNamed() {
     assertThatThrownBy(() -> SafetensorsFile.of(MANIFEST, Map.of(1, new float[1]), METADATA))
         .isInstanceOf(IllegalArgumentException.class)
-        .hasMessage("block 'first' of tiny has 8 values, given are none");
+        .hasMessage("block 'first' of tiny has 8 values, but got none");
   }
 }

@@ -58,20 +58,20 @@ class InvitationTest {
       delimiter = '|',
       value = {
         "-----BEGIN PRIVATE KEY----- | is damaged",
-        "{} | is no invitation: './anabranch invite NAME'",
-        "[1] | is no invitation",
-        "{'anabranch': 2} | is of a later release",
+        "{} | is not an invitation: the federation's operator",
+        "[1] | is not an invitation",
+        "{'anabranch': 2} | was written by a newer release",
         "{'anabranch': 1, 'federation': 'f', 'client': 'a', 'brokers': ['b:1']} | kafka is missing",
         "{'anabranch': 1, 'federation': 'f', 'client': 'a', 'brokers': [], 'kafka':"
-            + " {'security.protocol': 'SSL'}} | there are no brokers",
+            + " {'security.protocol': 'SSL'}} | at least one broker",
         "{'anabranch': 1, 'federation': 'f', 'client': 'a', 'brokers': ['b'], 'kafka':"
             + " {'security.protocol': 'SSL'}} | 'b' is not host:port",
         "{'anabranch': 1, 'federation': 'f', 'client': '../a', 'brokers': ['b:1'], 'kafka':"
             + " {'security.protocol': 'SSL'}} | client id '../a'",
         "{'anabranch': 1, 'federation': 'f', 'client': 'a', 'brokers': ['b:1'], 'kafka':"
             + " {'security.protocol': 'SSL'}, 'key': 'x'} | no private key in PEM",
-        "{'anabranch': 1, 'federation': 'f', 'client': 'a', 'brokers': ['b:1'], 'kafka':"
-            + " {'security.protocol': null}} | null among brokers or kafka",
+        "{'anabranch': 1, 'federation': 'f', 'client': 'a', 'brokers': ['b:1'],"
+            + " 'kafka': {'security.protocol': null}} | brokers or kafka contains null",
         "{'anabranch': 1, 'key': secret | is damaged, ask for it again: line 1",
         "{'anabranch': 1, 'kafka': 'secret'} | is damaged",
       })

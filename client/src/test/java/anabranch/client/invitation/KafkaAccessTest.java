@@ -76,7 +76,7 @@ class KafkaAccessTest {
   @Test
   void certificateOfTheSiteIsTakenAndNeverTheOperators() throws IOException {
     assertThatThrownBy(() -> KafkaAccess.ofSite(operators, Map.of()))
-        .hasMessageContaining("yours is not passed on: the site's own is needed")
+        .hasMessageContaining("yours is not shared: pass the site's own")
         .hasMessageContaining("ssl.keystore.location");
 
     String own = write("site.pem", KEY + CERTIFICATE);
@@ -139,7 +139,7 @@ class KafkaAccessTest {
     operators.put("sasl.mechanism", "SCRAM-SHA-512");
     operators.put("sasl.jaas.config", SCRAM.formatted("operator", "mine"));
     assertThatThrownBy(() -> KafkaAccess.ofSite(operators, Map.of()))
-        .hasMessageContaining("yours is not passed on")
+        .hasMessageContaining("yours is not shared")
         .hasMessageContaining("sasl.username and sasl.password");
 
     KafkaAccess access =
@@ -164,10 +164,11 @@ class KafkaAccessTest {
                 KafkaAccess.ofSite(
                     Map.of("security.protocol", "SASL_PLAINTEXT", "sasl.mechanism", "GSSAPI"),
                     Map.of()))
-        .hasMessage("sasl.mechanism is GSSAPI, allowed are PLAIN, SCRAM-SHA-256, SCRAM-SHA-512");
+        .hasMessage("sasl.mechanism is GSSAPI, expected one of PLAIN, SCRAM-SHA-256,"
+            + " SCRAM-SHA-512");
     assertThatThrownBy(
             () -> new KafkaAccess(Map.of("security.protocol", "SSL", "ssl.key.pem", KEY)))
-        .hasMessage("of ssl.certificate.pem and ssl.key.pem one is missing");
+        .hasMessage("ssl.certificate.pem and ssl.key.pem are both required");
     assertThatThrownBy(
             () -> new KafkaAccess(Map.of("security.protocol", "PLAINTEXT", "sasl.username", "a")))
         .hasMessage("sasl.username has no meaning with security.protocol PLAINTEXT");

@@ -76,7 +76,7 @@ class MemoryLimitTest {
         String event = sent.awaitEventThat(e -> e.startsWith("sat out 1"));
         federation.announce(stage(federation, 2, LAST, 0), null);
 
-        assertThat(event).contains("would take 2.0 MiB");
+        assertThat(event).contains("would need 2.0 MiB");
         assertThat(sent.awaitUpdate().round()).isEqualTo(2);
       }
     }

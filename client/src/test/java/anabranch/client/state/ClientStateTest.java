@@ -133,7 +133,7 @@ class ClientStateTest {
       assertThatExceptionOfType(StateException.class)
           .isThrownBy(this::open)
           .withMessageContaining(directory.toString())
-          .withMessageContaining("used by a client that runs now");
+          .withMessageContaining("in use by another client");
     }
   }
 

@@ -232,7 +232,7 @@ class GlobalModelReaderTest {
 
       assertThatExceptionOfType(ModelIncompleteException.class)
           .isThrownBy(() -> reader.newest(PATIENCE))
-          .withMessageContaining("block 'output' version 1 has not the announced digest");
+          .withMessageContaining("block 'output' version 1 does not have the announced digest");
 
       federation.publish(segment, versions.get(3), announced);
       assertThat(reader.newest(Duration.ZERO).orElseThrow().weights().get(3)).isEqualTo(announced);

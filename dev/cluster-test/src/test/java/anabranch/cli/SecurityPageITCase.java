@@ -145,7 +145,7 @@ class SecurityPageITCase {
   }
 
   private static void assertPageIsObeyed(SecuredFederation secured) {
-    assertThat(secured.run("topics").out()).contains("rights: ").doesNotContain("beyond them");
+    assertThat(secured.run("topics").out()).contains("ACLs: ").doesNotContain("excess ACL");
     assertThat(secured.anabranch("admin", "topics create --acls").out())
         .contains("of which 0 are new");
     assertThat(secured.run("doctor").out().lines())
@@ -171,9 +171,9 @@ class SecurityPageITCase {
           .get();
     }
     assertThat(secured.anabranch("admin", "topics create --acls").out())
-        .contains("beyond them: User:hospital-1 may READ topic hospitals.updates");
+        .contains("excess ACL: User:hospital-1 may READ topic hospitals.updates");
     assertThat(secured.anabranch("admin", "topics create --acls --correct").out())
-        .contains("taken away: User:hospital-1 may READ topic hospitals.updates");
+        .contains("removed ACL: User:hospital-1 may READ topic hospitals.updates");
     assertThat(secured.anabranch("admin", "topics create --acls").out())
         .doesNotContain("hospital-1");
   }

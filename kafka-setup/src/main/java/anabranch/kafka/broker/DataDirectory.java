@@ -36,7 +36,7 @@ record DataDirectory(Path path, boolean temporary) {
       try {
         Utils.delete(path.toFile());
       } catch (IOException e) {
-        throw new UncheckedIOException("the broker's data in " + path + " stay", e);
+        throw new UncheckedIOException("the broker's data in " + path + " was not deleted", e);
       }
     }
   }

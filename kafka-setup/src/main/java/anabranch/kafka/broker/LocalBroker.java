@@ -69,7 +69,8 @@ public final class LocalBroker implements AutoCloseable {
     int port = settings.port() == 0 ? FreePort.find() : settings.port();
     if (!FreePort.isFree(port)) {
       throw new BrokerStartException(
-          "port %d of localhost is taken: stop what listens there or choose another port"
+          ("port %d of localhost is in use: stop the process that listens there or choose"
+                  + " another port")
               .formatted(port));
     }
     DataDirectory directory = DataDirectory.open(settings);

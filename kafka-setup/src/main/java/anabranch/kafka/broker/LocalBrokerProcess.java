@@ -148,7 +148,7 @@ public final class LocalBrokerProcess implements AutoCloseable {
       if (System.nanoTime() > deadline) {
         kill();
         throw new BrokerStartException(
-            "the broker on %s was not ready after %d s and was killed; it said: %s"
+            "the broker on %s was not ready after %d s and was killed; its output: %s"
                 .formatted(bootstrapServers(), START_PATIENCE.toSeconds(), said.strip()));
       }
       pause();

@@ -46,7 +46,7 @@ record ClusterCalls(String servers) {
     while (!reached.getAsBoolean()) {
       if (System.nanoTime() > deadline) {
         throw new TopicSetupException(
-            "the cluster at %s is not ready after %d s of %s; look at the brokers' logs"
+            "the cluster at %s is not ready after %d s of %s; check the brokers' logs"
                 .formatted(servers, PATIENCE.toSeconds(), doing),
             null);
       }
@@ -72,11 +72,13 @@ record ClusterCalls(String servers) {
           .formatted(servers, cause.getMessage());
     }
     if (cause instanceof SecurityDisabledException) {
-      return "the cluster at %s asks nobody what he may do: set authorizer.class.name, see docs/security.md"
+      return ("the cluster at %s has no authorizer: set authorizer.class.name, see"
+              + " docs/security.md")
           .formatted(servers);
     }
     if (cause instanceof ClusterAuthorizationException) {
-      return "the cluster at %s does not allow it (%s): to see who may do what takes DESCRIBE on the cluster, to allow it ALTER"
+      return ("the cluster at %s does not allow it (%s): listing ACLs requires DESCRIBE on"
+              + " the cluster, and changing them requires ALTER")
           .formatted(servers, cause.getMessage());
     }
     if (cause instanceof AuthorizationException) {

@@ -40,7 +40,7 @@ final class RightsInspection {
   RightsState compare(Topics topics, Map<Party, List<String>> users) {
     Set<AclBinding> wanted = wanted(topics, users);
     Collection<AclBinding> found =
-        calls.await(admin.describeAcls(AclBindingFilter.ANY).values(), "reading who may do what");
+        calls.await(admin.describeAcls(AclBindingFilter.ANY).values(), "listing ACLs");
     Set<AclBinding> there = new HashSet<>(found);
     Set<ResourcePattern> ours = resources(topics);
     return new RightsState(

@@ -139,9 +139,8 @@ public final class TopicSetup implements AutoCloseable {
   public RightsState allow(Topics topics, Map<Party, List<String>> users) {
     RightsState found = rights.compare(topics, users);
     if (!found.missing().isEmpty()) {
-      calls.await(admin.createAcls(found.missing()).all(), "allowing users what they need");
-      calls.awaitUntil(
-          () -> rights.compare(topics, users).missing().isEmpty(), "allowing users what they need");
+      calls.await(admin.createAcls(found.missing()).all(), "creating ACLs");
+      calls.awaitUntil(() -> rights.compare(topics, users).missing().isEmpty(), "creating ACLs");
     }
     return found;
   }
@@ -159,7 +158,7 @@ public final class TopicSetup implements AutoCloseable {
     if (!ours.isEmpty()) {
       calls.await(
           admin.deleteAcls(ours.stream().map(AclBinding::toFilter).toList()).all(),
-          "taking rights away");
+          "deleting ACLs");
     }
     return ours;
   }

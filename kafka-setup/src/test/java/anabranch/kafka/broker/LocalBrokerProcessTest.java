@@ -100,7 +100,7 @@ class LocalBrokerProcessTest {
           LocalBrokerSettings.keptIn(directory).withPort(other.getLocalPort());
       assertThatThrownBy(() -> LocalBrokerProcess.start(settings))
           .isInstanceOf(BrokerStartException.class)
-          .hasMessageContaining("port %d of localhost is taken", other.getLocalPort());
+          .hasMessageContaining("port %d of localhost is in use", other.getLocalPort());
     }
   }
 }

@@ -55,7 +55,8 @@ class LocalBrokerTest {
       assertThatThrownBy(() -> LocalBroker.start(LocalBrokerSettings.temporary().withPort(port)))
           .isInstanceOf(BrokerStartException.class)
           .hasMessage(
-              "port %d of localhost is taken: stop what listens there or choose another port",
+              "port %d of localhost is in use: stop the process that listens there or"
+                  + " choose another port",
               port);
     }
   }

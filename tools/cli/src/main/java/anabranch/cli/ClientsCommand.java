@@ -7,8 +7,8 @@ import picocli.CommandLine.Command;
 @Command(
     name = "clients",
     description = {
-      "Says to which key each client's name belongs.",
-      "With 'auth: signed' the job takes from a client only what is signed with its key."
+      "Manage client signing keys.",
+      "With 'auth: signed', the job accepts only records signed with the client's enrolled key."
     },
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {

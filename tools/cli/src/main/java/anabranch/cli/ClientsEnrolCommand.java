@@ -57,7 +57,7 @@ final class ClientsEnrolCommand implements Callable<Integer> {
     PrintWriter out = spec.commandLine().getOut();
     enrol(enrolment, roster, roster.read().get(id), out);
     if (!config.signed()) {
-      out.println("nobody has to sign yet: auth is open");
+      out.println("signatures are not required yet: auth is open");
     }
     return 0;
   }
@@ -73,7 +73,7 @@ final class ClientsEnrolCommand implements Callable<Integer> {
         before != null && before.revokedAt() == null && !before.key().equals(enrolment.key());
     out.printf(
         "%s is enrolled%s%n",
-        enrolment.clientId(), replaces ? ", and its key before counts no more" : "");
+        enrolment.clientId(), replaces ? ", and its previous key is no longer valid" : "");
     if (enrolment.maxSamples() != null) {
       out.printf("At most %d of its samples count%n", enrolment.maxSamples());
     } else if (before != null && before.maxSamples() != null) {

@@ -38,7 +38,7 @@ final class ClientsKeyCommand implements Callable<Integer> {
       key.write(file);
     } catch (FileAlreadyExistsException e) {
       throw new ParameterException(
-          spec.commandLine(), file + " is there already, and a key that is overwritten is lost", e);
+          spec.commandLine(), file + " already exists, and keys are never overwritten", e);
     }
     spec.commandLine().getOut().println(key);
     return 0;

@@ -24,26 +24,27 @@ final class ConfigCheckCommand implements Callable<Integer> {
   @Spec private CommandSpec spec;
   @Mixin private FederationOptions options;
 
-  @Parameters(arity = "0..1", paramLabel = "FILE", description = "the same as --config")
+  @Parameters(arity = "0..1", paramLabel = "FILE", description = "Same as --config.")
   private Path file;
 
   @Option(
       names = "--clients",
       paramLabel = "N",
-      description = "that will take part, for warnings (default: cohort.min-available)")
+      description = "Expected number of clients, for warnings (default: cohort.min-available).")
   private Integer clients;
 
   @Option(
       names = "--stages",
       paramLabel = "N",
       description =
-          "of the model, for warnings (default: as many as cohort.required-memory has sizes)")
+          "Number of stages, for warnings (default: the number of sizes in"
+              + " cohort.required-memory).")
   private Integer stages;
 
   @Override
   public Integer call() throws ConfigException {
     if (clients != null && clients < 1 || stages != null && stages < 1) {
-      throw new ParameterException(spec.commandLine(), "--clients and --stages are at least 1");
+      throw new ParameterException(spec.commandLine(), "--clients and --stages must be at least 1");
     }
     FederationConfig config =
         options
@@ -51,7 +52,7 @@ final class ConfigCheckCommand implements Callable<Integer> {
             .load(warning -> spec.commandLine().getOut().println("warning: " + warning));
     spec.commandLine()
         .getOut()
-        .printf("%s is sound, for federation '%s'%n", options.source(), config.federation());
+        .printf("%s is valid, for federation '%s'%n", options.source(), config.federation());
     ConfigWarnings.of(
             config,
             clients == null ? config.cohort().minAvailable() : clients,

@@ -6,7 +6,7 @@ import picocli.CommandLine.Command;
 /** Looks at a configuration without using it. */
 @Command(
     name = "config",
-    description = "Checks and shows a configuration.",
+    description = "Check and show a configuration.",
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {ConfigCheckCommand.class, ConfigShowCommand.class})
 final class ConfigCommand {}

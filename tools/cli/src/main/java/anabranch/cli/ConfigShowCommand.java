@@ -16,8 +16,8 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "show",
     description = {
-      "Shows every key with its value, and where that comes from.",
-      "What it prints is a configuration itself, with what was not given as comments; passwords are hidden."
+      "Show every key with its value and source.",
+      "The output is a valid configuration, with defaults as comments. Passwords are hidden."
     })
 final class ConfigShowCommand implements Callable<Integer> {
 
@@ -27,7 +27,7 @@ final class ConfigShowCommand implements Callable<Integer> {
   @Spec private CommandSpec spec;
   @Mixin private FederationOptions options;
 
-  @Parameters(arity = "0..1", paramLabel = "FILE", description = "the same as --config")
+  @Parameters(arity = "0..1", paramLabel = "FILE", description = "Same as --config.")
   private Path file;
 
   @Override

@@ -33,7 +33,7 @@ abstract class ControlCommand implements Callable<Integer> {
   int atLeast(int least, int rounds) {
     if (rounds < least) {
       throw new ParameterException(
-          spec.commandLine(), "ROUNDS is at least %d, not %d".formatted(least, rounds));
+          spec.commandLine(), "ROUNDS must be at least %d, not %d".formatted(least, rounds));
     }
     return rounds;
   }

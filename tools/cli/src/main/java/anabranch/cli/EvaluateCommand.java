@@ -51,7 +51,7 @@ final class EvaluateCommand implements Callable<Integer> {
         table.row(row(each.clientId(), each.weight(), each.metrics(), names));
       }
     }
-    table.row(row("all, by samples", samples, report.metrics(), names));
+    table.row(row("all, weighted", samples, report.metrics(), names));
     table.print(spec.commandLine().getOut());
     return 0;
   }

@@ -44,7 +44,7 @@ final class FederationTopics {
 
   /** One line a topic, and one below it for each difference. */
   static void print(List<TopicState> states, PrintWriter out) {
-    TextTable table = new TextTable("topic", "state", "partitions", "copies");
+    TextTable table = new TextTable("topic", "state", "partitions", "replicas");
     for (TopicState state : states) {
       String condition = state.condition().name().toLowerCase(Locale.ROOT);
       if (state.exists()) {
@@ -62,7 +62,7 @@ final class FederationTopics {
 
   private static void print(TopicState state, String what, Difference difference, PrintWriter out) {
     out.printf(
-        "%s %s: %s is %s, wanted is %s%n",
+        "%s %s: %s is %s, expected %s%n",
         state.name(), what, difference.what(), difference.found(), difference.wanted());
   }
 }

@@ -34,23 +34,23 @@ import picocli.CommandLine.Spec;
     name = "invite",
     sortOptions = false,
     description = {
-      "Writes one file with all that a site needs to take part: brokers, certificates, its login and,"
-          + " with 'auth: signed', a new key, which is enrolled.",
-      "Your own login is never in it: brokers that ask who somebody is want one for each site, given"
-          + " by --properties or --property. See docs/invitation.md."
+      "Write an invitation file for one site: brokers, certificates, its login and,"
+          + " with 'auth: signed', a newly enrolled key.",
+      "Your own login is never included. If the brokers require authentication, pass"
+          + " the site's login with --properties or --property. See docs/invitation.md."
     })
 final class InviteCommand implements Callable<Integer> {
 
   @Spec private CommandSpec spec;
   @Mixin private FederationOptions options;
 
-  @Parameters(paramLabel = "NAME", description = "name of the client; no other may have it")
+  @Parameters(paramLabel = "NAME", description = "Unique client name.")
   private String name;
 
   @Option(
       names = "--output",
       paramLabel = "FILE",
-      description = "where to write the invitation (default: NAME.invite)")
+      description = "Output file (default: NAME.invite).")
   private Path output;
 
   @Option(
@@ -58,38 +58,35 @@ final class InviteCommand implements Callable<Integer> {
       paramLabel = "HOST:PORT",
       split = ",",
       description =
-          "where the site reaches the brokers first, several with commas (default:"
-              + " kafka.bootstrap-servers)")
+          "Comma-separated bootstrap servers for the site (default: kafka.bootstrap-servers).")
   private List<String> brokers;
 
   @Option(
       names = "--properties",
       paramLabel = "FILE",
       description =
-          "properties of Kafka's Java client that are the site's, over those of kafka.properties:"
-              + " sasl.username and sasl.password, or ssl.keystore.location")
+          "File with the site's Kafka client properties, which override"
+              + " kafka.properties: sasl.username and sasl.password, or ssl.keystore.location.")
   private Path properties;
 
   @Option(
       names = "--property",
       paramLabel = "KEY=VALUE",
       description =
-          "sets one of them; may be repeated. Others on this machine can see a password that is given"
-              + " here")
+          "Set one such property. Repeatable. Other users of this machine can see a"
+              + " password passed this way.")
   private Map<String, String> property = Map.of();
 
   @Option(
       names = "--without-key",
       description =
-          "leave the key out: the client makes its own, which never leaves its machine, by 'clients"
-              + " key', and you enrol it by 'clients enrol'")
+          "Include no key. The site generates its own with 'clients key', and you enroll"
+              + " it with 'clients enrol'.")
   private boolean withoutKey;
 
   @Option(
       names = "--force",
-      description =
-          "replace a file that is there, and the key of a client that is enrolled: the one before"
-              + " counts no more")
+      description = "Overwrite an existing file, and replace the key of an enrolled client.")
   private boolean force;
 
   @Mixin private SampleBoundOption sampleBound;
@@ -100,14 +97,15 @@ final class InviteCommand implements Callable<Integer> {
     if (sampleBound.value(config, spec.commandLine()) != null && withoutKey) {
       throw new ParameterException(
           spec.commandLine(),
-          "--without-key enrols nothing: pass --max-samples to 'clients enrol' instead");
+          "--without-key enrolls no key: pass --max-samples to 'clients enrol' instead");
     }
     Invitation invitation = invitation(config);
     Path file = output == null ? Path.of(name + ".invite") : output;
     if (Files.isDirectory(file) || Files.exists(file) && !force) {
       throw new ParameterException(
           spec.commandLine(),
-          "%s is there already: --force replaces a file, --output writes another".formatted(file));
+          "%s already exists: pass --force to replace it, or choose another --output"
+              .formatted(file));
     }
     if (!Files.isDirectory(file.toAbsolutePath().getParent())) {
       throw new ParameterException(
@@ -158,7 +156,7 @@ final class InviteCommand implements Callable<Integer> {
     if (before != null && before.revokedAt() == null && !force) {
       throw new ParameterException(
           spec.commandLine(),
-          "%s is enrolled already: --force gives the name to a new key, and whoever has the one before is out"
+          "%s is enrolled already: --force enrolls a new key and invalidates the previous one"
               .formatted(name));
     }
     ClientsEnrolCommand.enrol(
@@ -179,16 +177,16 @@ final class InviteCommand implements Callable<Integer> {
         file, name, config.federation(), String.join(",", invitation.brokers()));
     if (invitation.isSecret()) {
       out.printf(
-          "Send it there by a way that nobody else can read, and delete it here: whoever has it is"
-              + " %s%n",
+          "Send it over a confidential channel, then delete it here: anyone with the"
+              + " file can act as %s%n",
           name);
     }
     out.printf(
-        "There: ./anabranch client --invitation %s%s%n",
+        "At the site: ./anabranch client --invitation %s%s%n",
         file.getFileName(), config.signed() && withoutKey ? " --key %s.pem".formatted(name) : "");
     out.printf("  or in Python: anabranch.join(\"%s\", ...)%n", file.getFileName());
     if (invitation.brokers().stream().anyMatch(broker -> broker.startsWith("localhost:"))) {
-      out.println("localhost is this machine alone: --brokers gives sites elsewhere an address");
+      out.println("remote sites cannot reach localhost: pass an address for them with --brokers");
     }
     List<String> clients = config.kafka().users().get(Party.CLIENT);
     String user = "User:" + invitation.access().settings().get("sasl.username");
@@ -197,8 +195,8 @@ final class InviteCommand implements Callable<Integer> {
         && !clients.contains(user)
         && !clients.contains("User:*")) {
       out.printf(
-          "%s may do nothing yet: add it to kafka.users.clients and run './anabranch topics create"
-              + " --acls'%n",
+          "%s has no ACLs yet: add it to kafka.users.clients and run './anabranch topics"
+              + " create --acls'%n",
           user);
     }
   }

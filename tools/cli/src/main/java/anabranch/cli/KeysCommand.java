@@ -25,7 +25,7 @@ import picocli.CommandLine.Spec;
     synopsisSubcommandLabel = "COMMAND")
 final class KeysCommand {
 
-  private static final String NEW_FILE = "a new file, for its owner alone";
+  private static final String NEW_FILE = "New key file, readable only by its owner.";
 
   @Spec private CommandSpec spec;
 
@@ -80,7 +80,7 @@ final class KeysCommand {
     for (OpenerKey key : keys) {
       write(key::write, out.resolve("opener-%d.key".formatted(key.number())));
     }
-    say("# clients pin them by --openers " + keys.get(0).openers().fingerprint());
+    say("# clients pin them with --openers " + keys.get(0).openers().fingerprint());
     say("protection.openers: " + keys.get(0).openers());
   }
 
@@ -131,7 +131,7 @@ final class KeysCommand {
       throws IOException {
     if (!recipient.matches("\\p{XDigit}{64}")) {
       throw new ParameterException(
-          spec.commandLine(), "--to takes the 64 hexadecimal digits that 'keys new' printed");
+          spec.commandLine(), "--to requires the 64 hexadecimal digits that 'keys new' printed");
     }
     ModelKey key = ModelKey.read(model);
     write(file -> key.deal(recipient, file), out);
@@ -169,7 +169,8 @@ final class KeysCommand {
     try {
       key.to(file);
     } catch (FileAlreadyExistsException e) {
-      throw new IOException(file + " is there, and no key is overwritten: choose another --out", e);
+      throw new IOException(
+          file + " already exists, and keys are never overwritten: choose another --out", e);
     }
   }
 

@@ -106,7 +106,7 @@ final class ModelExportCommand implements Callable<Integer> {
       return 0;
     } catch (IOException e) {
       throw new IllegalStateException(
-          "%s cannot be written (%s): choose another place by --output".formatted(output, e), e);
+          "%s cannot be written (%s): choose another --output".formatted(output, e), e);
     }
   }
 
@@ -117,7 +117,7 @@ final class ModelExportCommand implements Callable<Integer> {
             : Map.of();
     if (weights.isEmpty()) {
       throw new IllegalStateException(
-          "%s has no personal model: give the --state of a client, and see docs/methods.md"
+          "%s has no personal model: pass a client's --state directory; see docs/methods.md"
               .formatted(personal));
     }
     return new GlobalModel(common.announcement(), common.manifest(), weights, common.version());
@@ -133,8 +133,8 @@ final class ModelExportCommand implements Callable<Integer> {
           .orElseThrow(
               () ->
                   new IllegalStateException(
-                      "no version is kept as the best: that takes stop.metric, clients that report it, and a"
-                          + " model that is not encrypted"));
+                      "no version is kept as the best: that requires stop.metric, clients"
+                          + " that report it, and a model that is not encrypted"));
     }
     String remedy =
         config.average().isOn()

@@ -53,7 +53,8 @@ final class ModelInfoCommand implements Callable<Integer> {
     out.printf("announcement  %d%n", announcement.sequence());
     out.printf("incarnation   %d%n", announcement.incarnation());
     out.printf("state         %s %s%n%n", announcement.state(), announcement.stateReason());
-    TextTable table = new TextTable("block", "name", "version", "parameters", "segments", "out at");
+    TextTable table =
+        new TextTable("block", "name", "version", "parameters", "segments", "published");
     for (BlockVersion version : announcement.blocks()) {
       Block block = model.manifest().blocks().get(version.block());
       table.row(

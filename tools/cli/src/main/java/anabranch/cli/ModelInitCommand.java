@@ -28,10 +28,10 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "init",
     description = {
-      "Publishes version 0: a shipped network, drawn from the configuration's seed, or with --from a"
-          + " model of your own.",
-      "A federation that has a model already keeps it: the command fails, unless told otherwise.",
-      "Where the model's topic was deleted and made anew, it puts the model's description back."
+      "Publish version 0: a built-in network initialized from the configuration's"
+          + " seed, or your own model with --from.",
+      "Fails if the federation already has a model, unless you pass --if-absent.",
+      "If the model topic was deleted and recreated, restores the manifest."
     })
 final class ModelInitCommand implements Callable<Integer> {
 
@@ -43,9 +43,9 @@ final class ModelInitCommand implements Callable<Integer> {
       names = "--from",
       paramLabel = "FILE",
       description = {
-        "begin with the weights in this safetensors file, as safetensors.torch.save_file writes a"
-            + " module's state_dict(), or save_model a module that shares tensors.",
-        "The model has the file's tensors and its name; with --model it is that network."
+        "Initial weights as a safetensors file, written by safetensors.torch.save_file"
+            + " or, for a module with shared tensors, save_model.",
+        "The file determines the model's tensors and name, unless you also pass --model."
       })
   private Path from;
 
@@ -53,21 +53,24 @@ final class ModelInitCommand implements Callable<Integer> {
       names = "--local",
       paramLabel = "PATTERN",
       description =
-          "tensors of --from that stay with the clients, such as 'head.*'; may be repeated. Counters"
-              + " and other whole numbers always do")
+          "Tensors of --from that stay local to each client, such as 'head.*'."
+              + " Repeatable. Integer tensors are always local.")
   private List<String> local = List.of();
 
-  @Option(names = "--if-absent", description = "succeed where there is a model already")
+  @Option(names = "--if-absent", description = "Succeed if the federation already has a model.")
   private boolean ifAbsent;
 
-  @Option(names = "--model-key", paramLabel = "FILE", description = "of an encrypted federation")
+  @Option(
+      names = "--model-key",
+      paramLabel = "FILE",
+      description = "Model key of an encrypted federation.")
   private Path modelKey;
 
   @Option(
       names = "--single-word-buffers",
       description =
-          "with --model-key: store buffers in the range of the parameters, for sites of a release"
-              + " that cannot read wide buffers")
+          "With --model-key, store buffers in the range of the parameters, for older"
+              + " sites that cannot read wide buffers.")
   private boolean singleWordBuffers;
 
   /** What a federation begins with: a flat vector for each block of the manifest. */
@@ -77,7 +80,8 @@ final class ModelInitCommand implements Callable<Integer> {
   public Integer call() throws ConfigException, IOException {
     if (!local.isEmpty() && (from == null || network.isChosen())) {
       throw new ParameterException(
-          spec.commandLine(), "--local is about a model of your own, which --from alone gives");
+          spec.commandLine(),
+          "--local applies only to your own model: pass --from without --model");
     }
     if (singleWordBuffers && modelKey == null) {
       throw new ParameterException(spec.commandLine(), "--single-word-buffers needs --model-key");
@@ -87,7 +91,8 @@ final class ModelInitCommand implements Callable<Integer> {
     if ((modelKey != null) != (config.privacy().kind() == Protection.Kind.ENCRYPTED)) {
       throw new ParameterException(
           spec.commandLine(),
-          "--model-key and 'protection.kind: encrypted' go together; './anabranch keys model' makes the key");
+          "--model-key and 'protection.kind: encrypted' require each other; generate the"
+              + " key with './anabranch keys model'");
     }
     ModelKey key = ModelKey.read(modelKey);
     Beginning model = begin(shipped, config);
@@ -112,15 +117,15 @@ final class ModelInitCommand implements Callable<Integer> {
           || initializer.restoreManifest(singleWord)
           || initializer.restoreManifest(key.singleWordManifest(earlier, maxExponent))) {
         out.printf(
-            "%s has the manifest again that was deleted. Submit the job from its newest savepoint or"
-                + " checkpoint with --rewind: it publishes the model once more%n",
+            "%s has its deleted manifest again. Submit the job from its newest savepoint"
+                + " or checkpoint with --rewind to republish the model%n",
             config.topics().model());
         return 0;
       }
       if (!ifAbsent) {
         throw e;
       }
-      out.printf("federation '%s' keeps the model that it has%n", config.federation());
+      out.printf("federation '%s' keeps its existing model%n", config.federation());
       return 0;
     }
     out.printf(
@@ -135,7 +140,7 @@ final class ModelInitCommand implements Callable<Integer> {
 
   private BuiltInModel define() throws IOException {
     try {
-      return network.define("To publish your own model, use --from FILE alone.");
+      return network.define("To publish your own model, use only --from FILE.");
     } catch (IllegalArgumentException e) {
       throw new ParameterException(spec.commandLine(), e.getMessage(), e);
     }

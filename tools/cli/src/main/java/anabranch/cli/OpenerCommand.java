@@ -91,7 +91,8 @@ final class OpenerCommand implements Callable<Integer> {
         FileLock lock = channel.tryLock()) {
       if (lock == null) {
         throw new IllegalStateException(
-            "another opener runs with %s, and two could answer for two sums: end that one"
+            ("another unmasking server is using %s, and two could unmask different sums:"
+                    + " stop the other one")
                 .formatted(key));
       }
       if (members != null) {
@@ -99,10 +100,10 @@ final class OpenerCommand implements Callable<Integer> {
       }
       Opener opener = new Opener(own, fewest, members == null ? null : this::members, notes);
       out.printf(
-          "opener %d of %s%s%n",
+          "unmasking server %d of %s%s%n",
           own.number(),
           own.openers().fingerprint(),
-          members == null ? "; without --members it believes the job who the clients are" : "");
+          members == null ? "; without --members it trusts the job's list of clients" : "");
       new OpenerService(opener, where.connection(), where.topics(), out::println).run();
     }
     return 0;

@@ -16,10 +16,7 @@ enum OptionalCommand {
       "tools/quickstart",
       "Run a complete federation on this machine: Kafka, Flink, the job and simulated"
           + " clients that train on real data."),
-  CLIENT(
-      "client",
-      "tools/training",
-      "Takes part in a federation with data of its own, until Ctrl-C, with which it leaves."),
+  CLIENT("client", "tools/training", "Run a client that trains on local data, until Ctrl-C."),
   MODEL_PROFILE(
       "model profile",
       "tools/quickstart",

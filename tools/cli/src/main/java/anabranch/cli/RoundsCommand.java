@@ -33,18 +33,21 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "rounds",
     description = {
-      "Shows the reports of the last rounds.",
-      "accuracy, AUC (of two classes) and loss are of the model that the round began with, measured"
-          + " by its clients on samples that they hold out; training-accuracy and training-loss are of"
-          + " the clients' own models while they train. A column that no round has is left out; --metric"
-          + " adds others.",
-      "folded to rejected count records of client updates; seconds run from drawing the cohort to"
-          + " the last segment of the new version; ratio is what dense float32 updates would have"
-          + " taken over what was sent. Block-wise rounds have stage, lambda, gamma, the nHSIC"
-          + " values that clients measured and who was eligible besides. Where rounds do not wait for"
-          + " everybody, staleness is the mean age of the models that updates started from, in"
-          + " versions, and at-work are clients whose answers may still come.",
-      "epsilon is the privacy budget that the most used client has spent. It is self-declared if sites clip or add the noise, and withdrawn if a setting invalidates it."
+      "Show the latest round reports.",
+      "accuracy, AUC (binary) and loss are measured on the clients' held-out data,"
+          + " with the model that the round started from. training-accuracy and"
+          + " training-loss are measured during local training. Empty columns are omitted;"
+          + " --metric adds others.",
+      "The columns from folded (aggregated) to rejected count update records."
+          + " seconds is the time from selecting the cohort to publishing the new version,"
+          + " and ratio is the compression ratio relative to dense float32. Block-wise"
+          + " rounds add stage, lambda, gamma, the measured nHSIC values and the number of"
+          + " eligible clients. Asynchronous rounds add staleness, the mean age of the"
+          + " updates in versions, and at-work, the number of clients that are still"
+          + " training.",
+      "epsilon is the largest privacy budget that any client has spent. It is"
+          + " self-declared if sites clip or add the noise, and withdrawn if a setting"
+          + " invalidates it."
     })
 final class RoundsCommand implements Callable<Integer> {
 
@@ -67,35 +70,35 @@ final class RoundsCommand implements Callable<Integer> {
       names = {"-n", "--last"},
       paramLabel = "N",
       defaultValue = "10",
-      description = "how many (default: ${DEFAULT-VALUE})")
+      description = "Number of rounds to show (default: ${DEFAULT-VALUE}).")
   private int last;
 
   @Option(
       names = "--metric",
       paramLabel = "NAME",
       description =
-          "also show what clients report by this name, such as f1, averaged by samples; may be"
-              + " repeated")
+          "Also show this client metric, such as f1, weighted by sample count. Repeatable.")
   private List<String> metrics = List.of();
 
   @Option(
       names = {"-f", "--follow"},
       description =
-          "go on to the end of the run: exit code 0 when it is finished, 1 when failures pause it")
+          "Follow the run until it ends. Exit status: 0 if it finishes, 1 if failed"
+              + " rounds pause it.")
   private boolean follow;
 
   @Override
   public Integer call() throws ConfigException {
     if (last < 1) {
       throw new ParameterException(
-          spec.commandLine(), "--last is " + last + ", at least 1 is shown");
+          spec.commandLine(), "--last is " + last + ", but must be at least 1");
     }
     FederationConfig config = options.load();
     List<RoundReport> reports = newest(config);
     if (reports.isEmpty()) {
       spec.commandLine()
           .getErr()
-          .printf("federation '%s' has no report of a round yet%n", config.federation());
+          .printf("federation '%s' has no round reports yet%n", config.federation());
     } else {
       table(reports).print(spec.commandLine().getOut());
       reports.stream().map(RoundReport::outcome).distinct().forEach(this::advise);

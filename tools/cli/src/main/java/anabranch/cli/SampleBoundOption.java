@@ -12,7 +12,7 @@ final class SampleBoundOption {
       names = "--max-samples",
       paramLabel = "N",
       description =
-          "Most samples that count for this site, whatever it declares. Requires auth: signed.")
+          "Maximum sample count for this site, whatever it declares. Requires auth: signed.")
   private Long maxSamples;
 
   /** The bound, or null if none was given. */

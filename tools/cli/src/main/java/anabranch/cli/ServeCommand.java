@@ -28,8 +28,9 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "serve",
     description = {
-      "Runs a lasting federation on this machine, until Ctrl-C: broker, Flink, the job and its page.",
-      "Started again, after a crash too, it goes on where it stood. See docs/operations.md."
+      "Host a persistent federation on this machine until Ctrl-C: Kafka, Flink, the"
+          + " job and the dashboard.",
+      "Resumes after a restart or a crash. See docs/operations.md."
     })
 final class ServeCommand implements Callable<Integer> {
 
@@ -43,7 +44,7 @@ final class ServeCommand implements Callable<Integer> {
   @Option(
       names = "--state",
       paramLabel = "DIR",
-      description = "of topics and checkpoints (default: runs/ and the federation's name)")
+      description = "Directory for topics and checkpoints (default: runs/FEDERATION).")
   private Path state;
 
   @Mixin private ServeStart how;
@@ -58,7 +59,7 @@ final class ServeCommand implements Callable<Integer> {
     if (!broker.matches()) {
       throw new ParameterException(
           spec.commandLine(),
-          "serve brings its own broker: add --set kafka.bootstrap-servers=localhost:9092");
+          "serve runs its own broker: add --set kafka.bootstrap-servers=localhost:9092");
     }
     ServeFolder folder =
         new ServeFolder(
@@ -132,7 +133,8 @@ final class ServeCommand implements Callable<Integer> {
       int incarnation = news.get(news.size() - 1).incarnation();
       job = new ServeCheckpoints(federation, folder.flink(), start, how.replacesCheckpoints(), out);
       job.submit();
-      out.printf("web UI   %s%nclients  come by './anabranch invite NAME'%n", federation.webUi());
+      out.printf(
+          "web UI   %s%nclients  add one with './anabranch invite NAME'%n", federation.webUi());
       ServeTerminal terminal = new ServeTerminal(out);
       while (true) {
         terminal.show(news, plans.takeNotices());

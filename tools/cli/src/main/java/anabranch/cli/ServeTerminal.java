@@ -45,9 +45,9 @@ final class ServeTerminal {
   private static String status(Announcement news) {
     Plan plan = news.plan();
     if (plan == null) {
-      return news.stateReason().isEmpty() ? "waits for clients" : news.stateReason();
+      return news.stateReason().isEmpty() ? "waiting for clients" : news.stateReason();
     }
-    return "round %d waits for %s"
+    return "round %d is waiting for %s"
         .formatted(
             plan.round(),
             plan.cohort().isEmpty() ? "its cohort" : String.join(", ", plan.cohort()));

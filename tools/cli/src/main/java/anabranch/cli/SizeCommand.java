@@ -169,15 +169,14 @@ final class SizeCommand implements Callable<Integer> {
           .orElseThrow(
               () ->
                   new IllegalStateException(
-                      "federation '%s' has no model yet: say which it will be by --model or --parameters"
+                      "federation '%s' has no model yet: specify one with --model or --parameters"
                           .formatted(config.federation())));
     }
   }
 
   private Duration roundTime(FederationConfig config) {
     if (roundsADay != null && roundSeconds != null) {
-      throw new IllegalArgumentException(
-          "--rounds-a-day and --round-time say the same thing: give one of them");
+      throw new IllegalArgumentException("pass either --rounds-a-day or --round-time, not both");
     }
     if (roundsADay != null) {
       return millis(Duration.ofDays(1).toMillis() / within("--rounds-a-day", roundsADay));

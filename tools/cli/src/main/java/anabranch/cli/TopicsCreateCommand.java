@@ -50,8 +50,8 @@ final class TopicsCreateCommand implements Callable<Integer> {
     if (acls && config.kafka().users().isEmpty()) {
       throw new ParameterException(
           spec.commandLine(),
-          "--acls has to know who is who: say it in kafka.users.job, kafka.users.clients and"
-              + " kafka.users.operators");
+          "--acls requires the Kafka principals: set kafka.users.job,"
+              + " kafka.users.clients and kafka.users.operators");
     }
     List<TopicSettings> table = FederationTopics.table(config);
     try (TopicSetup setup = FederationTopics.connect(config)) {
@@ -68,10 +68,10 @@ final class TopicsCreateCommand implements Callable<Integer> {
     RightsState found = setup.allow(config.topics(), config.kafka().users());
     List<AclBinding> taken = correct ? setup.takeAway(config.topics(), found.beyond()) : List.of();
     PrintWriter out = spec.commandLine().getOut();
-    out.printf("rights: %d, of which %d are new%n", found.wanted().size(), found.missing().size());
+    out.printf("ACLs: %d, of which %d are new%n", found.wanted().size(), found.missing().size());
     for (AclBinding rule : found.beyond()) {
       out.printf(
-          "%s: %s%n", taken.contains(rule) ? "taken away" : "beyond them", RightsState.words(rule));
+          "%s: %s%n", taken.contains(rule) ? "removed ACL" : "excess ACL", RightsState.words(rule));
     }
   }
 }

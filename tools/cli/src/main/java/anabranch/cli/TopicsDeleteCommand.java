@@ -34,7 +34,7 @@ final class TopicsDeleteCommand implements Callable<Integer> {
     if (!confirmed.equals(config.federation())) {
       throw new ParameterException(
           spec.commandLine(),
-          "--yes names federation '%s', the configuration is of '%s'"
+          "--yes names federation '%s', but the configuration is for '%s'"
               .formatted(confirmed, config.federation()));
     }
     try (TopicSetup setup = FederationTopics.connect(config)) {

@@ -21,7 +21,7 @@ class ConfigCommandTest {
 
     assertThat(run.exitCode()).isZero();
     assertThat(run.out())
-        .isEqualToIgnoringNewLines(EXAMPLE + " is sound, for federation 'fashion'");
+        .isEqualToIgnoringNewLines(EXAMPLE + " is valid, for federation 'fashion'");
   }
 
   @Test
@@ -75,7 +75,7 @@ class ConfigCommandTest {
         "config check ../../deploy/federation.yaml --set encoding.preset=stc(1/100) --clients ";
 
     assertThat(CommandRun.of((check + 4).split(" ")).out())
-        .contains("is sound")
+        .contains("is valid")
         .doesNotContain("warning");
     assertThat(CommandRun.of((check + 30).split(" ")).out())
         .contains("one in 10 rounds, some 3 in all", "probabilistic(2, rotated)");

@@ -78,9 +78,9 @@ class DoctorTopicsTest {
     assertThat(run.exitCode()).isEqualTo(1);
     assertThat(run.line("topics"))
         .startsWith("FAILED")
-        .contains("settings.model: cleanup.policy is delete, wanted is compact")
-        .contains("settings.updates: retention.ms is 60000, wanted is 604800000")
-        .contains("settings.clients: compression.type is producer, wanted is uncompressed")
+        .contains("settings.model: cleanup.policy is delete, expected compact")
+        .contains("settings.updates: retention.ms is 60000, expected 604800000")
+        .contains("settings.clients: compression.type is producer, expected uncompressed")
         .contains("./anabranch topics create --correct");
 
     set("settings.model", "cleanup.policy", "compact");

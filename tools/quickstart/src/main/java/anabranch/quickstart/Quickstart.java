@@ -75,7 +75,7 @@ public final class Quickstart {
     StartConditions.require(settings, workload.model().size());
     try (RunningFederation federation = new RunningFederation(settings, workload, display)) {
       display.line(
-          "data     %s, %,d samples to train on, %,d to test"
+          "data     %s, %,d training samples, %,d test samples"
               .formatted(
                   workload.data().name(),
                   workload.data().train().size(),
@@ -99,10 +99,10 @@ public final class Quickstart {
               .forEach(display::line);
         }
         if (settings.asynchronous()) {
-          display.line("devices  the slowest tenth take some 20 times as long as the median");
+          display.line("devices  the slowest tenth take about 20 times as long as the median");
           display.line(
-              "columns  staleness: versions that were made since the updates' models, mean and oldest;"
-                  + " at work: clients that train on");
+              "columns  staleness, oldest: mean and maximum age of the updates, in"
+                  + " versions; at work: clients still training");
         }
         display.line("");
         display.line(
@@ -134,21 +134,24 @@ public final class Quickstart {
   }
 
   private String memoryColumns() {
-    return "needs: what training the stage is expected to take; peak: the most that a client's"
-        + " process had resident while it trained, "
+    return "needs: estimated training memory of the stage; peak: highest resident memory"
+        + " of a client process during training, "
         + (settings.processes()
             ? "heap and libraries included"
-            : "which is here one JVM with everything in it (--processes: a JVM for each client)");
+            : "here a single JVM that runs everything (--processes gives each client"
+                + " its own)");
   }
 
   private void tellPrivacy(FederationConfig config) {
     switch (settings.protection()) {
-      case SEALED -> display.line("privacy  updates are sealed: the job alone can read them");
+      case SEALED -> display.line("privacy  updates are sealed: only the job can decrypt them");
       case MASKED ->
-          display.line("privacy  updates are masked: the job gets their sum, from 2 of 3 openers");
+          display.line(
+              "privacy  secure aggregation: the job learns only the sum, with 2 of 3"
+                  + " unmasking servers");
       case ENCRYPTED ->
           display.line(
-              "privacy  updates and model are encrypted: the job adds what it cannot read");
+              "privacy  homomorphic encryption: the job cannot read the updates or the model");
       case PLAIN -> {}
     }
     Noise noise = config.training().noise();
@@ -156,7 +159,8 @@ public final class Quickstart {
       display.line(
           String.format(
               Locale.ROOT,
-              "noise    %.2f times the clip in every step: at most epsilon %s per record (self-declared by the clients)",
+              "noise    %.2f times the clipping norm in every step: at most epsilon %s per"
+                  + " record (self-declared by the clients)",
               noise.multiplier(),
               noise.epsilon()));
     }
@@ -229,7 +233,7 @@ public final class Quickstart {
    * the federation.
    */
   private double localOnly(FederationPage page) throws InterruptedException {
-    display.line("clients now train alone, for comparison ...");
+    display.line("training local-only baselines for comparison ...");
     int turns = Math.max(1, settings.rounds() * settings.cohort() / settings.clients());
     LocalOnlyResult alone =
         new LocalOnlyBaseline(new TorchEvaluator())
@@ -268,7 +272,7 @@ public final class Quickstart {
     if (result.auc() != null) {
       results.put(
           "AUC",
-          "%s, mean of the last 3 versions; clients that each train alone reach %s at their best"
+          "%s, mean of the last 3 versions; local-only baselines reach %s at their best"
               .formatted(Score.AUC.text(result.auc()), Score.AUC.text(result.localOnlyAuc())));
     }
     results.put(
@@ -300,7 +304,7 @@ public final class Quickstart {
 
   private Map<String, String> settingsByName() {
     Map<String, String> byName = new LinkedHashMap<>();
-    byName.put("data set", workload.data().name());
+    byName.put("dataset", workload.data().name());
     byName.put("clients", Integer.toString(settings.clients()));
     byName.put("cohort", Integer.toString(settings.cohort()));
     byName.put("rounds", Integer.toString(settings.rounds()));
@@ -310,7 +314,7 @@ public final class Quickstart {
     byName.put("learning rate", Double.toString(settings.learningRate()));
     byName.put("method", settings.method());
     byName.put("encoding", settings.encoding());
-    byName.put("changes of versions", settings.downlink());
+    byName.put("model deltas", settings.downlink());
     byName.put("seed", Long.toString(settings.seed()));
     byName.put("parallelism", Integer.toString(settings.parallelism()));
     return byName;
@@ -325,7 +329,7 @@ public final class Quickstart {
 
   private void tellHowToLook(RunningFederation federation) {
     display.line("");
-    display.line("still running, all clients wait; Ctrl-C ends it");
+    display.line("still running, with idle clients; press Ctrl-C to stop");
     display.line("web UI   " + federation.webUi());
     display.line(
         "rounds   ./anabranch rounds --set federation=%s --set kafka.bootstrap-servers=%s"

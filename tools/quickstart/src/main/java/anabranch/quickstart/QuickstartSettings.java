@@ -93,24 +93,24 @@ public record QuickstartSettings(
         "--learning-rate must be above 0 and at most 100, not " + learningRate);
     require(
         clients >= cohort,
-        "--cohort %d is more than --clients %d: draw fewer, or add clients"
+        "--cohort %d is more than --clients %d: lower --cohort, or add clients"
             .formatted(cohort, clients));
     require(
         !asynchronous || !scalefl && !processes,
-        "--asynchronous goes neither with --scalefl nor with --processes: leave one out");
+        "--asynchronous cannot be combined with --scalefl or --processes");
     memory = List.copyOf(memory);
     require(
         epsilon == 0 || epsilon >= 0.1 && epsilon <= 1_000,
         "--epsilon must be from 0.1 to 1000, not " + epsilon);
     require(
         memory.isEmpty() || !protection.hides(),
-        "--memory gives clients other blocks, and hidden sums have all: leave one out");
+        "--memory cannot be combined with masked or encrypted updates, which must"
+            + " contain every block");
     require(
-        memory.isEmpty() || !scalefl,
-        "--scalefl draws its clients' memory itself: leave out --memory");
+        memory.isEmpty() || !scalefl, "--scalefl assigns its own memory limits: remove --memory");
     require(
         webPort != brokerPort,
-        "--web-port and --broker-port are both %d: choose two".formatted(webPort));
+        "--web-port and --broker-port are both %d: choose different ports".formatted(webPort));
   }
 
   /** How long clients take where they are devices of very different speeds. */

@@ -126,17 +126,17 @@ final class RunningFederation implements AutoCloseable {
         "clients  %d%s, %s, %s, encoding %s%s"
             .formatted(
                 clients.size(),
-                settings.processes() ? " in processes of their own" : "",
+                settings.processes() ? " in separate processes" : "",
                 settings.partition(),
                 settings.asynchronous()
-                    ? "%d train at a time, %d updates make a version"
+                    ? "%d train at a time, %d updates per version"
                         .formatted(settings.cohort(), settings.buffer())
-                    : "%d drawn a round".formatted(settings.cohort()),
+                    : "%d selected per round".formatted(settings.cohort()),
                 settings.encodesByMethod() ? "of " + settings.method() : settings.encoding(),
                 config()
                     .downlink()
                     .encoding()
-                    .map(changes -> ", changes of versions " + settings.downlink())
+                    .map(changes -> ", model deltas " + settings.downlink())
                     .orElse("")));
   }
 
@@ -228,12 +228,12 @@ final class RunningFederation implements AutoCloseable {
 
     @Override
     public void troubled(RuntimeException cause) {
-      display.line("a client has trouble: " + cause.getMessage());
+      display.line("a client is retrying: " + cause.getMessage());
     }
 
     @Override
     public void stopped(Throwable cause) {
-      display.line("a client gave up: " + cause.getMessage());
+      display.line("a client failed: " + cause.getMessage());
     }
   }
 }

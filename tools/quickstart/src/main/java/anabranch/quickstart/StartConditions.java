@@ -53,7 +53,8 @@ final class StartConditions {
       probe.bind(new InetSocketAddress(InetAddress.getLoopbackAddress(), port));
     } catch (IOException e) {
       throw new IllegalStateException(
-          "port %d for %s cannot be had (%s): end what uses it, or choose another by %s"
+          ("port %d for %s is not available (%s): stop the process that uses it, or"
+                  + " choose another with %s")
               .formatted(port, purpose, e.getMessage(), flag),
           e);
     }
@@ -69,8 +70,8 @@ final class StartConditions {
   static void requireHeap(long bytes, long neededMib) {
     if (bytes < neededMib * MIB) {
       throw new IllegalStateException(
-          ("this JVM may use %d MB of heap, these clients and this model need %d MB: set it by"
-                  + " ANABRANCH_JAVA_OPTS=-Xmx%dm, or simulate fewer --clients")
+          ("this JVM may use %d MB of heap, these clients and this model need %d MB:"
+                  + " set ANABRANCH_JAVA_OPTS=-Xmx%dm, or simulate fewer --clients")
               .formatted(bytes / MIB, neededMib, Math.max(1_024, neededMib * 5 / 4)));
     }
   }
@@ -95,8 +96,9 @@ final class StartConditions {
     long needed = updateBytes + DISK_MIB * MIB;
     if (free < needed) {
       throw new IllegalStateException(
-          ("%s has %d MB of free space, these rounds need up to %d MB: free some, run fewer --rounds,"
-                  + " or choose another place by ANABRANCH_JAVA_OPTS=-Djava.io.tmpdir=FOLDER")
+          ("%s has %d MB of free space, these rounds need up to %d MB: free some, run"
+                  + " fewer --rounds, or choose another directory with"
+                  + " ANABRANCH_JAVA_OPTS=-Djava.io.tmpdir=FOLDER")
               .formatted(directory.getParent(), free / MIB, needed / MIB));
     }
   }
@@ -108,13 +110,13 @@ final class StartConditions {
       throw cannotWrite(output, e.toString(), e);
     }
     if (!Files.isWritable(output)) {
-      throw cannotWrite(output, "it may not be written to", null);
+      throw cannotWrite(output, "it is not writable", null);
     }
   }
 
   private static IllegalStateException cannotWrite(Path output, String why, IOException cause) {
     return new IllegalStateException(
-        "%s cannot take the model and the report (%s): choose another folder by --output"
+        "%s cannot store the model and the report (%s): choose another --output"
             .formatted(output, why),
         cause);
   }

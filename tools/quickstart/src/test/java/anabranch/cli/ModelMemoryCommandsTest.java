@@ -69,7 +69,7 @@ class ModelMemoryCommandsTest {
         CommandRun.of("model", "profile", "--model", "resnet", "--proximal", "-1", "--no-measure");
 
     assertThat(run.exitCode()).isEqualTo(2);
-    assertThat(run.err()).contains("--proximal must be a number from 0, not -1.0");
+    assertThat(run.err()).contains("--proximal must be at least 0, not -1.0");
   }
 
   @Test
@@ -128,7 +128,7 @@ class ModelMemoryCommandsTest {
     assertThat(run.exitCode()).isEqualTo(1);
     assertThat(run.out())
         .contains("no cuts of resnet-34 fit into 90")
-        .containsPattern("the least need is \\d+\\.\\d MiB");
+        .containsPattern("the minimum is \\d+\\.\\d MiB");
   }
 
   @Test

@@ -50,7 +50,7 @@ class QuickstartProcessITCase {
         Stream.of(
             arguments("--rounds 1000", "starting the Flink cluster"),
             arguments("--rounds 1000", "1     0-2"),
-            arguments("--rounds 1 --keep-running", "Ctrl-C ends it"));
+            arguments("--rounds 1 --keep-running", "press Ctrl-C to stop"));
     Stream<Arguments> more =
         Stream.of(
             arguments("--rounds 1000", "broker   localhost"),

@@ -36,7 +36,8 @@ class WrongArgumentsTest {
         arguments("--clients 1001", "--clients must be from 1 to 1000, not 1001"),
         arguments("--clients 99999999999", "is not an int"),
         arguments(
-            "--clients 5 --cohort 10", "--cohort 10 is more than --clients 5: draw fewer, or add"),
+            "--clients 5 --cohort 10",
+            "--cohort 10 is more than --clients 5: lower --cohort, or add"),
         arguments("--cohort 0", "--cohort must be from 1 to"),
         arguments("--cohort x", "is not an int"),
         arguments("--rounds 0", "--rounds must be from 1 to"),
@@ -55,7 +56,7 @@ class WrongArgumentsTest {
         arguments("--web-port http", "is not an int"),
         arguments("--broker-port -1", "--broker-port must be from 0 to 65535"),
         arguments("--broker-port 70000", "--broker-port must be from 0 to 65535"),
-        arguments("--web-port 9000 --broker-port 9000", "are both 9000: choose two"),
+        arguments("--web-port 9000 --broker-port 9000", "are both 9000: choose different ports"),
         arguments("--parallelism 0", "--parallelism must be from 1 to"),
         arguments("--parallelism 1000", "--parallelism must be from 1 to"),
         arguments("--uplink fast", "bandwidth 'fast' is not a number and one of bit"),
@@ -70,8 +71,8 @@ class WrongArgumentsTest {
         arguments("--partition dirichlet(0)", "alpha must be above 0"),
         arguments("--partition dirichlet(-1)", "alpha must be above 0"),
         arguments("--model alexnet", "'alexnet' is not known here, choose one of conv-small, "),
-        arguments("--dataset cats", "data set 'cats' is not known, choose one of fashion-mnist, "),
-        arguments("--partition natural", "has no natural groups: divide it by iid"),
+        arguments("--dataset cats", "dataset 'cats' is not known, choose one of fashion-mnist, "),
+        arguments("--partition natural", "has no natural groups: use iid"),
         arguments("--partition shard(9999)", "cannot be cut into 199980 shards"),
         arguments("--dataset hospital --clients 7", "6 natural groups cannot be divided among 7"),
         arguments(
@@ -100,8 +101,8 @@ class WrongArgumentsTest {
       CommandRun run = quickstart(flag, Integer.toString(taken.getLocalPort()));
 
       assertThat(run.err())
-          .contains("port %d for %s cannot be had".formatted(taken.getLocalPort(), purpose))
-          .contains("choose another by " + flag);
+          .contains("port %d for %s is not available".formatted(taken.getLocalPort(), purpose))
+          .contains("choose another with " + flag);
       assertThat(run.exitCode()).isEqualTo(FAILURE);
     }
   }
@@ -112,7 +113,7 @@ class WrongArgumentsTest {
 
     CommandRun run = quickstart("--output", file.toString());
 
-    assertThat(run.err()).contains("choose another folder by --output");
+    assertThat(run.err()).contains("choose another --output");
     assertThat(run.exitCode()).isEqualTo(FAILURE);
   }
 

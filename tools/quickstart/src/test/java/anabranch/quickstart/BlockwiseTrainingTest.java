@@ -51,7 +51,7 @@ class BlockwiseTrainingTest {
 
     assertThatThrownBy(() -> BlockwiseTraining.of(NETWORK, settings(1, 1, poor)))
         .isInstanceOf(IllegalArgumentException.class)
-        .hasMessageContaining("none of 1 clients has as much");
+        .hasMessageContaining("none of 1 clients has that much");
   }
 
   private static QuickstartSettings settings(int clients, int cohort, long seed) {

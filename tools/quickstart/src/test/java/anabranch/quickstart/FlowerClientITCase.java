@@ -57,7 +57,7 @@ class FlowerClientITCase {
                 LocalBroker.shared().bootstrapServers(),
                 "flower",
                 directory.resolve("state").toString());
-        assertThat(anna.output()).contains("round " + round + ": part of the model, accuracy");
+        assertThat(anna.output()).contains("round " + round + ": update aggregated, accuracy");
       }
       try (RoundReportReader reports =
           new RoundReportReader(federation.connection(), federation.config().topics())) {

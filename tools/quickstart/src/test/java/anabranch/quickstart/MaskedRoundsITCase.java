@@ -279,7 +279,7 @@ class MaskedRoundsITCase {
   }
 
   @ParameterizedTest
-  @CsvSource({"PLAIN, no less than masked", "MASKED, other openers"})
+  @CsvSource({"PLAIN, requires at least masked", "MASKED, unmasking servers differ"})
   void clientsSendNothingToAFederationThatProtectsLess(Protection.Kind kind, String reason)
       throws Exception {
     begin(

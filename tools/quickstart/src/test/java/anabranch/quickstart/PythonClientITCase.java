@@ -313,7 +313,7 @@ class PythonClientITCase {
       } finally {
         anna.destroyForcibly();
       }
-      assertThat(said(output)).contains("round 1: part of the model");
+      assertThat(said(output)).contains("round 1: update aggregated");
     }
   }
 
@@ -395,7 +395,7 @@ class PythonClientITCase {
         assertThat(said)
             .contains(
                 IntStream.rangeClosed(1, ROUNDS)
-                    .mapToObj("round %d: part of the model"::formatted)
+                    .mapToObj("round %d: update aggregated"::formatted)
                     .toList());
         federation.requireHealth();
       } finally {

@@ -65,7 +65,7 @@ class QuickstartITCase {
     assertThat(overview).contains("anabranch: quickstart", "RUNNING");
     assertThat(printed.toString(StandardCharsets.UTF_8))
         .contains("web UI   http://localhost:" + webPort)
-        .contains("encoding dense-f16, changes of versions top-k(1/4, int8)")
+        .contains("encoding dense-f16, model deltas top-k(1/4, int8)")
         .containsPattern("(?m)^ +3 +0-1 +2/2 ")
         .contains("records  6 received = 6 folded + 0 late")
         .contains("on 10,000 test samples, mean of the last 3 versions");
@@ -151,8 +151,7 @@ class QuickstartITCase {
     assertThat(result.updates().folded()).isEqualTo(ROUNDS * COHORT);
     assertThat(result.uplinkBytes()).isEqualTo(result.uplinkDenseBytes());
     assertThat(result.downlinkBytes()).isGreaterThan(ROUNDS * COHORT * HOSPITAL_DENSE_BYTES);
-    assertThat(printed.toString(StandardCharsets.UTF_8))
-        .contains("clients that each train alone reach");
+    assertThat(printed.toString(StandardCharsets.UTF_8)).contains("local-only baselines reach");
   }
 
   @Test

@@ -114,7 +114,7 @@ class SignedFederationITCase {
                 "--samples=50",
                 "--rounds=1");
         assertThat(process.waitFor(PATIENCE_SECONDS, TimeUnit.SECONDS)).isTrue();
-        assertThat(Files.readString(said)).contains("round 1: part of the model");
+        assertThat(Files.readString(said)).contains("round 1: update aggregated");
       }
       try (RoundReportReader reports = new RoundReportReader(connection, topics)) {
         RoundReport report = reports.newest(1).get(0);

@@ -30,7 +30,7 @@ class ClientCommandTest {
     "--share=1, share '1' is not I/N with I from 1 to N",
     "--share=1/100000, cannot be divided among 100000 clients",
     "--partition=odd, partition 'odd' is none of iid",
-    "--dataset=flowers, data set 'flowers' is not known",
+    "--dataset=flowers, dataset 'flowers' is not known",
     "--held-out=1, must be at least 0 and below 1",
     "--held-out=few, --held-out"
   })
@@ -55,7 +55,7 @@ class ClientCommandTest {
     CommandRun run = client("--id=ann", "--state=" + directory, "--set=auth=signed");
 
     assertThat(run.exitCode()).isEqualTo(2);
-    assertThat(run.err()).contains("make a key with './anabranch clients key --out ann.pem'");
+    assertThat(run.err()).contains("generate a key with './anabranch clients key --out ann.pem'");
   }
 
   @Test
@@ -73,15 +73,16 @@ class ClientCommandTest {
 
     CommandRun run =
         CommandRun.of("client", "--invitation=" + file, "--state=" + directory.resolve("state"));
-    assertThat(run.out()).startsWith("connects to federation 'mnist' at no-such.invalid:1; state");
-    assertThat(run.err()).contains("client ann gave up");
+    assertThat(run.out())
+        .startsWith("connecting to federation 'mnist' at no-such.invalid:1; state");
+    assertThat(run.err()).contains("client ann failed");
 
     assertThat(CommandRun.of("client", "--invitation=" + directory + "/none").err())
         .contains("there is no file " + directory);
 
     CommandRun both = client("--invitation=" + file);
     assertThat(both.exitCode()).isEqualTo(2);
-    assertThat(both.err()).contains("leave out --id, --config and --set");
+    assertThat(both.err()).contains("remove --id, --config and --set");
   }
 
   @Test
@@ -114,7 +115,7 @@ class ClientCommandTest {
             "--set=kafka.bootstrap-servers=no-such-host.invalid:9092");
 
     assertThat(run.exitCode()).isEqualTo(1);
-    assertThat(run.err()).contains("client ann gave up", "bootstrap");
+    assertThat(run.err()).contains("client ann failed", "bootstrap");
   }
 
   @Test
@@ -127,14 +128,14 @@ class ClientCommandTest {
     client.start();
 
     long deadline = System.nanoTime() + 60_000_000_000L;
-    while (!out.toString().contains("tries again until it works")) {
+    while (!out.toString().contains("retrying")) {
       assertThat(System.nanoTime()).as(out.toString()).isLessThan(deadline);
       Thread.sleep(100);
     }
     client.interrupt();
     client.join(20_000);
 
-    assertThat(out.toString()).contains("trouble with localhost:1,");
+    assertThat(out.toString()).contains("problem with localhost:1,");
     assertThat(client.isAlive()).isFalse();
   }
 

@@ -56,7 +56,7 @@ class FederationCommandsTest {
     assertThat(again.exitCode()).isEqualTo(1);
     assertThat(again.out())
         .containsPattern("topics.updates +present")
-        .contains("topics.updates differs: partitions is 3, wanted is 4");
+        .contains("topics.updates differs: partitions is 3, expected 4");
 
     CommandRun described = run("topics", "topics", "describe", "--set=kafka.partitions.updates=3");
     assertThat(described.exitCode()).isZero();
@@ -88,7 +88,7 @@ class FederationCommandsTest {
     assertThat(folder.resolve("a.st")).exists();
     CommandRun nowhere = run("model", "model", "export", "--output=" + folder.resolve("no/a.st"));
     assertThat(nowhere.exitCode()).isEqualTo(1);
-    assertThat(nowhere.err()).contains("cannot be written", "choose another place by --output");
+    assertThat(nowhere.err()).contains("cannot be written", "choose another --output");
 
     CommandRun twice = run("model", "model", "init");
     assertThat(twice.exitCode()).isEqualTo(1);
@@ -96,8 +96,7 @@ class FederationCommandsTest {
 
     CommandRun kept = run("model", "model", "init", "--if-absent");
     assertThat(kept.exitCode()).as(kept.err()).isZero();
-    assertThat(kept.out())
-        .isEqualToIgnoringNewLines("federation 'model' keeps the model that it has");
+    assertThat(kept.out()).isEqualToIgnoringNewLines("federation 'model' keeps its existing model");
   }
 
   @ParameterizedTest
@@ -126,7 +125,7 @@ class FederationCommandsTest {
     assertThat(made.exitCode()).as(made.err()).isZero();
     String key = made.out().strip();
     assertThat(CommandRun.of("clients", "key", "--out=" + file).err())
-        .contains("a key that is overwritten is lost");
+        .contains("keys are never overwritten");
 
     CommandRun enrolled = run("roster", "clients", "enrol", "anna", "--key=" + key);
     assertThat(enrolled.exitCode()).as(enrolled.err()).isZero();
@@ -152,13 +151,13 @@ class FederationCommandsTest {
     assertThat(invited.exitCode()).as(invited.err()).isZero();
     assertThat(invited.out())
         .startsWith("anna is enrolled\n" + file)
-        .contains("whoever has it is anna", "./anabranch client --invitation anna.invite");
+        .contains("can act as anna", "./anabranch client --invitation anna.invite");
     ClientKey key = Invitation.read(file).settings().key();
     assertThat(run("invited", "clients", "list").out()).containsPattern("anna +" + key + " ");
 
     CommandRun again = run("invited", invite);
     assertThat(again.exitCode()).isEqualTo(2);
-    assertThat(again.err()).contains("anna.invite is there already", "--force");
+    assertThat(again.err()).contains("anna.invite already exists", "--force");
     invite[2] = "--output=" + folder.resolve("second.invite");
     CommandRun elsewhere = run("invited", invite);
     assertThat(elsewhere.exitCode()).isEqualTo(2);
@@ -172,7 +171,7 @@ class FederationCommandsTest {
         run(
             "invited",
             Stream.concat(Stream.of(invite), Stream.of("--force")).toArray(String[]::new));
-    assertThat(forced.out()).contains("its key before counts no more");
+    assertThat(forced.out()).contains("its previous key is no longer valid");
     assertThat(Invitation.read(file).settings().key()).isNotEqualTo(key);
   }
 
@@ -211,7 +210,7 @@ class FederationCommandsTest {
     run("rounds", "topics", "create");
     CommandRun none = run("rounds", "rounds");
     assertThat(none.exitCode()).isZero();
-    assertThat(none.err()).contains("has no report of a round yet");
+    assertThat(none.err()).contains("has no round reports yet");
 
     publishReports("rounds", 30);
 

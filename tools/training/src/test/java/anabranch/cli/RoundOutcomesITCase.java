@@ -108,7 +108,7 @@ class RoundOutcomesITCase {
     await(RoundOutcome.ABANDONED);
     await(RoundOutcome.NOT_OPENED);
 
-    assertThat(anabranch("evaluate").out()).containsPattern("all, by samples +80 ");
+    assertThat(anabranch("evaluate").out()).containsPattern("all, weighted +80 ");
     assertThat(await(RoundOutcome.EVALUATED).metrics().get("heldOutLoss"))
         .isCloseTo(lossOn(images(0, 80)), within(1e-5));
     assertThat(shown).containsExactly(RoundOutcome.values());

@@ -152,7 +152,7 @@ class SizeCommandTest {
         arguments("--model mlp --rounds-a-day 0", "--rounds-a-day must be above 0"),
         arguments("--model mlp --round-time 0.01", "a round cannot take 0.01 s"),
         arguments("--model mlp --round-time NaN", "--round-time must be above 0"),
-        arguments("--model mlp --rounds-a-day 5 --round-time 9", "give one of them"),
+        arguments("--model mlp --rounds-a-day 5 --round-time 9", "not both"),
         arguments("--model mlp --id-length 129", "--id-length must be from 1 to 128"),
         arguments("--model mlp --slot-rate fast", "'fast' is not a number and a unit"),
         arguments("--model mlp --slot-rate 0b", "--slot-rate must be above 0"),

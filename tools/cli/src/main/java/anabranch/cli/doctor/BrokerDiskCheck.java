@@ -40,7 +40,7 @@ final class BrokerDiskCheck implements Check {
     int copies = examination.config().kafka().replicationFactor();
     long needed = RoundsKeptCheck.ROUNDS * copies * RoundsKeptCheck.roundBytes(examination);
     String found =
-        "%,.0f MB are free, two rounds of updates take up to %,.0f MB with %d copies"
+        "%,.0f MB are free, two rounds of updates take up to %,.0f MB with %d replicas"
             .formatted(free / MEGABYTE, needed / MEGABYTE, copies);
     return free >= needed
         ? Finding.ok(name(), found)

@@ -62,6 +62,6 @@ final class CheckpointFolderCheck implements Check {
   private static Stream<String> notShared(NodeReport report) {
     return report.folder().shared()
         ? Stream.empty()
-        : Stream.of("what the JobManager writes there is not seen by ");
+        : Stream.of("the JobManager's files are not visible to ");
   }
 }

@@ -113,7 +113,7 @@ final class FlinkProbe {
     }
     if (!Files.isRegularFile(jobJar)) {
       throw new NotCheckedException(
-          "there is no job jar %s: run 'mvn -q -DskipTests package' or name it by --job-jar"
+          "there is no job jar %s: run 'mvn -q -DskipTests package' or pass --job-jar"
               .formatted(jobJar));
     }
     try {

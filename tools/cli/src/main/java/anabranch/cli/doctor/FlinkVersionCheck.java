@@ -25,7 +25,7 @@ final class FlinkVersionCheck implements Check {
         throw e;
       }
       return Finding.failed(
-          name(), e.getMessage(), "start the cluster, or name its REST address by --flink");
+          name(), e.getMessage(), "start the cluster, or pass its REST address with --flink");
     }
     String built = EnvironmentInformation.getVersion();
     String both = "version %s, the job was built with %s".formatted(found, built);

@@ -141,7 +141,7 @@ final class KafkaProbe implements AutoCloseable {
   static long number(Config settings, String key) throws NotCheckedException {
     ConfigEntry entry = settings.get(key);
     if (entry == null || entry.value() == null) {
-      throw new NotCheckedException("the cluster does not tell its " + key);
+      throw new NotCheckedException("the cluster does not report its " + key);
     }
     return Long.parseLong(entry.value());
   }

@@ -44,7 +44,9 @@ final class PermissionsCheck implements Check {
     examineGroup(kafka, topics.offsetsGroup(), problems, unseen);
     examineGroup(kafka, topics.jobGroup(), problems, unseen);
     String rest =
-        unseen.isEmpty() ? "" : "; not checked, since not there yet: " + String.join(", ", unseen);
+        unseen.isEmpty()
+            ? ""
+            : "; not checked, because they do not exist yet: " + String.join(", ", unseen);
     return problems.orOk(
         name(), "the job has all required permissions on topics and groups" + rest);
   }

@@ -31,7 +31,7 @@ final class SlotsCheck implements Check {
       return Finding.ok(name(), found);
     }
     if (runs(flink, Main.jobName(examination.config()))) {
-      return Finding.ok(name(), found + "; it runs already");
+      return Finding.ok(name(), found + "; it is already running");
     }
     return Finding.failed(
         name(),

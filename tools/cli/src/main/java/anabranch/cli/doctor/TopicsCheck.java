@@ -38,7 +38,7 @@ final class TopicsCheck implements Check {
       }
       for (Difference difference : topic.differences()) {
         String what =
-            "%s: %s is %s, wanted is %s"
+            "%s: %s is %s, expected %s"
                 .formatted(
                     topic.name(), difference.what(), difference.found(), difference.wanted());
         if (isDecisive(difference)) {

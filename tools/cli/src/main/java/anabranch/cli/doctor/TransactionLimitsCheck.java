@@ -50,7 +50,7 @@ final class TransactionLimitsCheck implements Check {
     }
     return problems.orOk(
         name(),
-        "%s allows the job's %d ms, and internal topics can be made"
+        "%s allows the job's %d ms, and internal topics can be created"
             .formatted(TIMEOUT, timeout(examination)));
   }
 
@@ -82,7 +82,7 @@ final class TransactionLimitsCheck implements Check {
     } else if (copies < SAFE && brokers >= SAFE) {
       problems.warning(
           "%s: %s is %d: a lost disk can lose what it holds".formatted(broker, key, copies),
-          "set %s=%d before the internal topics are made".formatted(key, SAFE));
+          "set %s=%d before the internal topics are created".formatted(key, SAFE));
     }
   }
 

@@ -48,7 +48,7 @@ final class TransactionTrialCheck implements Check {
       producer.initTransactions();
       producer.beginTransaction();
       producer.abortTransaction();
-      return Finding.ok(name(), "begun and aborted as '%s'; nothing was written".formatted(id));
+      return Finding.ok(name(), "started and aborted as '%s'; nothing was written".formatted(id));
     } catch (KafkaException e) {
       return Finding.failed(name(), "'%s': %s".formatted(id, e.getMessage()), advice(e, topics));
     } finally {

@@ -60,8 +60,8 @@ public final class PlannedFederation {
     Duration shortest = CheckpointSchedule.pause(manifest);
     if (roundTime.compareTo(shortest) < 0) {
       throw new IllegalArgumentException(
-          ("a plan becomes visible with a checkpoint, and %s at least lie between two of them here, so"
-                  + " a round cannot take %s: at most %,d rounds a day")
+          ("a plan becomes visible with a checkpoint, and checkpoints are at least %s"
+                  + " apart here, so a round cannot take %s: at most %,d rounds a day")
               .formatted(
                   words(shortest), words(roundTime), Duration.ofDays(1).dividedBy(shortest)));
     }
@@ -123,8 +123,8 @@ public final class PlannedFederation {
             : Integer.MAX_VALUE;
     if (announced < config.round().quorum()) {
       throw new IllegalArgumentException(
-          ("a plan has room for %d clients with ids of %d letters and round.quorum is %d: the rounds"
-                  + " would all fail; lower the quorum, or shorten the ids")
+          ("a plan has room for %d clients with ids of %d characters and round.quorum"
+                  + " is %d, so every round would fail: lower the quorum, or shorten the ids")
               .formatted(announced, idLength, config.round().quorum()));
     }
     return Math.min(wanted, announced);

@@ -108,7 +108,7 @@ final class ModelProfileCommand implements Callable<Integer> {
       if (microBatches
           && !MemoryEstimate.of(model, MemoryEstimate.whole(model), false).divisible()) {
         throw new IllegalArgumentException(
-            "batch normalisation has no --micro-batches: add --model-setting norm=group");
+            "batch normalization does not support --micro-batches: add --model-setting norm=group");
       }
       return model;
     } catch (IllegalArgumentException e) {
@@ -233,7 +233,7 @@ final class ModelProfileCommand implements Callable<Integer> {
             .map(Mebibytes::setting)
             .collect(Collectors.joining(","));
     out.printf(
-        "%n# federation.yaml: what a client has to give, which passes batches in parts where it may%n");
+        "%n# federation.yaml: memory required per client, with micro-batches where possible%n");
     out.printf("cohort.required-memory: %s%n", sizes);
   }
 

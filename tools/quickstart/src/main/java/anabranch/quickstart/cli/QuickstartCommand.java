@@ -303,8 +303,8 @@ final class QuickstartCommand implements Callable<Integer> {
       return Files.createTempDirectory(parent, "anabranch-quickstart");
     } catch (IOException e) {
       throw new IllegalStateException(
-          ("no folder for the broker's data can be made in %s (%s): choose another place by"
-                  + " ANABRANCH_JAVA_OPTS=-Djava.io.tmpdir=FOLDER")
+          ("the broker's data directory cannot be created in %s (%s): choose another"
+                  + " directory with ANABRANCH_JAVA_OPTS=-Djava.io.tmpdir=FOLDER")
               .formatted(parent, e.getMessage()),
           e);
     }

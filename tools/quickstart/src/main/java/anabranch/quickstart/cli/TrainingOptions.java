@@ -64,10 +64,11 @@ final class TrainingOptions {
       throw new IllegalArgumentException("--batch must be at least 1, not " + batch);
     }
     if (!(momentum >= 0 && momentum < 1)) {
-      throw new IllegalArgumentException("--momentum must be from 0 to below 1, not " + momentum);
+      throw new IllegalArgumentException(
+          "--momentum must be at least 0 and below 1, not " + momentum);
     }
     if (!(proximal >= 0 && Double.isFinite(proximal))) {
-      throw new IllegalArgumentException("--proximal must be a number from 0, not " + proximal);
+      throw new IllegalArgumentException("--proximal must be at least 0, not " + proximal);
     }
   }
 

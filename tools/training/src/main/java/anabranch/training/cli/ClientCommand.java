@@ -35,11 +35,11 @@ import picocli.CommandLine.Spec;
     name = "client",
     sortOptions = false,
     description = {
-      "Takes part in a federation with data of its own, until Ctrl-C, with which it leaves.",
-      "After a crash, start it again with the same arguments: it goes on where it stood and is"
-          + " counted once. While the cluster is away it tries again.",
-      "It ends with 1 when the cluster refuses it or its state cannot be used, with 2 for wrong"
-          + " arguments, with 130 after Ctrl-C."
+      "Run a client that trains on local data, until Ctrl-C.",
+      "After a crash, restart it with the same arguments: it resumes, and its update"
+          + " counts once. It retries while the cluster is unreachable.",
+      "Exit status: 1 if the cluster refuses it or its state is unusable, 2 for"
+          + " invalid arguments, 130 after Ctrl-C."
     })
 final class ClientCommand implements Callable<Integer> {
 
@@ -49,28 +49,23 @@ final class ClientCommand implements Callable<Integer> {
   @Option(
       names = "--invitation",
       paramLabel = "FILE",
-      description =
-          "what './anabranch invite' wrote: it says who this client is and where its federation lies,"
-              + " so --id, --config and --set are not needed")
+      description = "File from './anabranch invite'. Replaces --id, --config and --set.")
   private Path invitation;
 
-  @Option(
-      names = "--id",
-      paramLabel = "ID",
-      description = "name of this client; no other may have it")
+  @Option(names = "--id", paramLabel = "ID", description = "Unique client name.")
   private String id;
 
   @Option(
       names = "--dataset",
       paramLabel = "NAME",
       defaultValue = "fashion-mnist",
-      description = "data set: fashion-mnist or hospital (default: ${DEFAULT-VALUE})")
+      description = "Dataset: fashion-mnist or hospital (default: ${DEFAULT-VALUE}).")
   private String dataset;
 
   @Option(
       names = "--data",
       paramLabel = "DIR",
-      description = "folder with the data set's files (default: those that are shipped)")
+      description = "Directory with the dataset's files (default: the bundled data).")
   private Path data;
 
   @Option(
@@ -78,16 +73,16 @@ final class ClientCommand implements Callable<Integer> {
       paramLabel = "I/N",
       defaultValue = "1/1",
       converter = Share.Converter.class,
-      description = "train on share I of N of the data (default: ${DEFAULT-VALUE}, all of them)")
+      description = "Train on share I of N of the data (default: ${DEFAULT-VALUE}).")
   private Share share;
 
   @Option(
       names = "--partition",
       defaultValue = "iid",
       description =
-          "how the data are divided into shares: "
+          "How the data is split into shares: "
               + Partition.NOTATIONS
-              + " (default: ${DEFAULT-VALUE})")
+              + " (default: ${DEFAULT-VALUE}).")
   private String partition;
 
   @Option(
@@ -95,8 +90,8 @@ final class ClientCommand implements Callable<Integer> {
       paramLabel = "PART",
       defaultValue = "0.1",
       description =
-          "part of the share that is never trained on: the received model is measured with it"
-              + " (default: ${DEFAULT-VALUE})")
+          "Fraction of the share that is held out to evaluate the received model"
+              + " (default: ${DEFAULT-VALUE}).")
   private double heldOut;
 
   @Option(
@@ -105,46 +100,46 @@ final class ClientCommand implements Callable<Integer> {
       defaultValue = "0b",
       converter = MemoryConverter.class,
       description =
-          "memory that training may take beyond what the client has when it is idle, such as 200mb:"
-              + " larger batches go through the network in parts, and it sits out plans that take more"
-              + " even so (default: not said)")
+          "Training memory limit on top of the idle client, such as 200mb. The client"
+              + " uses micro-batches, and skips rounds that still do not fit (default: no"
+              + " limit).")
   private MemorySize memory;
 
   @Option(
       names = "--uplink",
       paramLabel = "RATE",
       converter = BandwidthConverter.class,
-      description = "sends no faster, such as 1mbit a second (default: as fast as it goes)")
+      description = "Upload limit per second, such as 1mbit (default: unlimited).")
   private Bandwidth uplink = Bandwidth.UNLIMITED;
 
   @Option(
       names = "--downlink",
       paramLabel = "RATE",
       converter = BandwidthConverter.class,
-      description = "receives no faster, such as 10mbit a second (default: as fast as it goes)")
+      description = "Download limit per second, such as 10mbit (default: unlimited).")
   private Bandwidth downlink = Bandwidth.UNLIMITED;
 
   @Option(
       names = "--rest",
       description =
-          "leaves while the federation can do without it, and comes back by itself (cohort.reserve)")
+          "Disconnect while the federation has enough other clients, and reconnect"
+              + " automatically. See cohort.reserve.")
   private boolean rest;
 
   @Option(
       names = "--state",
       paramLabel = "DIR",
       description =
-          "folder for what it must remember through a crash (default:"
-              + " $XDG_STATE_HOME/anabranch/FEDERATION/client-ID, with ~/.local/state where that"
-              + " is not set)")
+          "State directory (default: $XDG_STATE_HOME/anabranch/FEDERATION/client-ID, or"
+              + " under ~/.local/state if that variable is not set).")
   private Path state;
 
   @Option(
       names = "--key",
       paramLabel = "FILE",
       description =
-          "signs all that it writes with this key, which './anabranch clients key' makes and an"
-              + " operator enrols; needed with 'auth: signed'")
+          "Signing key from './anabranch clients key', enrolled by an operator. Required"
+              + " with 'auth: signed'.")
   private Path key;
 
   @Option(names = "--mask-absent-labels", hidden = true)
@@ -179,7 +174,7 @@ final class ClientCommand implements Callable<Integer> {
         return 0;
       }
       throw new IllegalStateException(
-          "client %s gave up: %s".formatted(settings.clientId(), ClientLog.words(cause)), cause);
+          "client %s failed: %s".formatted(settings.clientId(), ClientLog.words(cause)), cause);
     }
   }
 
@@ -196,13 +191,13 @@ final class ClientCommand implements Callable<Integer> {
   private void requireWho() {
     if (invitation == null && id == null) {
       throw new ParameterException(
-          spec.commandLine(), "who is this client? Give its --invitation, or a name by --id");
+          spec.commandLine(), "the client has no name: pass --invitation or --id");
     }
     if (invitation != null && (id != null || options.isChosen())) {
       throw new ParameterException(
           spec.commandLine(),
-          "the invitation says who this client is and where its federation lies: leave out --id,"
-              + " --config and --set");
+          "the invitation specifies the client and its federation: remove --id, --config"
+              + " and --set");
     }
   }
 
@@ -213,8 +208,7 @@ final class ClientCommand implements Callable<Integer> {
     }
     if (settings.key() != null) {
       throw new ParameterException(
-          spec.commandLine(),
-          "the invitation has a key, and that is the one that counts: leave out --key");
+          spec.commandLine(), "the invitation already contains a key: remove --key");
     }
     return settings.withKey(ClientKey.read(key));
   }
@@ -223,9 +217,9 @@ final class ClientCommand implements Callable<Integer> {
     if (key == null && config.signed()) {
       throw new ParameterException(
           spec.commandLine(),
-          ("federation '%s' takes signed records only: ask its operator for an invitation, or make a"
-                  + " key with './anabranch clients key --out %s.pem', have it enrolled, and give it"
-                  + " with --key %2$s.pem")
+          ("federation '%s' accepts only signed records: ask its operator for an"
+                  + " invitation, or generate a key with './anabranch clients key --out"
+                  + " %s.pem', have it enrolled, and pass --key %2$s.pem")
               .formatted(config.federation(), id));
     }
     try {

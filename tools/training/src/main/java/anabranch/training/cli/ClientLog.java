@@ -64,7 +64,7 @@ public final class ClientLog implements ParticipantListener {
   void begin(ParticipantSettings settings) {
     clientId = settings.clientId();
     say(
-        "connects to federation '%s' at %s; state in %s",
+        "connecting to federation '%s' at %s; state in %s",
         settings.topics().federation(), servers, settings.state());
   }
 
@@ -76,8 +76,9 @@ public final class ClientLog implements ParticipantListener {
   @Override
   public void notEnrolled(ClientKey key) {
     say(
-        "the job takes nothing from here: the key is not enrolled as %s, or was revoked. Tries again"
-            + " from time to time; the operator runs ./anabranch clients enrol %1$s --key %s",
+        "the job rejects this client: the key is not enrolled as %s, or was revoked."
+            + " Retrying periodically; the operator must run ./anabranch clients enrol %1$s"
+            + " --key %s",
         clientId, key);
   }
 
@@ -103,17 +104,17 @@ public final class ClientLog implements ParticipantListener {
 
   @Override
   public void resting(Duration time) {
-    say("not needed now, comes back in %,d s", time.toSeconds());
+    say("not needed now, reconnecting in %,d s", time.toSeconds());
   }
 
   @Override
   public void drawn(Plan plan) {
     say(
-        "round %d: drawn, %s",
+        "round %d: selected, %s",
         plan.round(),
         plan.evaluates()
-            ? "measures the model"
-            : "trains blocks " + plan.assignment().trainBlocks());
+            ? "evaluating the model"
+            : "training blocks " + plan.assignment().trainBlocks());
   }
 
   @Override
@@ -134,7 +135,9 @@ public final class ClientLog implements ParticipantListener {
 
   @Override
   public void receipt(long round, Optional<Outcome> outcome) {
-    say("round %d: %s", round, outcome.map(Outcome::name).orElse("the job had nothing from here"));
+    say(
+        "round %d: %s",
+        round, outcome.map(Outcome::name).orElse("the job received no update from this client"));
   }
 
   @Override
@@ -144,17 +147,17 @@ public final class ClientLog implements ParticipantListener {
 
   @Override
   public void receiptLost(long round) {
-    say("round %d: what became of the update cannot be known any more", round);
+    say("round %d: the outcome of the update is no longer available", round);
   }
 
   @Override
   public void satOut(Plan plan, RuntimeException cause) {
-    say("round %d: sat out, %s", plan.round(), words(cause));
+    say("round %d: skipped, %s", plan.round(), words(cause));
   }
 
   @Override
   public void troubled(RuntimeException cause) {
-    say("trouble with %s, tries again until it works: %s", servers, words(cause));
+    say("problem with %s, retrying: %s", servers, words(cause));
   }
 
   @Override
@@ -182,7 +185,7 @@ public final class ClientLog implements ParticipantListener {
 
   @Override
   public void recovered() {
-    say("goes on");
+    say("recovered");
   }
 
   @Override

@@ -59,7 +59,7 @@ record CsvTable(String file, List<String> columns, List<double[]> rows) {
         row[i] = fields[i].isEmpty() ? Double.NaN : Double.parseDouble(fields[i]);
       } catch (NumberFormatException e) {
         throw new IOException(
-            "%s: column '%s' is '%s', no number".formatted(place, columns.get(i), fields[i]), e);
+            "%s: column '%s' is '%s', not a number".formatted(place, columns.get(i), fields[i]), e);
       }
     }
     return row;

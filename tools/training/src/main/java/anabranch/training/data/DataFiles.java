@@ -37,7 +37,7 @@ interface DataFiles {
     } catch (EOFException | ZipException e) {
       String reason = e.getMessage() == null ? "" : " (%s)".formatted(e.getMessage());
       throw new IOException(
-          "%s is cut off or damaged%s: fetch it again".formatted(name, reason), e);
+          "%s is truncated or damaged%s: download it again".formatted(name, reason), e);
     }
   }
 

@@ -86,7 +86,7 @@ public enum DatasetCatalog {
     FederatedDataset.Samples samples = read(folder);
     if (samples.train().size() == 0 || samples.test().size() == 0) {
       throw new IOException(
-          "data set %s has %d training and %d test samples, both are needed"
+          "dataset %s has %d training and %d test samples, both are needed"
               .formatted(label, samples.train().size(), samples.test().size()));
     }
     return new FederatedDataset(label, samples.train(), samples.test(), defaults);
@@ -107,6 +107,6 @@ public enum DatasetCatalog {
         .orElseThrow(
             () ->
                 new IllegalArgumentException(
-                    "data set '%s' is not known, choose one of %s".formatted(label, labels())));
+                    "dataset '%s' is not known, choose one of %s".formatted(label, labels())));
   }
 }

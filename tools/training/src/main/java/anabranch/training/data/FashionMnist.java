@@ -25,7 +25,7 @@ public record FashionMnist(Dataset train, Dataset test) {
     try {
       return read(DataFiles.shipped("fashion-mnist"));
     } catch (IOException e) {
-      throw new UncheckedIOException("the shipped Fashion-MNIST cannot be read", e);
+      throw new UncheckedIOException("the bundled Fashion-MNIST cannot be read", e);
     }
   }
 

@@ -31,7 +31,7 @@ public record Hospital(Dataset train, Dataset test) {
     try {
       return read(DataFiles.shipped("hospital"), "totadm", 0);
     } catch (IOException e) {
-      throw new UncheckedIOException("the shipped hospital table cannot be read", e);
+      throw new UncheckedIOException("the bundled hospital table cannot be read", e);
     }
   }
 

@@ -40,7 +40,8 @@ record IdxArray(List<Integer> shape, byte[] values) {
     int axes = in.readUnsignedByte();
     if (zero != 0 || type != UNSIGNED_BYTE || axes == 0) {
       throw new IOException(
-          "%s is no IDX file of unsigned bytes: it begins with %04x%02x%02x, expected 00000801 to 000008ff"
+          ("%s is not an IDX file of unsigned bytes: it begins with %04x%02x%02x,"
+                  + " expected 00000801 to 000008ff")
               .formatted(name, zero, type, axes));
     }
     List<Integer> shape = new ArrayList<>();

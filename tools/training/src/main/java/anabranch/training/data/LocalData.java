@@ -22,7 +22,7 @@ public record LocalData(Dataset train, Dataset heldOut) {
     }
     if (!train.shape().equals(heldOut.shape()) || train.classes() != heldOut.classes()) {
       throw new IllegalArgumentException(
-          "held-out samples are %s of %d classes, training samples %s of %d: give both alike"
+          "held-out samples are %s of %d classes, training samples %s of %d: they must match"
               .formatted(heldOut.shape(), heldOut.classes(), train.shape(), train.classes()));
     }
   }

@@ -17,7 +17,7 @@ public record NaturalPartition() implements Partition {
   public List<int[]> divide(Dataset data, int clients, long seed) {
     if (data.groups() < 2) {
       throw new IllegalArgumentException(
-          "the data set has no natural groups: divide it by iid, shard(N) or dirichlet(ALPHA)");
+          "the dataset has no natural groups: use iid, shard(N) or dirichlet(ALPHA)");
     }
     int[] order = orderOfGroups(data);
     int present = (int) Arrays.stream(order).filter(place -> place >= 0).count();

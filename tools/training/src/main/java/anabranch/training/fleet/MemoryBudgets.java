@@ -76,8 +76,8 @@ public record MemoryBudgets(List<Long> bytes) {
     int fewest = atLeast(most);
     if (fewest == 0) {
       throw new IllegalArgumentException(
-          ("stage %d takes %d bytes, and none of %d clients has as much: add clients, or choose"
-                  + " another seed")
+          ("stage %d needs %d bytes, and none of %d clients has that much: add"
+                  + " clients, or choose another seed")
               .formatted(required.indexOf(most) + 1, most, bytes.size()));
     }
     return List.of(

@@ -84,7 +84,7 @@ final class ProcessMember implements FleetMember {
       process.getOutputStream().flush();
     } catch (IOException e) {
       // It has ended already, and whoever listens hears of that.
-      LOG.debug("{} took no orders", clientId, e);
+      LOG.debug("{} did not accept the command", clientId, e);
     }
   }
 
@@ -102,7 +102,7 @@ final class ProcessMember implements FleetMember {
       if (!leaving && !hasStopped && code != INTERRUPTED) {
         listener.stopped(
             new MemberFailure(
-                "the process of %s (%d) ended by itself with code %d"
+                "the process of %s (%d) exited unexpectedly with code %d"
                     .formatted(clientId, process.pid(), code)));
       }
     } catch (IOException | IllegalArgumentException e) {
@@ -133,7 +133,7 @@ final class ProcessMember implements FleetMember {
     leave();
     try {
       if (!process.waitFor(LEAVE_SECONDS, TimeUnit.SECONDS)) {
-        LOG.warn("{} does not leave within {} s and is killed", clientId, LEAVE_SECONDS);
+        LOG.warn("{} did not exit within {} s and is killed", clientId, LEAVE_SECONDS);
         process.destroyForcibly();
       }
       ear.join();

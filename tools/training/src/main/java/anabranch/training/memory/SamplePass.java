@@ -126,7 +126,7 @@ final class SamplePass {
       }
     } else {
       throw new IllegalArgumentException(
-          "the memory of %s is not known: account for a model of shipped layers"
+          "the memory of %s cannot be estimated: only built-in layers are supported"
               .formatted(layer.getClass().getSimpleName()));
     }
   }

@@ -77,6 +77,6 @@ public final class StageProbe {
 
   private static IllegalStateException untold() {
     return new IllegalStateException(
-        "this system does not tell a process's resident memory: measure on Linux");
+        "this system does not report a process's resident memory: measure on Linux");
   }
 }

@@ -67,7 +67,8 @@ public record ModelDefinition(
         flattens ? product(sampleShape) == product(inputShape) : sampleShape.equals(inputShape);
     if (!shapeFits || sampleClasses != classes) {
       throw new IllegalArgumentException(
-          "%s takes samples %s of %d classes, the data set has samples %s of %d classes: choose another model or other settings"
+          ("%s expects samples %s of %d classes, the dataset has samples %s of %d"
+                  + " classes: choose another model or other settings")
               .formatted(architecture, inputShape, classes, sampleShape, sampleClasses));
     }
   }

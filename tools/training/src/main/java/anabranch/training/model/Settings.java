@@ -19,7 +19,7 @@ record Settings(String label, Map<String, String> values) {
 
   List<Integer> numbers(String key) {
     return Arrays.stream(values.get(key).split(",", -1))
-        .map(part -> parse(key, part, "numbers of at least 1 with commas between them"))
+        .map(part -> parse(key, part, "comma-separated numbers of at least 1"))
         .toList();
   }
 
@@ -41,7 +41,7 @@ record Settings(String label, Map<String, String> values) {
       if (cut <= before || cut >= units) {
         throw refused(
             "cuts",
-            "rising numbers from 1 to %d, there are %d %s".formatted(units - 1, units, what));
+            "increasing numbers from 1 to %d, there are %d %s".formatted(units - 1, units, what));
       }
       before = cut;
     }

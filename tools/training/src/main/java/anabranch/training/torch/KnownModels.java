@@ -45,7 +45,7 @@ record KnownModels(List<ModelDefinition> own) {
       String wanted = i < expected.size() ? words(expected.get(i)) : "nothing";
       if (!found.equals(wanted)) {
         throw new IllegalArgumentException(
-            "the federation's model is not %s as this version knows it: it has %s, expected is %s"
+            "the federation's model does not match this release's %s: it has %s, expected %s"
                 .formatted(manifest.architecture(), found, wanted));
       }
     }

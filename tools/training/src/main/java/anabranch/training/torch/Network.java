@@ -69,7 +69,7 @@ final class Network {
       float[] vector = weights.get(index);
       if (vector == null || vector.length != block.size()) {
         throw new IllegalArgumentException(
-            "block '%s' of %s needs %d values, given are %s"
+            "block '%s' of %s needs %d values, but got %s"
                 .formatted(
                     block.name(),
                     manifest.architecture(),

@@ -49,7 +49,7 @@ final class NoisyGradient {
         || task.gamma() != 0
         || task.settings().maskAbsentLabels()) {
       throw new IllegalArgumentException(
-          "noise inside training covers neither batch normalisation, nor nHSIC, nor masked labels");
+          "DP-SGD does not support batch normalization, nHSIC or masked labels");
     }
     this.network = network;
     this.noise = task.settings().noise();

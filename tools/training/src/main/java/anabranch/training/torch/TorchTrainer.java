@@ -300,7 +300,7 @@ public final class TorchTrainer {
           from < order.length && stepsLeft > 0;
           from += settings.batchSize(), stepsLeft--) {
         if (Thread.interrupted()) {
-          throw new InterruptedException("training was broken off in epoch " + i);
+          throw new InterruptedException("training was interrupted in epoch " + i);
         }
         int to = Math.min(order.length, from + settings.batchSize());
         if (noisy != null) {

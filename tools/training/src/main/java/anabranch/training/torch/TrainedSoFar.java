@@ -37,7 +37,7 @@ record TrainedSoFar(int epochs, Map<Integer, float[]> weights, List<float[]> vel
         return Optional.empty();
       }
       TrainedSoFar soFar = read(task, kept);
-      LOG.info("round {}: {} epochs were trained before", task.round(), soFar.epochs);
+      LOG.info("round {}: resuming after {} epochs", task.round(), soFar.epochs);
       return Optional.of(soFar);
     } catch (IOException e) {
       LOG.warn("round {} is trained from the beginning", task.round(), e);
@@ -48,7 +48,8 @@ record TrainedSoFar(int epochs, Map<Integer, float[]> weights, List<float[]> vel
   private static TrainedSoFar read(TrainingTask task, DataInputStream in) throws IOException {
     String format = in.readUTF();
     if (!format.equals(FORMAT)) {
-      throw new IOException("what was kept is '%s', not '%s'".formatted(format, FORMAT));
+      throw new IOException(
+          "the saved progress has format '%s', not '%s'".formatted(format, FORMAT));
     }
     int epochs = in.readInt();
     Map<Integer, float[]> weights = new HashMap<>();

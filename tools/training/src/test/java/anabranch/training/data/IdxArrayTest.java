@@ -69,7 +69,7 @@ class IdxArrayTest {
     ThreadMXBean threads = (ThreadMXBean) ManagementFactory.getThreadMXBean();
     long before = threads.getCurrentThreadAllocatedBytes();
 
-    assertThatIOException().isThrownBy(() -> read(twoBillion)).withMessageContaining("cut off");
+    assertThatIOException().isThrownBy(() -> read(twoBillion)).withMessageContaining("truncated");
 
     assertThat(threads.getCurrentThreadAllocatedBytes() - before).isLessThan(10_000_000);
   }
@@ -93,7 +93,7 @@ class IdxArrayTest {
     for (byte[] foreign : new byte[][] {zip, floats}) {
       assertThatExceptionOfType(IOException.class)
           .isThrownBy(() -> read(foreign))
-          .withMessageContaining("labels is no IDX file of unsigned bytes");
+          .withMessageContaining("labels is not an IDX file of unsigned bytes");
     }
     assertThatIOException()
         .isThrownBy(() -> read(longer))

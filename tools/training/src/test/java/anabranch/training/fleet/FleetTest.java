@@ -87,7 +87,8 @@ class FleetTest {
       long pid = killOnlyChild();
 
       sent.awaitEvent(
-          "stopped the process of client-000 (%d) ended by itself with code 137".formatted(pid));
+          "stopped the process of client-000 (%d) exited unexpectedly with code 137"
+              .formatted(pid));
     }
   }
 

@@ -60,7 +60,7 @@ class MemoryBudgetsTest {
     MemoryBudgets budgets = new MemoryBudgets(List.of(10L, 20L));
 
     assertThatThrownBy(() -> budgets.cohort(1, List.of(10L, 21L)))
-        .hasMessageContaining("stage 2 takes 21 bytes, and none of 2 clients has as much");
+        .hasMessageContaining("stage 2 needs 21 bytes, and none of 2 clients has that much");
   }
 
   private static double share(MemoryBudgets budgets, long need) {

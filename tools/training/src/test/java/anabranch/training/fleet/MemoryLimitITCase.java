@@ -96,7 +96,7 @@ class MemoryLimitITCase {
           }
         }
         assertThat(round.get("client-000").satOut)
-            .contains("stage %d would take".formatted(stage), "it waits for the next plan");
+            .contains("stage %d would need".formatted(stage), "it waits for the next plan");
       }
       assertThat(trained[CLIENTS - 1]).as("the largest limit").isEqualTo(MODEL.stages().size());
       assertThat(IntStream.of(trained))

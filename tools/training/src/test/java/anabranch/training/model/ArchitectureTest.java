@@ -55,8 +55,8 @@ class ArchitectureTest {
   void samplesThatDoNotFitAreRefusedWithBothSides() {
     assertThatIllegalArgumentException()
         .isThrownBy(() -> Architecture.MCMAHAN_CNN.defineFor(List.of(24), 2, Map.of()))
-        .withMessageContaining("mcmahan-cnn takes samples [1, 28, 28] of 2 classes")
-        .withMessageContaining("the data set has samples [24] of 2 classes");
+        .withMessageContaining("mcmahan-cnn expects samples [1, 28, 28] of 2 classes")
+        .withMessageContaining("the dataset has samples [24] of 2 classes");
     assertThatIllegalArgumentException()
         .isThrownBy(() -> Architecture.MLP.defineFor(List.of(24), 2, Map.of("inputs", "784")))
         .withMessageContaining("[784]");
@@ -103,7 +103,7 @@ class ArchitectureTest {
         .withMessageContaining("'hidden' of mlp");
     assertThatIllegalArgumentException()
         .isThrownBy(() -> Architecture.MLP.define(Map.of("hidden", "64,,32")))
-        .withMessageContaining("with commas between them, not '64,,32'");
+        .withMessageContaining("comma-separated numbers of at least 1, not '64,,32'");
   }
 
   private static DoubleStream absolute(float[] values) {

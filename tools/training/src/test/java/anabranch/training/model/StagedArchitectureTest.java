@@ -174,7 +174,7 @@ class StagedArchitectureTest {
 
   @Test
   void unsoundSettingsAreRefusedWithWhatIsAllowed() {
-    refused(Architecture.RESNET, "cuts", "2,8", "rising numbers from 1 to 7");
+    refused(Architecture.RESNET, "cuts", "2,8", "increasing numbers from 1 to 7");
     refused(Architecture.RESNET, "cuts", "4,2", "8 residual units");
     refused(Architecture.RESNET, "groups", "3", "a divisor of each of 'widths'");
     refused(Architecture.RESNET, "norm", "layer", "group or batch");
@@ -185,7 +185,7 @@ class StagedArchitectureTest {
     refused(Architecture.VIT_SMALL, "heads", "5", "a divisor of 'width'");
     assertThatIllegalArgumentException()
         .isThrownBy(() -> Architecture.RESNET.defineFor(List.of(24), 2, Map.of()))
-        .withMessageContaining("the data set has samples [24]");
+        .withMessageContaining("the dataset has samples [24]");
   }
 
   private static void refused(

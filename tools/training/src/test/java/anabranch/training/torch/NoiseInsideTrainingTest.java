@@ -66,7 +66,7 @@ class NoiseInsideTrainingTest {
   void batchNormalisationIsRefused() {
     assertThatThrownBy(
             () -> change(Architecture.RESNET.define(Map.of("norm", "batch")), noise(1, 1), 0, 1))
-        .hasMessageContaining("batch normalisation");
+        .hasMessageContaining("batch normalization");
   }
 
   private static Noise noise(double multiplier, double clip) {

@@ -90,7 +90,7 @@ class TorchTrainerTest {
 
     assertThatIllegalArgumentException()
         .isThrownBy(() -> trainer.train(task(CONV, List.of(0, 1, 2, 3), ONE_EPOCH, 1), years))
-        .withMessageContaining("the data set has samples [24] of 2 classes");
+        .withMessageContaining("the dataset has samples [24] of 2 classes");
   }
 
   @Test
