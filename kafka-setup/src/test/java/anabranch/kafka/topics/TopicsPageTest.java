@@ -8,10 +8,13 @@ import anabranch.protocol.Topics;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.Comparator;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
-import java.util.Set;
+import java.util.Map;
 import java.util.function.Function;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -23,7 +26,7 @@ import org.junit.jupiter.api.Test;
 /**
  * Keeps {@code docs/topics.md} equal to the {@link TopicTable}. After a change of the table, {@code
  * mvn -pl kafka-setup -am test -Dtest=TopicsPageTest -Dsurefire.failIfNoSpecifiedTests=false
- * -Dtopics.page=write} writes the page anew.
+ * -Ddocs.write=true} writes the page anew.
  */
 class TopicsPageTest {
 
@@ -40,25 +43,21 @@ class TopicsPageTest {
     String rewritten =
         page.substring(0, begin) + markdown(TopicParameters.cluster()) + page.substring(end);
 
-    if ("write".equals(System.getProperty("topics.page"))) {
+    if (Boolean.getBoolean("docs.write")) {
       Files.writeString(PAGE, rewritten);
     } else {
-      assertThat(page).as("regenerate the page with -Dtopics.page=write").isEqualTo(rewritten);
+      assertThat(page).as("regenerate the page with -Ddocs.write=true").isEqualTo(rewritten);
     }
   }
 
   private static String markdown(TopicParameters parameters) {
     List<TopicSettings> table = TopicTable.of(TOPICS, parameters);
-    Set<Setting> ofAll =
-        table.get(0).settings().stream()
-            .filter(s -> table.stream().allMatch(t -> t.settings().contains(s)))
-            .collect(Collectors.toSet());
     StringBuilder page = new StringBuilder();
-    page.append("\n### Topic ACLs\n\n| topic | ")
+    page.append("\n### Topic ACLs\n\n| topic | contents | ")
         .append(columns(TopicsPageTest::words))
-        .append("|---|---|---|---|\n");
+        .append("|---|---|---|---|---|\n");
     for (TopicSettings topic : table) {
-      page.append("| `%s` | ".formatted(topic.name()))
+      page.append("| `%s` | %s | ".formatted(topic.name(), topic.topic().carries()))
           .append(columns(party -> access(topic.topic(), party)));
     }
     page.append(
@@ -68,16 +67,7 @@ class TopicsPageTest {
           .filter(right -> table.stream().noneMatch(t -> t.name().equals(right.resource().name())))
           .forEach(right -> page.append(row(party, right)));
     }
-    page.append("\n### All topics\n\n").append("| setting | value | reason |\n|---|---|---|\n");
-    page.append(row("replication factor", "" + parameters.replicationFactor(), "configurable"));
-    table.get(0).settings().stream().filter(ofAll::contains).forEach(s -> page.append(row(s)));
-    for (TopicSettings topic : table) {
-      page.append("\n### `%s`: %s\n\n".formatted(topic.name(), topic.topic().carries()));
-      page.append("| setting | value | reason |\n|---|---|---|\n");
-      page.append(
-          row("partitions", "" + topic.partitions(), topic.topic().partitioning().reason()));
-      topic.settings().stream().filter(s -> !ofAll.contains(s)).forEach(s -> page.append(row(s)));
-    }
+    page.append("\n### Topic settings\n\n").append(settings(table, parameters));
     return page.append('\n').toString().replace(TOPICS.federation(), "<f>");
   }
 
@@ -110,11 +100,32 @@ class TopicsPageTest {
     return constant.name().toLowerCase(Locale.ROOT).replace('_', ' ');
   }
 
-  private static String row(Setting setting) {
-    return row("`" + setting.key() + "`", "`" + setting.value() + "`", setting.reason());
-  }
-
-  private static String row(String what, String value, String reason) {
-    return "| %s | %s | %s |\n".formatted(what, value, reason);
+  /** One row for each distinct value and reason, with the topics that share it. */
+  private static String settings(List<TopicSettings> table, TopicParameters parameters) {
+    Map<Setting, List<String>> topics = new LinkedHashMap<>();
+    for (TopicSettings topic : table) {
+      List<Setting> all = new ArrayList<>(topic.settings());
+      all.add(
+          new Setting(
+              "partitions", "" + topic.partitions(), topic.topic().partitioning().reason()));
+      all.add(new Setting("replicas", "" + parameters.replicationFactor(), "configurable"));
+      for (Setting setting : all) {
+        topics.computeIfAbsent(setting, any -> new ArrayList<>()).add(words(topic.topic()));
+      }
+    }
+    StringBuilder rows =
+        new StringBuilder("| setting | topics | value | reason |\n|---|---|---|---|\n");
+    for (Setting setting :
+        topics.keySet().stream().sorted(Comparator.comparing(Setting::key)).toList()) {
+      List<String> names = topics.get(setting);
+      rows.append(
+          "| `%s` | %s | `%s` | %s |\n"
+              .formatted(
+                  setting.key(),
+                  names.size() == table.size() ? "all" : String.join(", ", names),
+                  setting.value(),
+                  setting.reason()));
+    }
+    return rows.toString();
   }
 }
