@@ -45,11 +45,12 @@ class Stages(SiteExtension):
             self._network.attach_to(model)
 
     def around_scoring(self, assignment: Fields | None) -> contextlib.AbstractContextManager[None]:
-        if not self._network or not assignment:
-            return contextlib.nullcontext()
-        blocks = assignment["trainBlocks"] + assignment["holdBlocks"]
-        return self._network.stage(self._stage_with(
-            {tensor["name"] for block in blocks for tensor in self._blocks[block]["tensors"]}))
+        if self._network and assignment:
+            blocks = assignment["trainBlocks"] + assignment["holdBlocks"]
+            names = {tensor["name"] for block in blocks for tensor in self._blocks[block]["tensors"]}
+            if stage := _stage_with(self._network, names):
+                return self._network.stage(stage)
+        return contextlib.nullcontext()
 
     @contextlib.contextmanager
     def around_fit(self, ask: Ask) -> Iterator[Ask]:
@@ -58,31 +59,33 @@ class Stages(SiteExtension):
             if ask.round and (ask.lambda_ or ask.gamma):
                 self._warn(WITHOUT_STAGES)
             yield ask
-        elif not ask.round:  # the local-only baseline is ordinary training of the whole module
+        elif stage := _stage_with(self._network, ask.trained):
+            yield from self._train_stage(self._network, stage, ask)
+        else:  # the local-only baseline is ordinary training of the whole module
             yield dataclasses.replace(ask, lambda_=0.0, gamma=0.0)
-        else:
-            yield from self._train_stage(self._network, ask)
 
     def metrics(self) -> dict[str, float]:
         return self._metrics
 
-    def _train_stage(self, network: StagedNetwork, ask: Ask) -> Iterator[Ask]:
+    def _train_stage(self, network: StagedNetwork, stage: int, ask: Ask) -> Iterator[Ask]:
         from anabranch.stages.mentor import Mentor
         from anabranch.stages.optimizers import checking_optimizers
 
-        stage = self._stage_with(ask.trained)
+        warn = self._warn if ask.round else lambda _: None  # round 0 is the dry run of a memory budget
         mentor = Mentor(network, stage, ask.lambda_, ask.gamma) if ask.lambda_ or ask.gamma else None
         with network.stage(stage), mentor.watching() if mentor else contextlib.nullcontext(), \
-                checking_optimizers(network, stage, self._warn):
+                checking_optimizers(network, stage, warn):
             yield dataclasses.replace(ask, _mentor=mentor.add_to) if mentor else ask
         if mentor:
             self._metrics = mentor.metrics(ask.epochs, ask.batch_size)
             for problem in mentor.problems():
-                self._warn(problem)
+                warn(problem)
 
-    def _stage_with(self, tensors: Collection[str]) -> int:
-        """The plan's stage number does not identify the network: it is 1 under `schedule.blocks=whole`."""
-        assert self._network
-        stages = self._network.outputs
-        return max((stage for stage in stages if f"{output_name(stage)}.projection" in tensors),
-                   default=len(stages))
+
+def _stage_with(network: StagedNetwork, tensors: Collection[str]) -> int | None:
+    """The stage whose output module is among the tensors, if there is exactly one.
+
+    The plan's stage number does not identify the network: it is 1 under `schedule.blocks=whole`.
+    """
+    stages = [stage for stage in network.outputs if f"{output_name(stage)}.projection" in tensors]
+    return stages[0] if len(stages) == 1 else None
