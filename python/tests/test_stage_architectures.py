@@ -133,6 +133,15 @@ class PlainModulesTest(Case):
             nn.ReLU(True), nn.MaxPool2d(2), nn.Conv2d(4, 8, 2), nn.BatchNorm2d(8), nn.ReLU(), nn.Flatten(),
             nn.Linear(32, 12), nn.Tanh(), nn.Dropout(0.1), nn.Linear(12, 3)), images()[0])
 
+    def test_weights_that_hooks_compute(self):
+        module = mlp(64, 32, 16, 8, 3)
+        for layer in module[1::2]:
+            nn.utils.spectral_norm(layer)
+        with torch.no_grad():
+            module(images()[0])  # a computed weight with a graph cannot be copied
+        description, _ = self.assert_trains(module, images()[0], stages=3)
+        self.assertEqual(description.ends, [2, 4, 6])
+
     def test_functional_glue(self):
         self.assert_trains(Functional(), images()[0], stages=3)
 

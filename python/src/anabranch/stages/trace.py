@@ -76,7 +76,9 @@ class Trace(TorchFunctionMode):
         with contextlib.ExitStack() as stack:
             for module in itertools.islice(self.root.module.modules(), 1, None):
                 if not isinstance(module, torch.jit.ScriptModule):  # these accept no hooks
-                    stack.enter_context(module.register_forward_pre_hook(self._before, with_kwargs=True))
+                    # First, because the hooks of weight_norm and pruning use the module's tensors.
+                    stack.enter_context(module.register_forward_pre_hook(self._before, prepend=True,
+                                                                         with_kwargs=True))
                     stack.enter_context(module.register_forward_hook(self._after))
             with torch.autograd.graph.saved_tensors_hooks(self._save, lambda tensor: tensor), self:
                 yield
