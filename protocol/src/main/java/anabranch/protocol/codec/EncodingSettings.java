@@ -83,6 +83,14 @@ public record EncodingSettings(
         preset, reference, transformation, restricted, sparsification, quantization, chosen);
   }
 
+  /**
+   * The encoding that a plan announces. Clients allocate its fraction among all blocks, so it is
+   * scaled to give the blocks that are not frozen the shares that they would have alone.
+   */
+  public EncodingSettings withoutFrozenBlocks(ModelManifest manifest) {
+    return with(sparsification.withoutFrozenBlocks(manifest));
+  }
+
   /** The same encoding of one block of a model: with the fraction that is the block's. */
   public EncodingSettings ofBlock(ModelManifest manifest, int block) {
     return with(sparsification.ofBlock(manifest, block));

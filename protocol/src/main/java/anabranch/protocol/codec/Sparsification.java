@@ -2,9 +2,12 @@
 package anabranch.protocol.codec;
 
 import anabranch.protocol.model.Block;
+import anabranch.protocol.model.FrozenBlocks;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Segment;
 import java.io.Serializable;
+import java.util.BitSet;
+import java.util.List;
 
 /**
  * Which elements of a segment are sent, and how an update says which.
@@ -118,6 +121,28 @@ public record Sparsification(
         fraction * manifest.size() / (Math.sqrt(manifest.blocks().get(block).size()) * roots);
     return new Sparsification(
         index, selection, Math.min(1, share), group, Allocation.UNIFORM, unbiased);
+  }
+
+  Sparsification withoutFrozenBlocks(ModelManifest manifest) {
+    BitSet frozen = allocation == Allocation.UNIFORM ? new BitSet() : FrozenBlocks.of(manifest);
+    List<Block> others =
+        manifest.blocks().stream().filter(block -> !frozen.get(block.index())).toList();
+    if (frozen.isEmpty() || others.isEmpty()) {
+      return this;
+    }
+    if (others.size() == 1) {
+      return new Sparsification(index, selection, fraction, group, Allocation.UNIFORM, unbiased);
+    }
+    double scaled = fraction * sizePerRoot(others) / sizePerRoot(manifest.blocks());
+    return new Sparsification(index, selection, Math.min(1, scaled), group, allocation, unbiased);
+  }
+
+  private static double sizePerRoot(List<Block> blocks) {
+    double roots = 0;
+    for (Block block : blocks) {
+      roots += Math.sqrt(block.size());
+    }
+    return blocks.stream().mapToLong(Block::size).sum() / roots;
   }
 
   /**

@@ -22,7 +22,10 @@ public enum ClientFeature {
   /** Encodes buffers in their own range in masked and encrypted rounds. */
   BUFFER_RANGE,
   /** Reads records that carry their writer's schema. */
-  SCHEMAS;
+  SCHEMAS,
+
+  /** Names the tensors that it trained, and sends only the segments that a plan needs. */
+  TENSOR_LISTS;
 
   private static final String MARKER = " features=";
   private static final int MAX_AGENT_LENGTH = 256;
@@ -36,9 +39,12 @@ public enum ClientFeature {
     return name().toLowerCase(Locale.ROOT).replace('_', '-');
   }
 
-  /** Returns the agent string with every feature declared; a long name is shortened to fit. */
+  /**
+   * Returns the agent string with the Java client's features declared; a long name is shortened to
+   * fit. That client trains whole blocks, so it has no use for {@link #TENSOR_LISTS}.
+   */
   public static String declareAll(String agent) {
-    String list = agentOf(-1);
+    String list = agentOf(~(1 << TENSOR_LISTS.ordinal()));
     return agent.substring(0, Math.min(agent.length(), MAX_AGENT_LENGTH - list.length())) + list;
   }
 

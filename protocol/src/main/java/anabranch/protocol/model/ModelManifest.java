@@ -2,6 +2,7 @@
 package anabranch.protocol.model;
 
 import java.io.Serializable;
+import java.util.BitSet;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
@@ -140,6 +141,13 @@ public record ModelManifest(
   /** The segments of a block, in order. */
   public List<Segment> segmentsOf(int block) {
     return segments.subList(firstFrom(block), firstFrom(block + 1));
+  }
+
+  /** The indices of these blocks' segments, in a new set. */
+  public BitSet segmentSet(List<Integer> ofBlocks) {
+    BitSet indices = new BitSet();
+    ofBlocks.forEach(block -> indices.set(firstFrom(block), firstFrom(block + 1)));
+    return indices;
   }
 
   /** The tensors that have elements in a segment, in the order of their offsets. */

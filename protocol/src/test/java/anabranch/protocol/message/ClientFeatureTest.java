@@ -31,6 +31,8 @@ class ClientFeatureTest {
     ClientCheckIn read =
         Records.decodeClientCheckIn(
             Records.encode(checkIn(ClientFeature.declareAll("x".repeat(256)))));
-    assertThat(ClientFeature.values()).allMatch(feature -> feature.isDeclaredBy(read));
+    assertThat(ClientFeature.values())
+        .filteredOn(feature -> !feature.isDeclaredBy(read))
+        .containsExactly(ClientFeature.TENSOR_LISTS);
   }
 }

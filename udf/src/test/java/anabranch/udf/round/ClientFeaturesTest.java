@@ -27,7 +27,8 @@ class ClientFeaturesTest {
 
     ClientRegistry registry = plane.coordinator().state().registry;
     assertThat(ClientFeature.values())
-        .allMatch(feature -> feature.isDeclaredBy(registry.get("current")));
+        .filteredOn(feature -> !feature.isDeclaredBy(registry.get("current")))
+        .containsExactly(ClientFeature.TENSOR_LISTS);
     assertThat(ClientFeature.values())
         .filteredOn(feature -> feature.isDeclaredBy(registry.get("partial")))
         .containsExactly(ClientFeature.ROLLBACK);
