@@ -12,6 +12,7 @@ import anabranch.protocol.codec.SegmentDecoder;
 import anabranch.protocol.codec.SegmentEncoder;
 import anabranch.protocol.codec.SegmentUpdate;
 import anabranch.protocol.codec.SplitMix64;
+import java.util.Arrays;
 
 /**
  * Encodes what leads from one version of a segment to the next, with error feedback at the server
@@ -74,6 +75,36 @@ public final class DownlinkEncoder {
     return new Step(update, values, encoding.sparsification().unbiased() ? null : residual(change));
   }
 
+  /**
+   * Encodes the change of some elements as if the segment had no others. What is owed to the others
+   * stays owed.
+   *
+   * @param elements ascending; at least one, and not all
+   */
+  public Step encode(
+      int segment,
+      long version,
+      float[] published,
+      float[] change,
+      EncodingSettings encoding,
+      int[] elements) {
+    Step part =
+        encode(
+            segment,
+            version,
+            PartialDeltas.gather(published, elements),
+            PartialDeltas.gather(change, elements),
+            encoding);
+    int[] positions =
+        part.update().indexCode() instanceof Dense
+            ? elements
+            : Arrays.stream(decoded.indices(), 0, decoded.count()).map(i -> elements[i]).toArray();
+    return new Step(
+        PartialDeltas.placed(part.update(), positions, published.length),
+        PartialDeltas.scatter(part.values(), elements, published),
+        nullIfZero(PartialDeltas.scatter(part.residual(), elements, change)));
+  }
+
   /** A segment that travels by its values, dense and as float32. */
   public static Step values(int segment, float[] values) {
     SegmentUpdate update =
@@ -104,6 +135,10 @@ public final class DownlinkEncoder {
     for (int i = 0; i < decoded.count(); i++) {
       residual[decoded.dense() ? i : decoded.indices()[i]] -= decoded.values()[i];
     }
+    return nullIfZero(residual);
+  }
+
+  private static float[] nullIfZero(float[] residual) {
     for (float owed : residual) {
       if (owed != 0) {
         return residual;

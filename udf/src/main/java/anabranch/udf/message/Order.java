@@ -94,8 +94,15 @@ public sealed interface Order {
    *
    * @param mixing how far what was folded moves them
    * @param noise that is added to its sum first, or null
+   * @param untrained elements that stay as they are, or null
    */
-  record Step(int segment, long number, Mixing mixing, Perturbation noise) implements Order {}
+  record Step(int segment, long number, Mixing mixing, Perturbation noise, Untrained untrained)
+      implements Order {
+
+    public Step(int segment, long number, Mixing mixing, Perturbation noise) {
+      this(segment, number, mixing, noise, null);
+    }
+  }
 
   /**
    * Gaussian noise on a sum.
@@ -122,6 +129,8 @@ public sealed interface Order {
    * @param fromVersion that it had when it was published last
    * @param whole whether all values are published even if their change travels
    * @param timestamp of the published records, in milliseconds since 1970
+   * @param untrained elements that the delta leaves out, or null
+   * @param delta whether a delta is published even if the round has no downlink encoding
    */
   record Publish(
       int segment,
@@ -130,8 +139,22 @@ public sealed interface Order {
       long version,
       long fromVersion,
       boolean whole,
-      long timestamp)
-      implements Order {}
+      long timestamp,
+      Untrained untrained,
+      boolean delta)
+      implements Order {
+
+    public Publish(
+        int segment,
+        long number,
+        long sequence,
+        long version,
+        long fromVersion,
+        boolean whole,
+        long timestamp) {
+      this(segment, number, sequence, version, fromVersion, whole, timestamp, null, false);
+    }
+  }
 
   /**
    * Take the values that were published last into the averaged version.

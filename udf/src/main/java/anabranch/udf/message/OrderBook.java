@@ -56,7 +56,8 @@ public final class OrderBook {
                 segment.role() == Role.PARAMETER ? terms.probe() : null,
                 terms.maskBits(),
                 terms.bands(),
-                buffer ? terms.wideBuffers() : null)));
+                buffer ? terms.wideBuffers() : null,
+                buffer ? null : terms.uplink())));
   }
 
   /**
@@ -107,6 +108,36 @@ public final class OrderBook {
       output.accept(new Order.Step(segment.index(), next(segment), own, noise.apply(segment)));
       publish(segment, next, fromVersion, next.isWhole(), sequence);
     }
+  }
+
+  /**
+   * Ends the round for one segment of a block that was not trained in full.
+   *
+   * @param untrained null if all of this segment was trained
+   */
+  public void step(Segment segment, Mixing mixing, Order.Perturbation noise, Untrained untrained) {
+    Mixing own = segment.role() == Role.BUFFER ? mixing.ofBuffers() : mixing;
+    output.accept(new Order.Step(segment.index(), next(segment), own, noise, untrained));
+  }
+
+  /**
+   * Has such a segment published, with a delta if the version names a snapshot.
+   *
+   * @param next the block with its next number
+   */
+  public void publishTrained(
+      Segment segment, BlockVersion next, long fromVersion, Untrained untrained, long sequence) {
+    output.accept(
+        new Order.Publish(
+            segment.index(),
+            next(segment),
+            sequence,
+            next.version(),
+            fromVersion,
+            next.isWhole(),
+            next.publishedAt(),
+            untrained,
+            next.snapshot() != null));
   }
 
   /**

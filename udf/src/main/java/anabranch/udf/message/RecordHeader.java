@@ -13,6 +13,7 @@ import anabranch.protocol.message.GramMatrix;
 import anabranch.protocol.message.MissingRecord;
 import anabranch.protocol.message.RunCommand;
 import anabranch.protocol.message.StageDecision;
+import anabranch.protocol.message.TensorList;
 import anabranch.protocol.message.Ticket;
 import anabranch.protocol.model.Digest;
 import java.util.Map;
@@ -78,6 +79,7 @@ public sealed interface RecordHeader {
    * @param squaredBufferNorm the same over its buffers
    * @param prefix the record's first bytes, for the rejected topic
    * @param ticket of a masked update; else null
+   * @param tensors what its client has trained, if this part says so; else null
    */
   record Update(
       RecordId id,
@@ -99,8 +101,56 @@ public sealed interface RecordHeader {
       double squaredNorm,
       double squaredBufferNorm,
       Bytes prefix,
-      Ticket ticket)
-      implements FromClient {}
+      Ticket ticket,
+      TensorList tensors)
+      implements FromClient {
+
+    /** A part without a tensor list. */
+    public Update(
+        RecordId id,
+        int size,
+        String clientId,
+        long session,
+        long planId,
+        long round,
+        int part,
+        int parts,
+        long samples,
+        Map<String, Double> metrics,
+        int[] segments,
+        Reference parameters,
+        TransformCode transform,
+        long payloadBytes,
+        long denseBytes,
+        float[] sketch,
+        double squaredNorm,
+        double squaredBufferNorm,
+        Bytes prefix,
+        Ticket ticket) {
+      this(
+          id,
+          size,
+          clientId,
+          session,
+          planId,
+          round,
+          part,
+          parts,
+          samples,
+          metrics,
+          segments,
+          parameters,
+          transform,
+          payloadBytes,
+          denseBytes,
+          sketch,
+          squaredNorm,
+          squaredBufferNorm,
+          prefix,
+          ticket,
+          null);
+    }
+  }
 
   /**
    * A record that cannot be used.

@@ -19,6 +19,8 @@ public record RecordId(Topic topic, int partition, long offset, int checksum) {
 
   private static final int END_BYTES = 1024;
 
+  private static final int NO_PARTITION = -1;
+
   /**
    * The id of a record that was read. That its bytes are sound Kafka's consumer has seen to, so a
    * few of them tell it from another that lies there since the topic was made anew.
@@ -41,5 +43,20 @@ public record RecordId(Topic topic, int partition, long offset, int checksum) {
   @Override
   public int hashCode() {
     return (topic.ordinal() * 31 + partition) * 31 + Long.hashCode(offset);
+  }
+
+  /**
+   * Stands for the segments that an update leaves out because its client has not changed them. No
+   * record has this id.
+   *
+   * @param clientSeed of the client in its round; it becomes the offset
+   */
+  public static RecordId unchanged(long clientSeed) {
+    return new RecordId(Topic.UPDATES, NO_PARTITION, clientSeed, 0);
+  }
+
+  /** Whether this is the id of segments that were {@linkplain #unchanged left out}. */
+  public boolean isUnchanged() {
+    return partition == NO_PARTITION;
   }
 }

@@ -3,6 +3,7 @@ package anabranch.udf.message;
 
 import anabranch.protocol.codec.EncodingSettings;
 import anabranch.protocol.codec.Reference;
+import anabranch.protocol.codec.Sparsification;
 import anabranch.protocol.codec.TransformCode;
 import anabranch.protocol.privacy.MaskedBuffers;
 import anabranch.udf.aggregation.Bands;
@@ -23,6 +24,7 @@ import anabranch.udf.aggregation.rule.AggregationRule;
  * @param maskBits of contributions that are masked; else 0
  * @param bands for values of other magnitudes than the grid's; null in rounds of older releases
  * @param wideBuffers of a masked buffer segment in the wide encoding; else null
+ * @param uplink which elements clients send, for the segments that they leave out; null for all
  */
 public record RoundTerms(
     AggregationRule rule,
@@ -34,7 +36,33 @@ public record RoundTerms(
     Probe probe,
     int maskBits,
     Bands bands,
-    MaskedBuffers.Terms wideBuffers) {
+    MaskedBuffers.Terms wideBuffers,
+    Sparsification uplink) {
+
+  public RoundTerms(
+      AggregationRule rule,
+      ServerOptimizer optimizer,
+      Reference reference,
+      TransformCode transform,
+      int unitExponent,
+      EncodingSettings downlink,
+      Probe probe,
+      int maskBits,
+      Bands bands,
+      MaskedBuffers.Terms wideBuffers) {
+    this(
+        rule,
+        optimizer,
+        reference,
+        transform,
+        unitExponent,
+        downlink,
+        probe,
+        maskBits,
+        bands,
+        wideBuffers,
+        null);
+  }
 
   public RoundTerms(
       AggregationRule rule,

@@ -15,6 +15,7 @@ import anabranch.protocol.codec.TransformCode;
 import anabranch.protocol.codec.Transformation;
 import anabranch.protocol.message.ClientSkip;
 import anabranch.protocol.message.ClientUpdate;
+import anabranch.protocol.message.TensorList;
 import anabranch.protocol.message.Ticket;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Role;
@@ -132,7 +133,7 @@ public final class ValidateUpdatesFunction extends ProcessFunction<ConsumedRecor
       UpdateReader.Opened opened = reader.read(record.value());
       update = opened.update();
       RecordHeader.Update header = check(record, update, reader.ticket(opened));
-      payloads.remember(record.id(), record.size(), update.segments());
+      payloads.remember(record.id(), record.size(), TensorList.segmentsOf(update));
       return header;
     } catch (MalformedUpdateException e) {
       if (update == null && record.value() != null) {
@@ -160,7 +161,7 @@ public final class ValidateUpdatesFunction extends ProcessFunction<ConsumedRecor
     float[] sketch = new float[sketching ? UpdateSketch.WIDTH : 0];
     double squaredNorm = 0;
     double squaredBufferNorm = 0;
-    for (SegmentUpdate part : update.segments()) {
+    for (SegmentUpdate part : TensorList.segmentsOf(update)) {
       Segment segment = segment(part, seen);
       if (segment.role() == Role.BUFFER) {
         requireReference(part, Reference.WEIGHTS);
@@ -214,7 +215,8 @@ public final class ValidateUpdatesFunction extends ProcessFunction<ConsumedRecor
         squaredNorm,
         squaredBufferNorm,
         record.prefix(),
-        ticket);
+        ticket,
+        TensorList.in(update, manifest));
   }
 
   private Segment segment(SegmentUpdate part, BitSet seen) throws MalformedUpdateException {

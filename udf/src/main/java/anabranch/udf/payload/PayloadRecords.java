@@ -9,6 +9,7 @@ import anabranch.protocol.codec.MalformedUpdateException;
 import anabranch.protocol.codec.Reference;
 import anabranch.protocol.codec.SegmentUpdate;
 import anabranch.protocol.message.ModelSegment;
+import anabranch.protocol.message.TensorList;
 import anabranch.udf.message.RecordId;
 import anabranch.udf.privacy.UpdateReader;
 import java.util.List;
@@ -28,7 +29,7 @@ public final class PayloadRecords {
   public static List<SegmentUpdate> decode(RecordId id, byte[] value, UpdateReader updates) {
     try {
       return switch (id.topic()) {
-        case UPDATES -> updates.read(value).update().segments();
+        case UPDATES -> TensorList.segmentsOf(updates.read(value).update());
         case MODEL, AVERAGE -> List.of(whole(Records.decodeModelSegment(value)));
         case DELTAS -> List.of(Records.decodeModelDelta(value).change());
         default -> throw new IllegalStateException("no payloads lie on " + id.topic());

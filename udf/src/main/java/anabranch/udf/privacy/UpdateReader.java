@@ -67,11 +67,13 @@ public final class UpdateReader {
   private final Protection protection;
   private final ModelManifest manifest;
   private final ExchangeKey key;
+  private final EncodingSettings common;
 
   private UpdateReader(Source source, ModelManifest manifest) {
     this.source = source;
     this.protection = source.privacy().protection();
     this.manifest = manifest;
+    this.common = source.common() == null ? null : source.common().withoutFrozenBlocks(manifest);
     this.key = protection.kind().seals() ? readKey(source.privacy()) : null;
   }
 
@@ -167,11 +169,11 @@ public final class UpdateReader {
    */
   public void check(SegmentUpdate part, Segment segment, long round)
       throws MalformedUpdateException {
-    if (source.common() == null) {
+    if (common == null) {
       return;
     }
     Positions positions =
-        Positions.of(manifest, segment, source.common(), SplitMix64.longAt(source.seed(), round));
+        Positions.of(manifest, segment, common, SplitMix64.longAt(source.seed(), round));
     if (!part.indexCode().equals(positions.code())
         || part.count() != positions.count()
         || part.group() != 1

@@ -24,6 +24,7 @@ import anabranch.protocol.privacy.Masks;
 import anabranch.udf.aggregation.Bands;
 import anabranch.udf.aggregation.DownlinkEncoder;
 import anabranch.udf.aggregation.FixedPointGrid;
+import anabranch.udf.aggregation.PartialDeltas;
 import anabranch.udf.aggregation.RunningMean;
 import anabranch.udf.aggregation.optimizer.ControlVariate;
 import anabranch.udf.aggregation.rule.GatheringRule;
@@ -31,13 +32,14 @@ import anabranch.udf.aggregation.rule.SummingRule;
 import anabranch.udf.message.Order;
 import anabranch.udf.message.OutputRecord;
 import anabranch.udf.message.PluginOrigin;
+import anabranch.udf.message.RecordId;
 import anabranch.udf.message.RoundTerms;
 import anabranch.udf.message.Sealed;
 import anabranch.udf.message.SegmentProgress.Tally;
+import anabranch.udf.message.Untrained;
 import anabranch.udf.payload.SegmentPayload;
 import anabranch.udf.similarity.ScalarProducts;
 import anabranch.udf.stage.freezing.Movement;
-import anabranch.udf.state.Places;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Optional;
@@ -52,6 +54,7 @@ final class OpenSegment {
   private final SegmentPublisher publisher;
   private final PayloadDecoder decoder;
   private final MovementProbe probe;
+  private final UnchangedPayloads unchanged;
 
   /** Null unless the model is encrypted. */
   private final AdditiveCipher cipher;
@@ -79,6 +82,7 @@ final class OpenSegment {
     this.publisher = publisher;
     this.decoder = new PayloadDecoder(manifest);
     this.probe = new MovementProbe(manifest);
+    this.unchanged = new UnchangedPayloads(manifest);
     this.cipher = manifest.encryption() == null ? null : Ciphers.of(manifest.encryption());
   }
 
@@ -123,6 +127,11 @@ final class OpenSegment {
     bandSums.set(bands.toArrays());
     sums.changedInPlace();
     weight += fold.weight();
+  }
+
+  /** The payload of an update that has left this segment out. */
+  SegmentPayload unchanged(RecordId id, int segment) {
+    return unchanged.of(id, segment, terms(), this::finiteModel);
   }
 
   /** A contribution to the round is gone from the log. */
@@ -341,7 +350,7 @@ final class OpenSegment {
       }
       return;
     }
-    unpublished = true;
+    unpublished |= !isUntouched(order.untrained(), segment);
     if (terms().reference() == Reference.WEIGHTS && residual.get() != null) {
       // Owed to a sequence of changes, which ends here.
       residual.set(null);
@@ -365,11 +374,7 @@ final class OpenSegment {
       if (order.noise() != null) {
         perturb(sums.get()[0], order.noise());
       }
-      move(
-          segment,
-          terms(),
-          order.mixing(),
-          wide == null ? mean(segment, terms(), gathering) : wide);
+      move(segment, terms(), order, wide == null ? mean(segment, terms(), gathering) : wide);
       requireNumbers(segment);
     }
     spoiled = lost;
@@ -388,30 +393,40 @@ final class OpenSegment {
   }
 
   /** Where versions travel as changes, the model is what clients hold, and the rest is residual. */
-  private void move(Segment segment, RoundTerms round, Mixing mixing, ServerStep.Mean combined) {
-    steps++;
+  private void move(Segment segment, RoundTerms round, Order.Step order, ServerStep.Mean combined) {
+    Mixing mixing = order.mixing();
     int own = round.optimizer().arrays();
     int arrays = own + (mixing.recalled() > 0 ? 1 : 0);
     if (moments.get() == null ? arrays > 0 : moments.get().length != arrays) {
       moments.set(arrays == 0 ? null : new float[arrays][segment.length()]);
     }
     float[][] kept = arrays > 0 ? moments.get() : new float[0][];
-    ServerStep step = new ServerStep(round.optimizer(), kept, steps);
     boolean buffer = segment.role() == Role.BUFFER;
     float[] finite = buffer ? finiteModel() : model.get();
     ServerStep.Mean mean = RoundMean.mixed(combined, mixing, round.reference(), finite);
     if (mixing.recalled() > 0) {
       mean = RoundMean.withMemory(mean, mixing.recalled(), kept[own]);
     }
+    if (isUntouched(order.untrained(), segment)) {
+      // Only the memory of innovations moves, which has to stay in step with the clients.
+      mean.of(0, segment.length(), new double[segment.length()]);
+      moments.changedInPlace();
+      return;
+    }
+    steps++;
+    ServerStep step = new ServerStep(round.optimizer(), kept, steps);
+    PartialStep partial = new PartialStep(order.untrained(), kept, own);
+    mean = partial.neutral(mean, round.reference() == Reference.WEIGHTS ? finite : null);
     if (travelsAsChange(round) || residual.get() != null) {
-      residual.set(step.change(residual.get(), mean, segment.length(), usesPlugin()));
+      float[] owed = residual.get();
+      residual.set(partial.undo(owed, step.change(owed, mean, segment.length(), usesPlugin())));
     } else {
       float[] before = model.get();
       if (published.get() == null) {
         published.set(before);
       }
       float[] next = step.next(finite, mean, round.reference());
-      model.set(buffer ? InfiniteBuffers.restored(next, before) : next);
+      model.set(partial.undo(before, buffer ? InfiniteBuffers.restored(next, before) : next));
     }
     if (arrays > 0) {
       moments.changedInPlace();
@@ -451,10 +466,25 @@ final class OpenSegment {
     return round.reference() == Reference.DELTA && round.downlink() != null;
   }
 
+  private static boolean isUntouched(Untrained untrained, Segment segment) {
+    return untrained != null && untrained.count() == segment.length();
+  }
+
+  private void publishDelta(Order.Publish order, Segment segment, SegmentUpdate change) {
+    out.publish(
+        publisher.delta(segment, order.version(), order.fromVersion(), change, order.timestamp()));
+  }
+
   private void publish(Order.Publish order, Segment segment) {
     if (!unpublished) {
       Bytes values = cipher == null ? Bytes.ofFloats(model.get()) : store.ciphertext.get();
-      out.publish(publisher.whole(segment, order.version(), values, order.timestamp()));
+      spoiled &= !isUntouched(order.untrained(), segment);
+      if (order.delta()) {
+        publishDelta(order, segment, PartialDeltas.empty(segment.index()));
+      }
+      if (order.whole()) {
+        out.publish(publisher.whole(segment, order.version(), values, order.timestamp()));
+      }
       seal(order, values, 0, null);
       return;
     }
@@ -464,10 +494,8 @@ final class OpenSegment {
     model.set(next.values());
     published.set(null);
     unpublished = false;
-    if (round.downlink() != null) {
-      out.publish(
-          publisher.delta(
-              segment, order.version(), order.fromVersion(), next.update(), order.timestamp()));
+    if (round.downlink() != null || order.delta()) {
+      publishDelta(order, segment, next.update());
     }
     Bytes values = Bytes.ofFloats(next.values());
     if (order.whole()) {
@@ -480,10 +508,19 @@ final class OpenSegment {
   /** What is published; what its encoding leaves out is kept. */
   private DownlinkEncoder.Step next(Order.Publish order, Segment segment, RoundTerms round) {
     boolean byChange = travelsAsChange(round);
+    // Clients accept infinite buffers only in a dense delta.
+    int[] trained =
+        order.untrained() == null || segment.role() == Role.BUFFER
+            ? null
+            : order.untrained().trained(segment.length());
     if (!byChange && residual.get() == null) {
-      return round.downlink() == null
-          ? new DownlinkEncoder.Step(null, model.get(), null)
-          : DownlinkEncoder.values(segment.index(), model.get());
+      if (round.downlink() == null && !order.delta()) {
+        return new DownlinkEncoder.Step(null, model.get(), null);
+      }
+      return trained == null
+          ? DownlinkEncoder.values(segment.index(), model.get())
+          : new DownlinkEncoder.Step(
+              PartialDeltas.values(segment.index(), model.get(), trained), model.get(), null);
     }
     float[] change = residual.get() == null ? new float[segment.length()] : residual.get();
     // Where changes travel no longer, the first whole version takes in all that is owed.
@@ -492,7 +529,10 @@ final class OpenSegment {
       encoder = new DownlinkEncoder(decoder.decoded());
     }
     DownlinkEncoder.Step encoded =
-        encoder.encode(segment.index(), order.version(), model.get(), change, encoding);
+        trained == null
+            ? encoder.encode(segment.index(), order.version(), model.get(), change, encoding)
+            : encoder.encode(
+                segment.index(), order.version(), model.get(), change, encoding, trained);
     residual.set(encoded.residual());
     return encoded;
   }
@@ -517,44 +557,5 @@ final class OpenSegment {
       total += Double.isFinite(change) ? change * change : 0;
     }
     return total;
-  }
-
-  /** A value that is read when it is first needed and written back if it has changed. */
-  private static final class Borrowed<T> {
-
-    private final Places.Value<T> place;
-    private T found;
-    private T value;
-    private boolean read;
-    private boolean changed;
-
-    Borrowed(Places.Value<T> place) {
-      this.place = place;
-    }
-
-    T get() {
-      if (!read) {
-        read = true;
-        found = place.get();
-        value = found;
-      }
-      return value;
-    }
-
-    void set(T next) {
-      // On RocksDB to forget is to write, whether anything is there or not.
-      get();
-      value = next;
-    }
-
-    void changedInPlace() {
-      changed = true;
-    }
-
-    void giveBack() {
-      if (read && (value != found || changed && value != null)) {
-        place.put(value);
-      }
-    }
   }
 }

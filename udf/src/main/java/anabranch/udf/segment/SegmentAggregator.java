@@ -273,13 +273,17 @@ public final class SegmentAggregator {
       }
       return;
     }
-    SegmentPayload payload = payloads.recall(fold.payload(), fold.segment());
+    SegmentPayload payload = recall(fold.payload(), fold.segment());
     if (payload == null) {
       folds.put(fold.payload(), new ArrayList<>(List.of(fold)));
       payloads.read(fold.payload(), fold.segment());
     } else {
       fold(fold, payload, store);
     }
+  }
+
+  private SegmentPayload recall(RecordId id, int segment) {
+    return id.isUnchanged() ? open.unchanged(id, segment) : payloads.recall(id, segment);
   }
 
   private void fold(Order.Fold fold, SegmentPayload payload, SegmentStore store) {
@@ -351,7 +355,7 @@ public final class SegmentAggregator {
     wait.bytes = light ? 0 : gatheredBytes(order, needed.size());
     gatheredBytes += wait.bytes;
     for (RecordId id : needed) {
-      SegmentPayload payload = payloads.recall(id, order.segment());
+      SegmentPayload payload = recall(id, order.segment());
       if (payload == null) {
         payloads.read(id, order.segment());
       } else {
