@@ -3,6 +3,7 @@ package anabranch.udf.round;
 
 import anabranch.protocol.Bytes;
 import anabranch.protocol.Topics;
+import anabranch.protocol.codec.ClientSeeds;
 import anabranch.protocol.codec.Reference;
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.ClientFeature;
@@ -32,6 +33,7 @@ import anabranch.udf.round.update.Submission;
 import anabranch.udf.round.update.UpdateWeight;
 import java.util.BitSet;
 import java.util.List;
+import java.util.Optional;
 
 /**
  * Judges update records: the first rule that applies decides. Payloads that are to count are
@@ -236,12 +238,12 @@ final class Admission {
     } else if (submission != null && !submission.agreesWith(update)) {
       refusals.reject(
           update, Rejection.PARTS_INCONSISTENT, "parts or samples differ from an earlier part");
-    } else if (firstOutside(update.segments(), round.segments()) >= 0) {
+    } else if (firstOutside(update.segments(), round.uploaded()) >= 0) {
       refusals.reject(
           update,
           Rejection.SEGMENT_NOT_IN_PLAN,
           "segment %d, the plan trains blocks %s",
-          firstOutside(update.segments(), round.segments()),
+          firstOutside(update.segments(), round.uploaded()),
           round.plan().assignment().trainBlocks());
     } else if (submission != null && submission.overlaps(update.segments())) {
       refusals.reject(update, Rejection.SEGMENT_TWICE, "another part brought one of its segments");
@@ -296,6 +298,9 @@ final class Admission {
                         weight(update, client, round),
                         foldsByPart()));
     submission.add(update);
+    if (update.tensors() != null) {
+      submission.declare(update.tensors(), ClientSeeds.of(round.plan().seed(), update.clientId()));
+    }
     state.ledger.open();
     if (submission.foldedByPart()) {
       fold(update.segments(), update.id(), submission, 1);
@@ -303,8 +308,9 @@ final class Admission {
     if (!submission.complete()) {
       return;
     }
-    if (!submission.covers(round.answers())) {
-      refuseWhole(update, submission, round);
+    Optional<String> problem = state.features.uploads().contents().problem(submission, round);
+    if (problem.isPresent()) {
+      refuseWhole(update, submission, round, problem.get());
       return;
     }
     state.registry.answered(update.clientId());
@@ -497,21 +503,8 @@ final class Admission {
   }
 
   /** All parts came and do not make a whole: each is refused, and the client may send again. */
-  private void refuseWhole(RecordHeader.Update last, Submission submission, OpenRound round) {
-    BitSet missing = (BitSet) round.segments().clone();
-    for (Submission.Part part : submission.received()) {
-      for (int segment : part.segments()) {
-        missing.clear(segment);
-      }
-    }
-    // Thousands may be missing, and each part is told of.
-    String detail =
-        "no part brings %d of the plan's %d segments, the first of them is %d%s"
-            .formatted(
-                missing.cardinality(),
-                round.segments().cardinality(),
-                missing.nextSetBit(0),
-                round.answers().size() > 1 ? ", and the others are none of its spans" : "");
+  private void refuseWhole(
+      RecordHeader.Update last, Submission submission, OpenRound round, String detail) {
     for (Submission.Part part : submission.received()) {
       output.reject(
           new RejectedRecord(
@@ -577,7 +570,7 @@ final class Admission {
    *
    * @param sign 1, or −1 to take back
    */
-  private void fold(int[] segments, RecordId id, Submission submission, int sign) {
+  void fold(int[] segments, RecordId id, Submission submission, int sign) {
     for (int segment : segments) {
       if (manifest.segments().get(segment).role() == Role.BUFFER) {
         long weight = Math.max(1, submission.weight());

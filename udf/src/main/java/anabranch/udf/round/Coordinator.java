@@ -544,6 +544,8 @@ public final class Coordinator {
       backoff.begin(now);
       open(now);
       announcer.announce(closed);
+    } else if (closing.reopen(now)) {
+      announcer.announce(null);
     } else if (!closing.defer(now) || waiting().orElseThrow().isComplete()) {
       end(now);
     } else if (waiting().orElseThrow().isAnnounced()) {

@@ -21,6 +21,7 @@ import anabranch.udf.round.lifecycle.RetryWindow;
 import anabranch.udf.round.lifecycle.RollbackCount;
 import anabranch.udf.round.lifecycle.RoundLifecycle;
 import anabranch.udf.round.lifecycle.RunIdentity;
+import anabranch.udf.round.lifecycle.TensorLists;
 import anabranch.udf.round.registry.ClientRegistry;
 import anabranch.udf.round.section.StateSection;
 import anabranch.udf.round.section.StateSections;
@@ -79,6 +80,7 @@ public final class CoordinatorState {
     closed = sections.add(new ClosedPlans());
     rounds = sections.add(new RoundLifecycle(manifest, closed));
     earlier = sections.add(new EarlierRounds(manifest));
+    sections.add(new TensorLists(rounds, earlier));
     retries = sections.add(new RetryWindow(rounds::open));
     early = sections.add(new EarlyUpdates());
     ledger = sections.add(new LedgerBook());

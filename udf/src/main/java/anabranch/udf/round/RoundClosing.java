@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.round;
 
-import anabranch.protocol.message.BlockVersion;
 import anabranch.protocol.message.EarlierReceipt;
 import anabranch.protocol.message.MethodTerms;
 import anabranch.protocol.message.Mixing;
@@ -13,9 +12,9 @@ import anabranch.protocol.message.RoundReceipts;
 import anabranch.protocol.message.RoundReport;
 import anabranch.protocol.message.RoundReport.Cohort;
 import anabranch.protocol.message.RoundReport.Timing;
+import anabranch.protocol.message.UploadTerms;
+import anabranch.protocol.model.FrozenBlocks;
 import anabranch.protocol.model.ModelManifest;
-import anabranch.protocol.model.Segment;
-import anabranch.udf.message.Order;
 import anabranch.udf.round.feature.DeferringFeature;
 import anabranch.udf.round.feature.DifferentialPrivacy;
 import anabranch.udf.round.feature.ProtectedRanges;
@@ -26,11 +25,9 @@ import anabranch.udf.round.notice.NormNotices;
 import anabranch.udf.round.notice.OlderClients;
 import anabranch.udf.round.update.Contributions;
 import anabranch.udf.round.update.Submission;
-import anabranch.udf.version.DownlinkPolicy;
-import anabranch.udf.version.Versions;
 import java.time.Instant;
 import java.util.ArrayList;
-import java.util.Collections;
+import java.util.BitSet;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
@@ -39,8 +36,6 @@ import java.util.OptionalInt;
 import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
-import java.util.TreeSet;
-import java.util.function.Function;
 
 /** Ends the open round: orders, receipts, versions and the report. */
 final class RoundClosing {
@@ -59,6 +54,7 @@ final class RoundClosing {
   private final CoordinatorState state;
   private final Admission admission;
   private final RoundReporter reporter;
+  private final RoundVersions versions;
   private final OlderClients olderClients;
 
   private Map<String, Double> newestMetrics = Map.of();
@@ -73,6 +69,7 @@ final class RoundClosing {
     this.state = state;
     this.admission = admission;
     this.reporter = new RoundReporter(policy, state);
+    this.versions = new RoundVersions(manifest, policy, state, admission);
     this.olderClients =
         new OlderClients(
             manifest,
@@ -85,6 +82,28 @@ final class RoundClosing {
   /** The weighted means of what the clients of the newest completed round reported. */
   Map<String, Double> newestMetrics() {
     return newestMetrics;
+  }
+
+  /**
+   * Replaces the plan of a masked round whose clients have asked for other segments, and returns
+   * whether it has. The round keeps its number, seed and cohort, so clients need not train again.
+   */
+  boolean reopen(long now) {
+    OpenRound round = state.rounds.open();
+    Optional<BitSet> requested = state.features.uploads().requested(round);
+    if (requested.isEmpty() || round.completed() < policy.round().quorum()) {
+      return false;
+    }
+    if (!state.isRoundDue(policy)) {
+      // Whoever has missed this deadline is not waited for a second time.
+      reckonWithSilence(round, false);
+    }
+    expireAll(now);
+    long planId = state.rounds.planId(state.incarnation(), round.plan().round(), policy.settings());
+    state.rounds.begin(
+        round.reopened(UploadTerms.reopen(round.plan(), planId, requested.get()), manifest));
+    state.rounds.open().reckonWithAll(state.registry);
+    return true;
   }
 
   /** Lets a feature make the open round wait, and returns whether one does. */
@@ -214,7 +233,7 @@ final class RoundClosing {
             plan.training().batchSize());
     newestMetrics = contributions.metrics();
     boolean last = state.control.endsWith(policy.round(), state.modelVersion());
-    List<Integer> published = publishVersions(round, mixing, last, now);
+    List<Integer> published = versions.publish(round, mixing, last, now);
     state.features.onCommit(new RoundFeature.Commit(round, contributions.metrics(), last));
     state.traffic.addAggregated(contributions.payloadBytes(), contributions.denseBytes());
     return published;
@@ -305,11 +324,22 @@ final class RoundClosing {
    */
   private boolean judges(Plan plan) {
     if (policy.round().evaluation().isRegular() && policy.round().trigger().mostStaleness() == 0) {
-      return plan.evaluates()
-          && state.model.blocks().get(Collections.max(manifest.deployedBlocks())).version() > 0;
+      return plan.evaluates() && hasTrainedLastStage();
     }
     return !plan.evaluates()
         && plan.assignment().stage() == policy.schedule().stages(manifest).size();
+  }
+
+  private boolean hasTrainedLastStage() {
+    if (policy.schedule().stages(manifest).size() == 1) {
+      // Its last block may be one that no client trains.
+      return manifest.deployedBlocks().stream()
+          .anyMatch(block -> state.model.blocks().get(block).version() > 0);
+    }
+    BitSet frozen = FrozenBlocks.of(manifest);
+    int last =
+        manifest.deployedBlocks().stream().filter(block -> !frozen.get(block)).reduce(0, Math::max);
+    return state.model.blocks().get(last).version() > 0;
   }
 
   /** Before the step: clients have measured the version that they got. */
@@ -460,35 +490,6 @@ final class RoundClosing {
     }
     state.ledger.endOpen(outcome, submission.records());
     return outcome;
-  }
-
-  /** Returns the blocks of which something is published. */
-  private List<Integer> publishVersions(OpenRound round, Mixing mixing, boolean last, long now) {
-    Plan plan = round.plan();
-    DownlinkPolicy downlink = policy.downlink();
-    Function<Segment, Order.Perturbation> noise = state.features.privacy().perturb(round);
-    TreeSet<Integer> published = new TreeSet<>(plan.assignment().trainBlocks());
-    for (int block : plan.assignment().trainBlocks()) {
-      state.model.step(
-          Versions.next(
-              state.model.blocks().get(block),
-              manifest.ring(),
-              downlink,
-              last || state.control.isPaused(),
-              now),
-          mixing.damped() ? mixing.ofBlock(round.shareOf(manifest.segmentsOf(block))) : mixing,
-          noise);
-    }
-    if (last) {
-      // What was not trained is left whole as well: nobody will be there to do it later.
-      for (BlockVersion block : List.copyOf(state.model.blocks())) {
-        if (!block.isWhole()) {
-          published.add(block.block());
-          state.model.publishInFull(block.block(), downlink);
-        }
-      }
-    }
-    return List.copyOf(published);
   }
 
   /**

@@ -10,6 +10,7 @@ import anabranch.protocol.message.PlanExtras;
 import anabranch.protocol.message.Protection;
 import anabranch.protocol.message.Span;
 import anabranch.protocol.message.TrainingSettings;
+import anabranch.protocol.message.UploadTerms;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Stage;
 import anabranch.protocol.privacy.MaskedBuffers;
@@ -102,8 +103,12 @@ final class RoundOpening {
                 divided),
             seed,
             policy.round().deadline().toMillis(),
-            state.features.addTerms(training, cohort),
-            policy.encoding(),
+            state
+                .features
+                .uploads()
+                .declare(
+                    state.features.addTerms(training, cohort), cohort, policy.aggregation().rule()),
+            policy.encoding().withoutFrozenBlocks(manifest),
             trained.stream()
                 .map(
                     b ->
@@ -193,11 +198,19 @@ final class RoundOpening {
               plan.encoding().reference(),
               plan.encoding().transformation().code(plan.seed()),
               grid.unitExponent(),
-              downlink == null ? null : downlink.encoding().ofBlock(manifest, grid.block()),
+              downlink == null
+                  ? null
+                  : downlink
+                      .encoding()
+                      .withoutFrozenBlocks(manifest)
+                      .ofBlock(manifest, grid.block()),
               deployed ? policy.schedule().probe(policy.seed()) : null,
               policy.privacy().kind() == Protection.Kind.MASKED ? plan.protection().bits() : 0,
               bands,
-              MaskedBuffers.Terms.of(plan).orElse(null));
+              MaskedBuffers.Terms.of(plan).orElse(null),
+              UploadTerms.mode(plan).isEmpty()
+                  ? null
+                  : plan.encoding().ofBlock(manifest, grid.block()).sparsification());
       manifest
           .segmentsOf(grid.block())
           .forEach(

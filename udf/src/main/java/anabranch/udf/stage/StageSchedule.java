@@ -2,6 +2,7 @@
 package anabranch.udf.stage;
 
 import anabranch.protocol.model.Block;
+import anabranch.protocol.model.FrozenBlocks;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Stage;
 import anabranch.udf.message.RoundTerms.Probe;
@@ -56,7 +57,7 @@ public record StageSchedule(Order order, int roundsPerStage, Unfit unfit, Freeze
 
   /**
    * The stages of a model: those that it declares; if it declares none, one for each block, which
-   * holds all others.
+   * holds all others. A frozen block is no stage of its own.
    */
   public List<Stage> stages(ModelManifest manifest) {
     if (order == Order.WHOLE) {
@@ -66,10 +67,8 @@ public record StageSchedule(Order order, int roundsPerStage, Unfit unfit, Freeze
       return manifest.stages();
     }
     List<Integer> blocks = manifest.blocks().stream().map(Block::index).toList();
-    return blocks.stream()
-        .map(
-            block ->
-                new Stage(List.of(block), blocks.stream().filter(b -> !b.equals(block)).toList()))
+    return FrozenBlocks.groups(manifest).stream()
+        .map(group -> new Stage(group, blocks.stream().filter(b -> !group.contains(b)).toList()))
         .toList();
   }
 

@@ -17,6 +17,7 @@ public final class RoundFeatures implements RoundFeature {
   private final UpdateSelection selection;
   private final DifferentialPrivacy privacy;
   private final Averaging averaging;
+  private final CommonSegments uploads;
   private final List<DeferringFeature> deferring;
   private final List<RoundFeature> all;
 
@@ -27,6 +28,7 @@ public final class RoundFeatures implements RoundFeature {
         new DifferentialPrivacy(
             context, sections.add(new Releases()), sections.add(new JobNoise()));
     averaging = new Averaging(context);
+    uploads = sections.add(new CommonSegments(context));
     deferring = List.of(selection, masking);
     // A weighting needs the selected weights, and an epoch may advance only if nothing fails later.
     all =
@@ -38,7 +40,8 @@ public final class RoundFeatures implements RoundFeature {
             sections.add(new MethodEpoch()),
             sections.add(new AdaptiveWork()),
             privacy,
-            averaging);
+            averaging,
+            uploads);
   }
 
   public SecureAggregation masking() {
@@ -51,6 +54,10 @@ public final class RoundFeatures implements RoundFeature {
 
   public DifferentialPrivacy privacy() {
     return privacy;
+  }
+
+  public CommonSegments uploads() {
+    return uploads;
   }
 
   public Averaging averaging() {

@@ -20,6 +20,7 @@ import java.io.IOException;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.IntToLongFunction;
 import java.util.stream.IntStream;
@@ -88,11 +89,17 @@ final class Unmasking {
   /** The servers with a complete answer that does, or does not, declare the wide encoding. */
   private List<Integer> answered(boolean upgraded) {
     return answers.keySet().stream()
-        .filter(opener -> answers.get(opener).covers(round.answers()))
+        .filter(opener -> isWhole(answers.get(opener)))
         .filter(
             opener ->
                 answers.get(opener).metrics().containsKey(MaskedBuffers.SUPPORT_METRIC) == upgraded)
         .toList();
+  }
+
+  /** A server of an older release answers for all assigned segments, which does no harm. */
+  private boolean isWhole(Submission answer) {
+    return answer.complete()
+        && (answer.covers(round.answers()) || answer.covers(Set.of(round.uploaded())));
   }
 
   private List<Integer> answered() {
@@ -155,6 +162,7 @@ final class Unmasking {
           .forEach(
               part ->
                   IntStream.of(part.segments())
+                      .filter(round.uploaded()::get)
                       .forEach(
                           segment ->
                               orders.fold(segment, part.id(), 0, scale.applyAsLong(segment))));

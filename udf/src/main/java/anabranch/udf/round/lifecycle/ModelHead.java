@@ -11,6 +11,7 @@ import anabranch.udf.message.Fields;
 import anabranch.udf.message.Layout;
 import anabranch.udf.message.Order;
 import anabranch.udf.message.OrderBook;
+import anabranch.udf.message.Untrained;
 import anabranch.udf.round.section.StateSection;
 import anabranch.udf.version.CommitWatch;
 import anabranch.udf.version.DownlinkPolicy;
@@ -174,6 +175,18 @@ public final class ModelHead implements StateSection {
     BlockVersion old = blocks.set(next.block(), next);
     orders.close(
         manifest.segmentsOf(next.block()), next, old.version(), mixing, noise, sequence + 1);
+  }
+
+  /**
+   * Orders the publication of a partly trained block, whose segments have had their steps.
+   *
+   * @param untrained gives null for a segment that was trained in full
+   */
+  public void publishTrained(BlockVersion next, Function<Segment, Untrained> untrained) {
+    BlockVersion old = blocks.set(next.block(), next);
+    for (Segment segment : manifest.segmentsOf(next.block())) {
+      orders.publishTrained(segment, next, old.version(), untrained.apply(segment), sequence + 1);
+    }
   }
 
   /** Orders a block's current version to be published in full with the next announcement. */

@@ -4,9 +4,11 @@ package anabranch.udf.round.lifecycle;
 import anabranch.protocol.codec.TransformCode;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.Span;
+import anabranch.protocol.message.UploadTerms;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Segment;
 import anabranch.udf.message.RecordHeader;
+import anabranch.udf.round.ledger.Notes;
 import anabranch.udf.round.registry.ClientRegistry;
 import anabranch.udf.round.trigger.RoundTrigger;
 import anabranch.udf.round.update.PayloadLimit;
@@ -57,6 +59,7 @@ public final class OpenRound implements RoundView {
 
   private final BitSet segments = new BitSet();
   private final Set<BitSet> answers = new HashSet<>();
+  private final BitSet uploaded;
   private final long maxUpdateBytes;
   private int completed;
 
@@ -107,6 +110,7 @@ public final class OpenRound implements RoundView {
     }
     // Hidden values have one length, which was checked with their record.
     this.maxUpdateBytes = plan.protectionOrPlain().kind().hides() ? Long.MAX_VALUE : bytes;
+    uploaded = UploadTerms.segments(plan, manifest);
     answers.add(segments);
     for (Span span : plan.assignment().spans()) {
       BitSet ofSpan = new BitSet();
@@ -115,6 +119,21 @@ public final class OpenRound implements RoundView {
               block -> manifest.segmentsOf(block).forEach(segment -> ofSpan.set(segment.index())));
       answers.add(ofSpan);
     }
+  }
+
+  /** The same round with another plan, and without any answers. */
+  public OpenRound reopened(Plan next, ModelManifest manifest) {
+    String why = UploadTerms.reopenings(plan) > 0 ? "" : "reopened: clients train other tensors";
+    return new OpenRound(
+        next,
+        cohort,
+        openedAt,
+        baseVersion,
+        baseUpdates,
+        eligible,
+        maxWeight,
+        Notes.join(note, why),
+        manifest);
   }
 
   @Override
@@ -198,6 +217,11 @@ public final class OpenRound implements RoundView {
   @Override
   public BitSet segments() {
     return segments;
+  }
+
+  @Override
+  public BitSet uploaded() {
+    return uploaded;
   }
 
   @Override
@@ -304,7 +328,11 @@ public final class OpenRound implements RoundView {
     List<Submission> updates = complete();
     return (double)
             updates.stream()
-                .filter(update -> update.overlaps(indices))
+                .filter(
+                    update ->
+                        update.tensors() == null
+                            ? update.overlaps(indices)
+                            : update.tensors().assigned().contains(block.get(0).block()))
                 .mapToLong(Submission::weight)
                 .sum()
         / updates.stream().mapToLong(Submission::weight).sum();

@@ -23,6 +23,11 @@ public interface RoundView {
   /** The segments that an update may have: those of the trained blocks, or of one span. */
   Set<BitSet> answers();
 
+  /** The segments that updates may contain; in a masked round, they contain exactly these. */
+  default BitSet uploaded() {
+    return segments();
+  }
+
   TransformCode transform();
 
   /** The number of complete updates. */

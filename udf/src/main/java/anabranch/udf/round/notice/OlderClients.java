@@ -5,6 +5,7 @@ import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.ClientFeature;
 import anabranch.protocol.message.MethodTerms;
 import anabranch.protocol.message.Plan;
+import anabranch.protocol.model.FrozenBlocks;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Role;
 import anabranch.udf.round.ledger.Notes;
@@ -42,7 +43,14 @@ public record OlderClients(
           .filter(client -> !round.submissions().containsKey(client))
           .forEach(uninformed::add);
     }
+    boolean frozen =
+        !FrozenBlocks.of(manifest).isEmpty()
+            || round.submissions().values().stream().anyMatch(update -> update.tensors() != null);
     return Notes.join(
+        lacking(
+            ClientFeature.TENSOR_LISTS,
+            frozen ? everyone : Set.of(),
+            "those sites upload frozen tensors, which then count as trained"),
         lacking(
             ClientFeature.BUFFER_RANGE,
             hiddenBuffers ? everyone : Set.of(),

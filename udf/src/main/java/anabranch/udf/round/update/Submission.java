@@ -2,6 +2,7 @@
 package anabranch.udf.round.update;
 
 import anabranch.protocol.message.MissingRecord;
+import anabranch.protocol.message.TensorList;
 import anabranch.protocol.message.Ticket;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.udf.message.Fields;
@@ -41,6 +42,8 @@ public final class Submission {
   private boolean foldedByPart;
   private boolean ordered;
   private Ticket ticket;
+  private TensorList tensors;
+  private long clientSeed;
   private Map<String, Double> metrics = Map.of();
   private long payloadBytes;
   private long denseBytes;
@@ -104,6 +107,31 @@ public final class Submission {
     denseBytes += update.denseBytes();
   }
 
+  /**
+   * Its client has named the tensors that it trained. {@link #write} does not store this.
+   *
+   * @param seed of the client in the round that it answers
+   */
+  public void declare(TensorList list, long seed) {
+    tensors = list;
+    clientSeed = seed;
+  }
+
+  /** Null if its client has trained all that it sends. */
+  public TensorList tensors() {
+    return tensors;
+  }
+
+  /** Stands for the segments of its blocks that it leaves out. */
+  public RecordId unchanged() {
+    return RecordId.unchanged(clientSeed);
+  }
+
+  /** The segments that have arrived, in a new set. */
+  public BitSet segments() {
+    return (BitSet) segments.clone();
+  }
+
   /** Whether a record is part of it. */
   public boolean has(MissingRecord record) {
     return received.values().stream()
@@ -118,6 +146,9 @@ public final class Submission {
         return part.id();
       }
     }
+    if (tensors != null) {
+      return unchanged();
+    }
     throw new IllegalStateException("no part brings segment " + segment);
   }
 
@@ -130,8 +161,11 @@ public final class Submission {
     return wanted.contains(segments);
   }
 
-  /** Indices of the blocks of which it has segments, rising. */
+  /** Indices of the blocks for which it counts, rising. */
   public List<Integer> blocks(ModelManifest manifest) {
+    if (tensors != null) {
+      return tensors.assigned();
+    }
     return segments.stream()
         .mapToObj(segment -> manifest.segments().get(segment).block())
         .distinct()

@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.udf.round;
+
+import anabranch.protocol.message.BlockVersion;
+import anabranch.protocol.message.Mixing;
+import anabranch.protocol.model.FrozenBlocks;
+import anabranch.protocol.model.ModelManifest;
+import anabranch.protocol.model.Role;
+import anabranch.protocol.model.Segment;
+import anabranch.udf.message.Order;
+import anabranch.udf.message.Untrained;
+import anabranch.udf.round.lifecycle.OpenRound;
+import anabranch.udf.round.update.Submission;
+import anabranch.udf.round.update.UpdateContents;
+import anabranch.udf.version.DownlinkPolicy;
+import anabranch.udf.version.Versions;
+import java.util.BitSet;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeSet;
+import java.util.function.Function;
+
+/**
+ * Orders the steps of a completed round and the versions that follow from them. A tensor that no
+ * admitted update has trained keeps its bits, and a block without a trained tensor its version.
+ */
+final class RoundVersions {
+
+  /** Deltas repeat a block's trained values on the brokers, so they must save at least this. */
+  private static final double LEAST_SAVING = 1.0 / 32;
+
+  private final ModelManifest manifest;
+  private final DownlinkPolicy downlink;
+  private final CoordinatorState state;
+  private final Admission admission;
+  private final UpdateContents contents;
+
+  RoundVersions(
+      ModelManifest manifest,
+      FederationPolicy policy,
+      CoordinatorState state,
+      Admission admission) {
+    this.manifest = manifest;
+    this.downlink = policy.downlink();
+    this.state = state;
+    this.admission = admission;
+    this.contents = state.features.uploads().contents();
+  }
+
+  /**
+   * Returns the blocks of which something is published.
+   *
+   * @param last whether the round reaches the round limit
+   */
+  List<Integer> publish(OpenRound round, Mixing mixing, boolean last, long now) {
+    Function<Segment, Order.Perturbation> noise = state.features.privacy().perturb(round);
+    BitSet trained = trained(round);
+    // The job's memory of innovations changes in every round, whatever was trained.
+    BitSet stepped =
+        mixing.recalled() > 0 ? round.segments() : contents.index().segmentsOf(trained);
+    foldUnchanged(round, stepped);
+    TreeSet<Integer> published = new TreeSet<>();
+    for (int block : round.plan().assignment().trainBlocks()) {
+      List<Segment> segments = manifest.segmentsOf(block);
+      Mixing ofBlock = mixing.damped() ? mixing.ofBlock(round.shareOf(segments)) : mixing;
+      BlockVersion next =
+          Versions.next(
+              state.model.blocks().get(block),
+              manifest.ring(),
+              downlink,
+              last || state.control.isPaused(),
+              now);
+      Map<Segment, Untrained> untrained = untrained(segments, trained);
+      if (untrained.isEmpty()) {
+        state.model.step(next, ofBlock, noise);
+        published.add(block);
+        continue;
+      }
+      for (Segment segment : segments) {
+        if (stepped.get(segment.index())) {
+          state.model.orders().step(segment, ofBlock, noise.apply(segment), untrained.get(segment));
+        } else {
+          state.model.orders().discard(segment.index());
+        }
+      }
+      long kept = untrained.values().stream().mapToLong(Untrained::count).sum();
+      long size = segments.stream().mapToLong(Segment::length).sum();
+      if (kept < size) {
+        boolean deltas = manifest.encryption() == null && kept >= LEAST_SAVING * size;
+        state.model.publishTrained(
+            deltas ? next.withSnapshot(next.newestWhole()) : next, untrained::get);
+        published.add(block);
+      }
+    }
+    if (last) {
+      // What was not trained is left whole as well: nobody will be there to do it later.
+      for (BlockVersion block : List.copyOf(state.model.blocks())) {
+        if (!block.isWhole()) {
+          published.add(block.block());
+          state.model.publishInFull(block.block(), downlink);
+        }
+      }
+    }
+    return List.copyOf(published);
+  }
+
+  /** The tensors that the round changes. */
+  private BitSet trained(OpenRound round) {
+    List<Submission> updates = round.complete();
+    if (updates.stream().allMatch(update -> update.tensors() == null)
+        && FrozenBlocks.of(manifest).isEmpty()) {
+      // Even a block in nobody's span gets a version, as it always has.
+      return contents.index().tensorsIn(round.segments());
+    }
+    BitSet bufferSegments = new BitSet();
+    manifest.segments().stream()
+        .filter(segment -> segment.role() == Role.BUFFER)
+        .forEach(segment -> bufferSegments.set(segment.index()));
+    BitSet buffers = contents.index().tensorsIn(bufferSegments);
+    BitSet trained = new BitSet();
+    for (Submission update : updates) {
+      BitSet own = contents.trained(update);
+      if (update.weight() == 0) {
+        // Of an update that a selection has left out, only the buffers count.
+        own.and(buffers);
+      }
+      trained.or(own);
+    }
+    return trained;
+  }
+
+  private Map<Segment, Untrained> untrained(List<Segment> segments, BitSet trained) {
+    Map<Segment, Untrained> untrained = new HashMap<>();
+    for (Segment segment : segments) {
+      List<Integer> edges = contents.index().runsOutside(segment.index(), trained);
+      if (!edges.isEmpty()) {
+        untrained.put(segment, new Untrained(edges));
+      }
+    }
+    return untrained;
+  }
+
+  /**
+   * An assigned segment that an update leaves out counts as unchanged, so the mean is that of the
+   * clients' weights. An encrypted sum needs nothing: clients divide by the total weight.
+   */
+  private void foldUnchanged(OpenRound round, BitSet stepped) {
+    for (Submission update : round.complete()) {
+      if (update.tensors() != null && !round.plan().protectionOrPlain().kind().hides()) {
+        BitSet leftOut = manifest.segmentSet(update.tensors().assigned());
+        leftOut.andNot(update.segments());
+        leftOut.and(stepped);
+        admission.fold(leftOut.stream().toArray(), update.unchanged(), update, 1);
+      }
+    }
+  }
+}
