@@ -12,6 +12,7 @@ import anabranch.protocol.message.ClientUpdate;
 import anabranch.protocol.message.Noise;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.Ticket;
+import anabranch.protocol.message.UploadTerms;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Role;
 import anabranch.protocol.model.Segment;
@@ -21,6 +22,7 @@ import anabranch.protocol.privacy.OpenerKey;
 import anabranch.protocol.privacy.Positions;
 import anabranch.protocol.privacy.Tickets;
 import java.nio.file.Path;
+import java.util.BitSet;
 import java.util.HashMap;
 import java.util.HexFormat;
 import java.util.List;
@@ -76,8 +78,13 @@ public final class Opener {
         plan != null && key.openers().equals(plan.protectionOrPlain().openers()),
         "the plan names other openers than %s",
         key.openers().fingerprint());
+    BitSet uploaded;
+    // Clients answer a reopened plan with the same values, so all plans of a round share one sum.
+    long planId;
     try {
       MaskedBuffers.Terms.of(plan);
+      uploaded = UploadTerms.segments(plan, manifest);
+      planId = UploadTerms.firstPlanId(plan);
     } catch (IllegalArgumentException e) {
       throw Refused.because(e);
     }
@@ -85,17 +92,17 @@ public final class Opener {
     requireContributors(asking, context);
     String question = HexFormat.of().formatHex(context) + Tickets.digest(asking.opening()).toHex();
     Refused.unless(
-        answered.getOrDefault(plan.planId(), question).equals(question),
+        answered.getOrDefault(planId, question).equals(question),
         "another sum was opened for this plan, and the two would show their difference");
     List<Map<Integer, byte[]>> seeds =
         asking.opening().stream().map(ticket -> key.seeds(ticket.maskKey(), context)).toList();
-    if (!answered.containsKey(plan.planId())) {
-      journal.append(plan.planId() + " " + question);
-      answered.put(plan.planId(), question);
+    if (!answered.containsKey(planId)) {
+      journal.append(planId + " " + question);
+      answered.put(planId, question);
     }
     List<SegmentUpdate> segments =
-        plan.assignment().trainBlocks().stream()
-            .flatMap(block -> manifest.segmentsOf(block).stream())
+        uploaded.stream()
+            .mapToObj(manifest.segments()::get)
             .map(segment -> share(plan, manifest, segment, seeds))
             .toList();
     ClientUpdate head =
