@@ -21,12 +21,14 @@ from collections import defaultdict
 
 import numpy as np
 
+from anabranch.audit_lists import TrainedTensors, are_exact, payload
 from anabranch.bands import BandedSum
 from anabranch.codec import PLAIN, Transform, changed, decode_segment
 from anabranch.codec.indices import decode_index
 from anabranch.codec.ranges import saturated, tensors_of
 from anabranch.errors import AnabranchError
 from anabranch.formats import json_record
+from anabranch.frozen import MODE
 from anabranch.invitation import Invitation
 from anabranch.privacy import masks
 from anabranch.privacy.encrypted_buffers import CIPHERS, EncryptedBuffers, bare_key
@@ -35,6 +37,7 @@ from anabranch.privacy.floor import kind_of
 from anabranch.privacy.hidden import Numbers, unpack
 from anabranch.privacy.masked_buffers import MaskedBuffers, is_wide
 from anabranch.records import Fields
+from anabranch.tensor_list import TensorIndex
 from anabranch.topics import Topics, Vector, digest_of_parts
 
 OPENER = b"/opener"  # the record key of answers
@@ -52,6 +55,7 @@ class Auditor:
         self.opened = {a["plan"]["planId"]: a for a in announcements if a["plan"]}
         self.closed = {a["receipts"]["planId"]: a for a in reversed(announcements) if a["receipts"]}
         self.manifest = topics.manifest(announcements[-1]["manifest"])
+        self._index = TensorIndex(self.manifest)
         self.reports = [json_record("rounds", r.value) for r in topics.read("rounds")]
         segments = (self.decode(r.value or b"") for r in topics.read("model") if r.key != b"manifest")
         stored = "u1" if self.manifest["encryption"] else "<f4"
@@ -153,22 +157,34 @@ class Auditor:
         """Whether a change was encoded; it then holds more than the updates of its round."""
         opened, closed = self.opened[plan_id(report)], self.closed[plan_id(report)]
         deltas = segment["role"] != "BUFFER" and opened["plan"]["encoding"]["reference"] == "DELTA"
-        return deltas and closed["blocks"][segment["block"]]["snapshot"] is not None
+        block, (old, new) = segment["block"], self.versions(report, segment)
+        if not deltas or old == new or closed["blocks"][block]["snapshot"] is None:
+            return False
+        return MODE not in opened["plan"]["training"]["extra"] or not are_exact(
+            self.changes.get((each["index"], old, new)) for each in self.manifest["segments"]
+            if each["block"] == block)
 
     def check(self, report: Fields) -> bool:
         """Whether the computed content of every trained block has the announced digest."""
         digests: defaultdict[int, bytes] = defaultdict(bytes)
         other, encoded = [], set()
+        tensors = TrainedTensors(self._index, (self.updates.get(answer(report, contribution))
+                                               for contribution in report["contributions"]))
         for segment in self.trained(report):
+            old = self.model[segment["index"], self.versions(report, segment)[0]]
             if self.is_encoded(report, segment):
                 content = self.with_change(report, segment)
                 encoded.add(segment["block"])
+            elif tensors.untouched(segment) and not report["mixing"]["recalled"]:
+                content = old
             elif self.manifest["encryption"]:
                 content = self.with_ciphertexts(report, segment)
             elif is_wide(self.opened[plan_id(report)]["plan"], segment):
                 content = self.with_wide_buffers(report, segment)
             else:
                 content = self.with_mean(report, segment)
+            if not self.manifest["encryption"]:
+                content = tensors.keep(segment, old, content)
             digests[segment["block"]] += hashlib.sha256(content.tobytes()).digest()
         for block, each in digests.items():
             announced = self.closed[plan_id(report)]["blocks"][block]
@@ -194,7 +210,8 @@ class Auditor:
         """The bytes of an encrypted segment's new version."""
         encryption, index = self.manifest["encryption"], segment["index"]
         total = self.model[index, self.versions(report, segment)[0]].tobytes()
-        updates = [self.updates[answer(report, each)][index]["values"] for each in report["contributions"]]
+        updates = [update[index]["values"] for each in report["contributions"]
+                   if index in (update := self.updates[answer(report, each)])]
         if wide := EncryptedBuffers.of(self.manifest, segment):
             return np.frombuffer(wide.next_version(total, updates), "u1")
         for sent in updates:
@@ -240,8 +257,9 @@ class Auditor:
         q = next(g["unitExponent"] for g in opened["plan"]["grids"] if g["block"] == segment["block"])
         old = self.model[index, self.versions(report, segment)[0]]
         scale = "bufferScale" if segment["role"] == "BUFFER" else "scale"
-        sent = [(c["weight"], c[scale], self.updates[answer(report, c)][index])
-                for c in report["contributions"] if index in self.updates[answer(report, c)]]
+        sent = [(c["weight"], c[scale], said) for c in report["contributions"]
+                if (said := payload(self.updates[answer(report, c)], segment, old, c["clientId"],
+                                    self.opened.get(answer(report, c)[0], opened)["plan"], self.manifest))]
         if not sent:  # it is in nobody's span
             return old
         one = sent[0][2]  # all have its reference and its transform
