@@ -31,6 +31,7 @@ nav:
   - Tutorials:
       - Quickstart: docs/quickstart.md
       - Your own model: docs/your-own-model.md
+      - Fine-tuning: docs/fine-tuning.md
       - Notebook for sites: notebooks/join.ipynb
       - Notebook for operators: notebooks/follow.ipynb
   - Concepts:
