@@ -11,6 +11,18 @@ from typing import Any
 Hook = Callable[[Any], None]  # takes the optimizer
 
 
+class _Closure:
+    """An optimizer's closure, followed by the hooks that need its gradients."""
+
+    def __init__(self, closure: Callable[..., Any], then: Callable[[], None]) -> None:
+        self._closure, self._then = closure, then
+
+    def __call__(self, *args: Any, **kwargs: Any) -> Any:
+        loss = self._closure(*args, **kwargs)
+        self._then()
+        return loss
+
+
 class _SharedHooks:
     """One pair of global hooks for all sites.
 
@@ -41,7 +53,20 @@ class _SharedHooks:
                 while self._handles and not self._pairs:
                     self._handles.pop().remove()
 
-    def _before(self, optimizer: Any, *_: Any) -> None:
+    def _before(self, optimizer: Any, args: tuple[Any, ...], kwargs: dict[str, Any]
+                ) -> tuple[tuple[Any, ...], dict[str, Any]] | None:
+        closure = kwargs.get("closure", args[1] if len(args) > 1 else None)
+        if not callable(closure):
+            self._run_before(optimizer)
+        elif not isinstance(closure, _Closure):  # else an optimizer that wraps this one has done it
+            # The gradients of this step do not exist until the closure has run.
+            wrapped = _Closure(closure, lambda: self._run_before(optimizer))
+            if "closure" in kwargs:
+                return args, {**kwargs, "closure": wrapped}
+            return (args[0], wrapped, *args[2:]), kwargs
+        return None
+
+    def _run_before(self, optimizer: Any) -> None:
         for before, _after in self._pairs:
             before(optimizer)
 
