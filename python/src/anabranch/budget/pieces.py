@@ -12,8 +12,8 @@ from anabranch.budget.pytorch import aten, extent_of, is_dense, size_of, tensors
 PIECE = 4 * MIB  # bytes of a table that are read at a time
 RESIDENT = PIECE + 2 * FOLIO
 ELEMENTS = 1 << 18  # of an elementwise operator at a time
-TILE = 8 * MIB  # bytes of a matrix that are multiplied at a time
-TILE_COLUMNS = 192  # a tile is a multiple of this, as BLAS kernels' own blocks are
+TILE = 16 * MIB  # bytes of a matrix that are multiplied at a time
+GROUP = 16  # elements that normal_ draws together, and columns that BLAS kernels compute together
 
 Release = Callable[[Any], None]  # drops the pages of a tensor
 Allocate = Callable[[Any], Any]  # an uninitialized tensor for a Spec
@@ -42,10 +42,10 @@ def pieces_of(operator: Any, facts: Facts, cost: Cost, args: Any, kwargs: Any, m
                       cost.outputs + RESIDENT, True)
     if operator in (aten.mm.default, aten.addmm.default):
         matrix = args[-1]
-        if not cost.result or len(large) > 1 or large[0] is not matrix or size_of(matrix) <= 2 * TILE:
+        if not cost.result or len(large) > 1 or large[0] is not matrix or size_of(matrix) <= TILE:
             return None
-        width = max(1, TILE // (matrix.shape[0] * matrix.element_size() * TILE_COLUMNS)) * TILE_COLUMNS
-        share = min(1.0, 2 * width / matrix.shape[1])  # the last tile takes the remainder
+        width = max(1, TILE // (matrix.shape[0] * matrix.element_size() * GROUP)) * GROUP
+        share = min(1.0, (width + GROUP) / matrix.shape[1])
         return Pieces(lambda allocate, release: _multiply(operator, args, kwargs, width,
                                                           allocate(cost.result), release),
                       int(share * (size_of(matrix) + cost.outputs + cost.workspace)) + RESIDENT, False)
@@ -58,13 +58,13 @@ def pieces_of(operator: Any, facts: Facts, cost: Cost, args: Any, kwargs: Any, m
         widest = max(each.element_size() for each in operands)
         return Pieces(lambda allocate, release: _elementwise(
             operator, args, kwargs, None if in_place else allocate(cost.result), release),
-            (len(operands) + 1) * (2 * ELEMENTS * widest + 2 * FOLIO), True)
+            (len(operands) + 1) * (ELEMENTS * widest + 2 * FOLIO), True)
     return None
 
 
 def ranges(length: int, step: int) -> list[slice]:
-    """Consecutive ranges of `step`, the last of which also takes the remainder."""
-    begins = range(0, max(1, length - step + 1), step)
+    """Consecutive ranges of `step`. A remainder below GROUP joins the last one."""
+    begins = range(0, max(1, length - min(step, GROUP) + 1), step)
     return [slice(begin, length if begin == begins[-1] else begin + step) for begin in begins]
 
 
@@ -97,7 +97,7 @@ def _multiply(operator: Any, args: Any, kwargs: Any, width: int, output: Any, re
 
 
 def _elementwise(operator: Any, args: Any, kwargs: Any, output: Any, release: Release) -> Any:
-    """Random fills draw the same numbers as one call: normal_ works in groups of 16, which stay whole."""
+    """Random fills draw the same numbers as one call, because no GROUP is split."""
     flat = [each.view(-1) if isinstance(each, torch.Tensor) and each.ndim else None for each in args]
     for part in ranges(next(len(each) for each in flat if each is not None), ELEMENTS):
         sliced = [arg if each is None else each[part] for arg, each in zip(args, flat, strict=True)]
