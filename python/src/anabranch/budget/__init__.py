@@ -20,6 +20,8 @@ if TYPE_CHECKING:
 
 # Set in the thread of a simulated site. The site plans as usual, but cannot measure its own memory.
 shared_process = contextvars.ContextVar("shared_process", default=False)
+# True while fit runs only to be measured. Values that depend on the model are meaningless then.
+in_dry_run = contextvars.ContextVar("in_dry_run", default=False)
 
 
 def limit_of(max_memory: int | str | None) -> int:

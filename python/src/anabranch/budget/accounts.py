@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable
 
-from anabranch.budget.process import MIB, RESERVE, Meter
+from anabranch.budget.process import MIB, RESERVE
 from anabranch.budget.pytorch import size_of, torch
 from anabranch.budget.spool import Spool
 from anabranch.layout import Layout
@@ -26,8 +26,8 @@ PROXIMAL_COPIES, RESTRICTED_COPIES = 3, 7
 class Accounts:
     """fixed: bytes that are needed whatever is trained. imported: the part of them that was measured."""
 
-    def __init__(self, meter: Meter, spool: Spool, model: TorchModel) -> None:
-        self._meter, self._spool, self._model = meter, spool, model
+    def __init__(self, spool: Spool, model: TorchModel) -> None:
+        self._spool, self._model = spool, model
         self.imported = 0
         self.is_settled = False  # real computation has begun, so that measuring would count KERNELS twice
 
@@ -48,8 +48,7 @@ class Accounts:
 
     def budget_for(self, size: int) -> int:
         """MiB that leave this many bytes beside `fixed`, also in another process."""
-        may_vary = self._meter.used() > EXPECTED - VARIATION
-        return math.ceil((self.fixed + size + VARIATION * may_vary) / MIB)
+        return math.ceil((self.fixed + size + VARIATION) / MIB)
 
     def copies(self, plan: Fields, layout: Layout, trained: int, methods: Iterable[ClientMethod]) -> int:
         """Bytes of the NumPy copies that a round holds. trained: bytes of the trained parameters."""

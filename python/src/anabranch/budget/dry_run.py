@@ -13,14 +13,14 @@ import weakref
 from collections.abc import Iterable, Iterator
 from typing import Any
 
+from anabranch.budget import in_dry_run
 from anabranch.budget.guard import Guard, Weights, require_cpu
 from anabranch.budget.operators import Cost, Facts, Spec, cost_of, facts_of, written_by
 from anabranch.budget.pieces import pieces_of
 from anabranch.budget.process import PAGE, SMALL
-from anabranch.budget.pytorch import is_dense, size_of, storage_key, tensors_in, torch, view_of
+from anabranch.budget.pytorch import is_dense, storage_key, tensors_in, torch, view_of
 from anabranch.budget.spool import touched_by
 
-TINY = 256  # bytes; operators up to this size are computed, so that checks such as isfinite(loss) pass
 PER_TENSOR = 1024  # bytes of headers and autograd nodes
 
 Peaks = tuple[int, ...]  # bytes for each member of Weights
@@ -30,7 +30,7 @@ class DryRun:
     """An operator handler. Tensors that existed before it are never modified.
 
     live: bytes of the tensors that were created and are still alive
-    real: the part of `live` that is not hollow
+    real, most_real: the part of `live` that is not hollow, and its peak
     assumed: bytes that the caller knows a real run to hold in addition
     normalizes: whether batch statistics were computed
     passes: backward passes so far
@@ -48,16 +48,18 @@ class DryRun:
         self._peaks = [0] * len(Weights)
         self._graph_task = -1
         self.in_memory: set[int] = set()  # keys of mapped storages that a real run would have moved
-        self.live = self.real = self.assumed = self.passes = 0
+        self.live = self.real = self.most_real = self.assumed = self.passes = 0
         self.normalizes = False
 
     @contextlib.contextmanager
     def running(self) -> Iterator[None]:
         """Handles the operators of the calling thread, and afterwards rewinds the generators they used."""
+        token = in_dry_run.set(True)
         try:
             with self._guard.handled_by(self):
                 yield
         finally:
+            in_dry_run.reset(token)
             for generator, state in self._generators.values():
                 generator.set_state(state)
 
@@ -86,9 +88,8 @@ class DryRun:
         written = tensors_in(written_by(facts, args, kwargs))
         derived = any(storage_key(each) in self._derived for each in inputs)
         size = cost.outputs + cost.workspace
-        if derived:  # batch normalization updates its statistics, although its schema does not say so
-            computed = ("batch_norm" not in facts.name and size <= TINY
-                        and all(size_of(each) <= TINY for each in inputs))
+        if derived:  # scalars are computed, so that checks such as isfinite(loss) pass
+            computed = facts.pointwise and all(each.numel() == 1 for each in inputs)
         else:
             computed = size <= SMALL or self._guard.meter.has_room(size)
         if written and not (computed and all(map(self.has_created, written))):
@@ -168,3 +169,4 @@ class DryRun:
         self._created[key] = weakref.ref(storage, freed)
         self.live += size
         self.real += size * real
+        self.most_real = max(self.most_real, self.real)

@@ -2,6 +2,7 @@
 """Checks every PyTorch operator of a thread against the budget, and drops mapped pages after it."""
 from __future__ import annotations
 
+import collections
 import contextlib
 import enum
 import os
@@ -18,6 +19,7 @@ from anabranch.errors import AnabranchError
 Handler = Callable[[Any, Any, Any], Any]  # operator, args, kwargs
 ONLY_CPU = ("max_memory requires a model on the CPU, because a GPU runtime's host memory cannot be bounded. "
             "For Hugging Face's Trainer, set use_cpu=True")
+_FLAG_STACKS: dict[str, Any] = {}
 
 
 class Weights(enum.IntEnum):
@@ -38,6 +40,10 @@ class Guard(DispatchMode):  # type: ignore[misc]
 
     def __init__(self, meter: Meter, spool: Spool) -> None:
         super().__init__()
+        # A mode saves process-wide flags on stacks of its own. Simulated sites do not end in the reverse
+        # order of their start, so only shared stacks restore the flags.
+        vars(self).update({name: _FLAG_STACKS.setdefault(name, value) for name, value in vars(self).items()
+                           if isinstance(value, collections.deque)})
         self.meter, self.spool = meter, spool
         self._handler: Handler = self.lenient
         self._weights = Weights.TILED

@@ -60,6 +60,14 @@ class Meter:
         """Bytes above the baseline."""
         return 0 if self.shared else self._resident() - self._baseline
 
+    def highest(self) -> int:
+        """The peak of `used`, or an earlier peak of the process if that was higher."""
+        if self.shared:
+            return 0
+        with open("/proc/self/status", "rb") as status:
+            sizes = (int(line.split()[1]) << 10 for line in status if line.startswith(b"VmHWM:"))
+            return next(sizes, 0) - self._baseline
+
     def has_room(self, size: int) -> bool:
         """Whether so many more bytes fit."""
         return self.shared or self.used() + size + RESERVE <= self.limit

@@ -18,7 +18,7 @@ from typing import Any
 from anabranch.budget.dry_run import DryRun, Peaks
 from anabranch.budget.guard import Guard, Weights
 from anabranch.budget.operators import Spec
-from anabranch.budget.pytorch import is_dense, pytree, size_of, storage_key, tensors_in, torch
+from anabranch.budget.pytorch import is_dense, pytree, size_of, storage_key, torch
 from anabranch.budget.recompute import replaced_forward
 from anabranch.model import TorchModel, batch_rows
 from anabranch.step_hooks import around_steps
@@ -98,7 +98,8 @@ class Rehearsal:
         self._dry = dry = DryRun(self._guard, tensors)
         dry.in_memory = set(map(storage_key, moved))
         dry.assumed = self._weights = sum(map(size_of, moved))
-        forward = module.forward
+        forward, meter = module.forward, self._guard.meter
+        earlier_peak = meter.highest()
 
         @functools.wraps(forward)  # Hugging Face's Trainer reads the signature
         def watched(*args: Any, **kwargs: Any) -> Any:
@@ -111,13 +112,15 @@ class Rehearsal:
                 yield
         finally:
             self._sample()
+            if meter.highest() > earlier_peak:  # for example NumPy arrays that were freed between two steps
+                found.unexplained = max(found.unexplained, meter.highest() - dry.most_real)
             found.tail = dry.take_peaks()
             found.peaks = highest(found.peaks, found.tail)
             found.normalizes = dry.normalizes or any(
                 isinstance(each, torch.nn.modules.batchnorm._BatchNorm) and each.training
                 and any(p.requires_grad for p in each.parameters()) for each in module.modules())
-            found.trained = 4 * sum(each.numel() for each in tensors_in(
-                {id(each): each for each in tensors if each.requires_grad}.values()))
+            distinct = {id(each): each for each in tensors}.values()
+            found.trained = sum(4 * each.numel() for each in distinct if each.requires_grad)
             if self._largest:
                 longest = max(self._largest, key=lambda batch: batch[::-1])
                 found.is_partial = longest[0] < max(self._largest)[0]
@@ -142,6 +145,7 @@ class Rehearsal:
         rows, signature = max(1, batch_rows(inputs)), signature_of(inputs)
         length = sum(torch.Size(shape).numel() for shape in signature) // rows
         self._rows += rows
+        self._sample()
         if not any(rows <= most and length <= longest for most, longest in self._largest):
             self._largest.append((rows, length))
             self._follow_until, self.found.last_record = self._dry.passes + FULL_PASSES, self.found.steps

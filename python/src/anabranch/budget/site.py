@@ -85,7 +85,7 @@ class Budget(SiteExtension):
         assert isinstance(training.model, TorchModel)
         self._training, self._state, self._model = training, state, training.model
         self._evaluate, self._methods = evaluate, list(methods)
-        self._accounts = Accounts(self._meter, self.guard.spool, self._model)
+        self._accounts = Accounts(self.guard.spool, self._model)
         self._scorer = Scorer(self.guard, self._model)
         training.extensions.append(self)
         if callable(test):
@@ -107,7 +107,7 @@ class Budget(SiteExtension):
         def work_of(blocks: list[int]) -> Work:
             trained = frozenset(name for name in self._model.types() if name not in self._model.external
                                 and layout.block.get(name, blocks[0]) in blocks)
-            work = self._work(trained, asked_by(plan))
+            work = self._work(trained, asked_by(plan), staged=bool(manifest["stages"]))
             work.copies = self._accounts.copies(plan, layout, work.planner.whole.trained, self._methods)
             return work
 
@@ -139,7 +139,7 @@ class Budget(SiteExtension):
         """Trains the local-only baseline, or says why it does not fit."""
         assert self._training.asked
         settings = {**self._training.asked, "noise": None}
-        work = self._work(frozenset(self._model.types().keys() - self._model.external), settings)
+        work = self._work(frozenset(self._model.types().keys() - self._model.external), settings, staged=False)
         work.copies = self._chosen[0].copies if self._chosen else 0
         while plan := self._choose(work):
             self._chosen = work, plan
@@ -148,18 +148,24 @@ class Budget(SiteExtension):
             except TrainAgain as reason:
                 self._say(f"training alone: {reason}")
             except OverBudget as problem:
-                self._say(f"the local-only baseline is left out: {problem}")
+                self._training.warn(f"the local-only baseline is left out: {problem}")
                 return None
         needed = self._smallest_budget(work)
-        self._say(f'the local-only baseline is left out: it needs max_memory="{needed}mb"')
+        self._training.warn(f'the local-only baseline is left out: it needs max_memory="{needed}mb"')
         return None
 
-    def _work(self, trained: frozenset[str], settings: Fields) -> Work:
-        key = key_of(trained, self._model.frozen(), settings)
+    def _work(self, trained: frozenset[str], settings: Fields, staged: bool) -> Work:
+        frozen = self._model.frozen()
+        key, trainable = (key_of(trained, frozen, settings), staged), self._model.parameters().keys() - frozen
+
+        def rehearse(trial: Trial) -> Measurement:
+            if trainable and trainable.isdisjoint(trained):  # Training does not call fit then
+                return Measurement()
+            return self._rehearse(trained, settings, staged, trial)
+
         if key not in self._works:
             try:
-                planner = planner_for(lambda trial: self._rehearse(trained, settings, trial), settings,
-                                      self._state.samples)
+                planner = planner_for(rehearse, settings, self._state.samples)
             except Exception as problem:
                 self._training.warn(
                     f"fit failed in the dry run that plans for max_memory, in which the model's outputs are "
@@ -170,12 +176,13 @@ class Budget(SiteExtension):
             self._works[key] = Work(planner, settings)
         return self._works[key]
 
-    def _rehearse(self, trained: frozenset[str], settings: Fields, trial: Trial) -> Measurement:
+    def _rehearse(self, trained: frozenset[str], settings: Fields, staged: bool, trial: Trial) -> Measurement:
         rehearsal = Rehearsal(self.guard, self._model, trial.shortcuts, trial.most_steps, trial.most_rows)
         asks: list[Ask] = []
 
         def amend(ask: Ask) -> Ask:
-            asks.append(dataclasses.replace(ask, noise_multiplier=noise_of(settings),
+            # Round 0 would not run a stage. `around_fit` resets the number before the user's loop sees it.
+            asks.append(dataclasses.replace(ask, round=int(staged), noise_multiplier=noise_of(settings),
                                             micro_batch_size=trial.rows))
             return asks[0]
 
@@ -190,7 +197,7 @@ class Budget(SiteExtension):
                 self._rehearsal = None
             if evaluate := self._evaluate:
                 self._evaluate = None  # once is enough
-                ask = dataclasses.replace(asks[0], trained=frozenset(), noise_multiplier=0)
+                ask = dataclasses.replace(asks[0], round=0, trained=frozenset(), noise_multiplier=0)
                 self._scorer.measure_function(lambda: evaluate(self._model.module, ask))
         found = rehearsal.finish()
         self._accounts.observe(found.unexplained)
@@ -258,7 +265,7 @@ class Budget(SiteExtension):
         if self._rehearsal:
             rehearsal, trial = self._rehearsal
             with recomputing(module) if trial.recompute else contextlib.nullcontext(), rehearsal.running():
-                yield dataclasses.replace(ask, _pack=_nothing)
+                yield dataclasses.replace(ask, round=0, _pack=_nothing)
             raise Enough  # the other extensions need not inspect weights that cannot have changed
         if self._chosen is None:  # the trial that counts samples
             with Rehearsal(self.guard, self._model, shortcuts=False).running():
