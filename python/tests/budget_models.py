@@ -1,0 +1,144 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Small random models, their data and training loops, for the tests of max_memory."""
+from __future__ import annotations
+
+import tempfile
+from typing import Any
+
+import torch
+from torch import nn
+from torch.nn import functional
+
+CLASSES = 5
+
+
+class Residual(nn.Module):
+    def __init__(self, width: int) -> None:
+        super().__init__()
+        self.conv1, self.conv2 = (nn.Conv2d(width, width, 3, padding=1, bias=False) for _ in range(2))
+        self.norm1, self.norm2 = nn.BatchNorm2d(width), nn.BatchNorm2d(width)
+        self.dropout = nn.Dropout(0.1)
+
+    def forward(self, x: Any) -> Any:
+        return torch.relu(x + self.norm2(self.conv2(self.dropout(torch.relu(self.norm1(self.conv1(x)))))))
+
+
+def resnet() -> Any:
+    return nn.Sequential(nn.Conv2d(3, 16, 3, padding=1), *(Residual(16) for _ in range(6)),
+                         nn.AdaptiveAvgPool2d(1), nn.Flatten(), nn.Linear(16, CLASSES))
+
+
+def mlp(width: int = 1280) -> Any:
+    hidden = [layer for _ in range(4) for layer in (nn.Linear(width, width), nn.ReLU(inplace=True))]
+    return nn.Sequential(nn.Linear(64, width), nn.ReLU(), *hidden, nn.Linear(width, CLASSES))
+
+
+def vit() -> Any:
+    import transformers
+
+    return transformers.ViTForImageClassification(transformers.ViTConfig(
+        hidden_size=48, num_hidden_layers=4, num_attention_heads=4, intermediate_size=192, image_size=64,
+        patch_size=4, num_labels=CLASSES))
+
+
+def bert() -> Any:
+    import transformers
+
+    return transformers.AutoModelForSequenceClassification.from_config(transformers.BertConfig(
+        vocab_size=1000, hidden_size=64, num_hidden_layers=4, num_attention_heads=4, intermediate_size=256,
+        num_labels=CLASSES))
+
+
+def gpt2_base() -> Any:
+    """Its tied embedding and head take 146 MiB."""
+    import transformers
+
+    return transformers.GPT2LMHeadModel(transformers.GPT2Config(
+        vocab_size=100_000, n_embd=384, n_layer=2, n_head=4, n_positions=16))
+
+
+def with_lora(base: Any) -> Any:
+    import peft
+
+    return peft.get_peft_model(base, peft.LoraConfig(r=4, target_modules=["c_attn"], fan_in_fan_out=True))
+
+
+def data_of(model: str, rows: int, seed: int) -> tuple[Any, ...]:
+    random = torch.Generator().manual_seed(seed)
+    labels = torch.randint(CLASSES, (rows,), generator=random)
+    if model == "gpt2":
+        tokens = torch.randint(100_000, (rows, 4), generator=random)
+        return ({"input_ids": tokens, "labels": tokens},)
+    if model == "bert":  # one long text near the end
+        lengths = torch.randint(4, 24, (rows,), generator=random)
+        lengths[-2] = 192
+        mask = (torch.arange(192) < lengths[:, None]).long()
+        tokens = torch.randint(1000, (rows, 192), generator=random)
+        return ({"input_ids": tokens, "attention_mask": mask, "labels": labels},)
+    shape = {"mlp": (64,), "resnet": (3, 48, 48), "vit": (3, 64, 64)}[model]
+    return torch.randn(rows, *shape, generator=random), labels
+
+
+def batches(ask: Any, data: tuple[Any, ...]) -> Any:
+    """Texts are padded to the longest of their batch."""
+    rows = len(data[0]["labels"] if len(data) == 1 else data[1])
+    for chosen in torch.randperm(rows).split(ask.batch_size):
+        if len(data) == 2:
+            yield data[0][chosen], data[1][chosen]
+        else:
+            yield (collate([{name: column[row] for name, column in data[0].items()} for row in chosen]),)
+
+
+def collate(rows: list[dict[str, Any]]) -> dict[str, Any]:
+    batch = {name: torch.stack([row[name] for row in rows]) for name in rows[0]}
+    if "attention_mask" not in batch:
+        return batch
+    length = int(batch["attention_mask"].sum(1).max())
+    return {name: column[:, :length] if column.ndim == 2 else column for name, column in batch.items()}
+
+
+def loss_of(model: Any, batch: Any) -> Any:
+    if isinstance(batch, dict):
+        return model(**batch).loss
+    output = model(batch[0])
+    return functional.cross_entropy(getattr(output, "logits", output), batch[1])
+
+
+def plain(model: Any, ask: Any, *data: Any, split: bool = False) -> None:
+    torch.manual_seed(ask.seed)
+    optimizer = torch.optim.AdamW([p for p in model.parameters() if p.requires_grad], ask.learning_rate)
+    model.train()
+    for _ in ask.each_epoch(model, optimizer):
+        for batch in batches(ask, data):
+            optimizer.zero_grad()
+            whole = [(batch[0] if len(batch) == 1 else batch, 1)]
+            for part, share in ask.micro_batches(*batch) if split else whole:
+                (loss_of(model, part) * share).backward()
+            optimizer.step()
+
+
+def split(model: Any, ask: Any, *data: Any) -> None:
+    plain(model, ask, *data, split=True)
+
+
+def surprising(model: Any, ask: Any, *data: Any) -> None:
+    """Needs more in a round than in its dry run."""
+    ballast = torch.ones(60 << 20 if ask.round else 1, dtype=torch.uint8)
+    split(model, ask, *data)
+    del ballast
+
+
+def trainer(model: Any, ask: Any, columns: dict[str, Any]) -> None:
+    import transformers
+
+    rows = [{name: column[row] for name, column in columns.items()} for row in range(len(columns["labels"]))]
+    with tempfile.TemporaryDirectory() as folder:
+        arguments = transformers.TrainingArguments(
+            folder, per_device_train_batch_size=ask.micro_batch_size, num_train_epochs=ask.epochs,
+            gradient_accumulation_steps=-(-ask.batch_size // ask.micro_batch_size), use_cpu=True,
+            learning_rate=ask.learning_rate, save_strategy="no", report_to=[], disable_tqdm=True)
+        transformers.Trainer(model, arguments, collate, rows).train()
+
+
+MODELS = {"mlp": mlp, "resnet": resnet, "vit": vit, "bert": bert, "gpt2": lambda: with_lora(gpt2_base())}
+LOOPS = {"plain": plain, "split": split, "surprising": surprising, "trainer": trainer}

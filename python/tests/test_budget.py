@@ -1,0 +1,112 @@
+# SPDX-License-Identifier: Apache-2.0
+"""max_memory bounds VmHWM, as observed around `join` in a process of its own."""
+from __future__ import annotations
+
+import re
+import sys
+import unittest
+from typing import Any
+
+from budget_site import Sites
+from offline_site import needs
+
+TOO_SMALL = 64  # MiB; enough for the dry runs
+
+
+@needs("torch")
+@unittest.skipUnless(sys.platform == "linux", "max_memory requires Linux")
+class BudgetTest(unittest.TestCase):
+    sites: Sites
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.sites = Sites()
+        cls.addClassCleanup(cls.sites.close)
+
+    def refusal(self, model: str, **arguments: Any) -> tuple[int, str]:
+        site = self.sites.join(model, budget=TOO_SMALL, **arguments)
+        self.assertEqual(site.blocks, [])
+        self.assertLessEqual(site.peak, TOO_SMALL)
+        found = re.search(r'the smallest budget is max_memory="(\d+)mb"', site.error)
+        assert found, site.error
+        return int(found[1]), site.error
+
+    def within(self, model: str, budget: int, **arguments: Any) -> Any:
+        site = self.sites.join(model, budget=budget, **arguments)
+        self.assertIsNone(site.error)
+        self.assertLessEqual(site.peak, budget)
+        return site
+
+    def smallest(self, model: str, **arguments: Any) -> Any:
+        """Trains with the budget that the refusal of a smaller one names."""
+        site = self.within(model, self.refusal(model, **arguments)[0], **arguments)
+        self.assertEqual(site.events, [])
+        return site
+
+    def assert_same_in_less_memory(self, site: Any, model: str, **arguments: Any) -> None:
+        unlimited = self.sites.join(model, budget=None, **arguments)
+        self.assertEqual((site.digest, site.together, site.alone),
+                         (unlimited.digest, unlimited.together, unlimited.alone))
+        self.assertGreater(unlimited.peak, 1.25 * site.peak)
+
+    def test_resnet_keeps_its_batches_dropout_masks_and_statistics(self) -> None:
+        arguments = {"loop": "split", "rounds": 2, "test_rows": 150}
+        site = self.smallest("resnet", **arguments)
+        self.assertIn("whole batches, activation checkpointing", site.plan)
+        self.assertIsNotNone(site.alone)
+        self.assert_same_in_less_memory(site, "resnet", **arguments)
+
+    def test_mlp_with_adam_checkpoints_and_counted_samples(self) -> None:
+        self.smallest("mlp", epochs=2, counted=True, factory=False, test_rows=20, proximal=0.1)
+
+    @needs("transformers")
+    def test_vit_in_micro_batches(self) -> None:
+        self.assertIn("micro-batches of", self.smallest("vit", loop="split").plan)
+
+    @needs("transformers")
+    def test_bert_is_planned_for_its_longest_batch(self) -> None:
+        site = self.smallest("bert", rows=80, batchSize=16)
+        self.assertIn("whole batches, activation checkpointing", site.plan)
+        self.assert_same_in_less_memory(site, "bert", rows=80, batchSize=16)
+
+    @needs("transformers", "accelerate")
+    def test_trainer(self) -> None:
+        self.assertIn("micro-batches of", self.smallest("bert", loop="trainer", batchSize=16).plan)
+
+    @needs("transformers", "peft")
+    def test_lora_on_a_base_that_is_larger_than_the_budget(self) -> None:
+        for publishing in {"pretrained": True, "base": "external"}, {}:
+            with self.subTest(**publishing):
+                site = self.smallest("gpt2", publishing=publishing, rows=4, batchSize=2, epochs=2)
+                self.assertIn("tiles", site.plan)
+                self.assertLess(site.peak, 146)
+
+    def test_a_loop_that_outgrows_its_dry_run_is_stopped_in_time(self) -> None:
+        roomy = self.sites.join("resnet", budget=1000)
+        budget = int(re.findall(r"at most (\d+)", roomy.plan)[0]) + 4
+        site = self.within("resnet", budget, loop="surprising")
+        self.assertRegex("".join(site.events), "exceeds max_memory.*training again with a leaner plan")
+        self.assertEqual(site.digest, roomy.digest)
+        budget = self.refusal("resnet")[0]
+        site = self.sites.join("resnet", budget=budget, loop="surprising")
+        self.assertRegex(site.error, "training was stopped.*no leaner plan")
+        self.assertLessEqual(site.peak, budget)
+
+    def test_a_span_is_requested_unless_updates_are_masked(self) -> None:
+        whole, message = self.refusal("mlp", publishing={"spans": True}, masked=True)
+        self.assertIn("masked, so a site cannot train a span", message)
+        least = self.refusal("mlp", publishing={"spans": True})[0]
+        self.assertLess(least, whole - 40)
+        for budget in least, whole - 30:
+            site = self.within("mlp", budget, publishing={"spans": True}, rounds=2)
+            self.assertRegex("".join(site.events), "asked for a span")
+            self.assertIn("only the blocks", site.plan)
+
+    def test_stages(self) -> None:
+        arguments = {"publishing": {"stages": 3}, "rounds": 3, "rows": 96}
+        skipped = self.within("resnet", TOO_SMALL, **arguments).events
+        budgets = [int(size) for size in re.findall(r'in stage \d.*?max_memory="(\d+)mb"', "\n".join(skipped))]
+        self.assertEqual(len(budgets), 3)
+        site = self.within("resnet", max(budgets), **arguments)
+        self.assertEqual((site.events, len(site.blocks)), ([], 3))
+        self.assert_same_in_less_memory(site, "resnet", **arguments)
