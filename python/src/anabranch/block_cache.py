@@ -12,6 +12,7 @@ from anabranch.download import Download, WrongVersion, content_digest, length_of
 from anabranch.errors import AnabranchError
 from anabranch.records import Fields
 from anabranch.topics import PATIENCE, Topics
+from anabranch.transport_memory import release_buffers
 from anabranch.vector_file import FLOAT_BYTES, Draft, VectorFile, writing_to
 
 NAME = re.compile(r"block-([0-9]+)-([0-9]+)-([0-9]+)")  # block, version, publication time
@@ -62,6 +63,7 @@ class BlockCache:
                 missing[block] = each
         if missing:
             self._download(cached, topics, manifest, missing)
+            release_buffers()
         return {block: cached[block].vector for block in wanted}
 
     def _scan(self) -> dict[int, Cached]:

@@ -29,6 +29,7 @@ from anabranch.schedule import Backoff, CheckIns
 from anabranch.spans import within
 from anabranch.state import State
 from anabranch.topics import RING, Receipts, Topics, Vector
+from anabranch.transport_memory import release_buffers
 from anabranch.uplink import Uplink
 from anabranch.vector_file import VectorFile
 from anabranch.vectors import Sliced
@@ -361,6 +362,7 @@ class Client:
                 if not self.uplink.deliver(self.state):
                     return
                 self.state.acknowledged()
+                release_buffers()
                 update = self.state.pending
                 self.listener.sent(plan, update.metrics, sum(update.lengths))
         self._open = None

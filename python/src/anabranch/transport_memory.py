@@ -2,6 +2,8 @@
 """The memory that downloads and uploads need, which does not depend on the size of the model."""
 from __future__ import annotations
 
+import sys
+
 MIB = 1 << 20
 TRANSPORT_BYTES = 40 * MIB  # segments in use, the Kafka client's queues and threads, and allocator slack
 MODEL_KEY_BYTES = 24 * MIB  # an LWE secret and the rows that are multiplied at a time
@@ -14,3 +16,14 @@ def transport_bytes(encrypted: bool = False) -> int:
         encrypted: Whether the site holds the key of an encrypted model.
     """
     return TRANSPORT_BYTES + (MODEL_KEY_BYTES if encrypted else 0)
+
+
+def release_buffers() -> None:
+    """Returns freed transfer buffers to the system.
+
+    glibc keeps them in the heaps of the Kafka client's threads, where training cannot reuse them.
+    """
+    if sys.platform == "linux":
+        from anabranch.budget.process import trim
+
+        trim()
