@@ -108,6 +108,11 @@ class BlockCacheTest(CacheTest):
             self.assertEqual({topic for topic, _, _ in self.topics.delivered}, {"deltas"})
         np.testing.assert_array_equal(mapped, self.topics.vector(0, 3))
 
+    def test_the_next_version_reads_only_its_own_deltas(self) -> None:
+        self.fetch(self.topics.named(0, 3, snapshot=1))
+        self.fetch(self.topics.named(0, 4, snapshot=1))
+        self.assertEqual(self.topics.delivered, [("deltas", 0, 4)] * 3)
+
     def test_deltas_of_a_discarded_history_are_ignored(self) -> None:
         """Versions 2 and 3 were rolled back, and version 4 follows version 1."""
         self.fetch(self.topics.named(0))

@@ -146,7 +146,9 @@ class Download(Generic[Target]):
         vectors = dict(targets)
         missing = {block: {s["index"]: s for s in self._segments[block]} for block in wanted}
         allowance = {block: FLOAT_BYTES * length_of(self._segments[block]) for block in wanted}
-        since = min(held[block]["publishedAt"] for block in wanted)
+        # Starting at the held version reads its own deltas again, which the direct successor does not need.
+        since = min((each if each["version"] == held[block]["version"] + 1 else held[block])["publishedAt"]
+                    for block, each in wanted.items())
         with Spool[Fields](self._folder) as spool:
             chains = DeltaChains(spool)
             for delta in self._deltas(since, SHORTCUT_PATIENCE if optional else self._patience):
