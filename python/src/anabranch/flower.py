@@ -73,6 +73,9 @@ def join(invite: str | os.PathLike[str] | Invitation, app: Any, model: Any = Non
 
     What the app keeps in context.state is there in the next round, and after a restart. The others are as
     in anabranch.join; `alone` needs a model.
+
+    Client methods that adjust gradients (scaffold, fedcomgate, admm, lotteryfl) are skipped and ditto keeps
+    no personal model, because the app trains a model of its own.
     """
     invited = invitation(invite)
     if not isinstance(app, ClientApp):
