@@ -168,8 +168,8 @@ class Auditor:
         """Whether the computed content of every trained block has the announced digest."""
         digests: defaultdict[int, bytes] = defaultdict(bytes)
         other, encoded = [], set()
-        tensors = TrainedTensors(self._index, (self.updates.get(answer(report, contribution))
-                                               for contribution in report["contributions"]))
+        tensors = TrainedTensors(self.manifest, self._index, self.opened[plan_id(report)]["plan"],
+                                 (self.updates.get(answer(report, each)) for each in report["contributions"]))
         for segment in self.trained(report):
             old = self.model[segment["index"], self.versions(report, segment)[0]]
             if self.is_encoded(report, segment):

@@ -6,11 +6,13 @@ from collections.abc import Iterable, Mapping
 
 import numpy as np
 
-from anabranch.codec import UpdateEncoder
+from anabranch.codec import Transform, UpdateEncoder, decode_segment
 from anabranch.codec.ranges import saturated
 from anabranch.codec.segments import encode_segment
 from anabranch.codec.update import OF_BUFFERS
 from anabranch.codec.values import Floats
+from anabranch.frozen_blocks import marked
+from anabranch.privacy.floor import kind_of
 from anabranch.records import Fields
 from anabranch.tensor_list import SEGMENT, TensorIndex, TensorList
 
@@ -20,15 +22,22 @@ Update = Mapping[int, Fields]  # its items by segment index
 class TrainedTensors:
     """The tensors that at least one update of a round has trained."""
 
-    def __init__(self, index: TensorIndex, updates: Iterable[Update | None]) -> None:
+    def __init__(self, manifest: Fields, index: TensorIndex, plan: Fields, updates: Iterable[Update | None]
+                 ) -> None:
         """updates: None for one that is no longer on its topic, which may have trained anything"""
-        self._index, found = index, list(updates)
+        self._index, found, frozen = index, list(updates), marked(manifest)
         self._tensors: set[int] | None = None
-        if None not in found and any(update and SEGMENT in update for update in found):
-            self._tensors = set()
-            for update in filter(None, found):
-                self._tensors |= (TensorList.of(update[SEGMENT]).tensors if SEGMENT in update
-                                  else index.within({"index": segment} for segment in update))
+        if None in found or not (frozen or any(update and SEGMENT in update for update in found)):
+            return
+        self._tensors = set()
+        readable = kind_of(plan) in ("plain", "sealed")
+        for update in filter(None, found):
+            if SEGMENT in update:
+                self._tensors |= TensorList.of(update[SEGMENT]).tensors
+            else:
+                self._tensors |= index.within(
+                    segment for segment in manifest["segments"] if segment["index"] in update and not (
+                        readable and segment["block"] in frozen and _is_zero(update, segment, manifest)))
 
     def untouched(self, segment: Fields) -> bool:
         """Whether none of them has elements in a segment."""
@@ -40,6 +49,12 @@ class TrainedTensors:
         for run in [] if self._tensors is None else self._index.outside(segment, self._tensors):
             kept[run] = old[run]
         return kept
+
+
+def _is_zero(update: Update, segment: Fields, manifest: Fields) -> bool:
+    part = update[segment["index"]]
+    coefficients = Transform(part["transform"], manifest, segment).coefficients
+    return part["reference"] == "DELTA" and not decode_segment(part, coefficients)[1].any()
 
 
 def payload(update: Update, segment: Fields, old: Floats, client: str, plan: Fields, manifest: Fields

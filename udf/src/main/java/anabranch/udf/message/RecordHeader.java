@@ -80,6 +80,7 @@ public sealed interface RecordHeader {
    * @param prefix the record's first bytes, for the rejected topic
    * @param ticket of a masked update; else null
    * @param tensors what its client has trained, if this part says so; else null
+   * @param zeros its segments of frozen blocks whose deltas are all 0; null if there are none
    */
   record Update(
       RecordId id,
@@ -102,7 +103,8 @@ public sealed interface RecordHeader {
       double squaredBufferNorm,
       Bytes prefix,
       Ticket ticket,
-      TensorList tensors)
+      TensorList tensors,
+      int[] zeros)
       implements FromClient {
 
     /** A part without a tensor list. */
@@ -148,6 +150,7 @@ public sealed interface RecordHeader {
           squaredBufferNorm,
           prefix,
           ticket,
+          null,
           null);
     }
   }

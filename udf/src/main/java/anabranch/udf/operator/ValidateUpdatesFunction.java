@@ -17,6 +17,7 @@ import anabranch.protocol.message.ClientSkip;
 import anabranch.protocol.message.ClientUpdate;
 import anabranch.protocol.message.TensorList;
 import anabranch.protocol.message.Ticket;
+import anabranch.protocol.model.FrozenBlocks;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Role;
 import anabranch.protocol.model.Segment;
@@ -56,6 +57,7 @@ public final class ValidateUpdatesFunction extends ProcessFunction<ConsumedRecor
   private transient DecodedSegment decoded;
   private transient RandomFactors factors;
   private transient Variances variances;
+  private transient BitSet frozen;
   private transient boolean leavesOutUnlisted;
   private transient PayloadLog.Access payloads;
 
@@ -93,6 +95,7 @@ public final class ValidateUpdatesFunction extends ProcessFunction<ConsumedRecor
     decoded = new DecodedSegment();
     factors = new RandomFactors();
     variances = new Variances(manifest);
+    frozen = FrozenBlocks.of(manifest);
     try {
       leavesOutUnlisted = aggregation.rule().leavesOutUnlisted();
     } catch (Exception | Error e) {
@@ -154,6 +157,7 @@ public final class ValidateUpdatesFunction extends ProcessFunction<ConsumedRecor
   private RecordHeader.Update check(ConsumedRecord record, ClientUpdate update, Ticket ticket)
       throws MalformedUpdateException {
     BitSet seen = new BitSet();
+    BitSet zeros = new BitSet();
     long payloadBytes = 0;
     long denseBytes = 0;
     Reference parameters = null;
@@ -190,6 +194,12 @@ public final class ValidateUpdatesFunction extends ProcessFunction<ConsumedRecor
         squaredBufferNorm += squares;
       } else {
         squaredNorm += squares;
+        if (measured
+            && squares == 0
+            && parameters == Reference.DELTA
+            && frozen.get(segment.block())) {
+          zeros.set(segment.index());
+        }
         if (sketching) {
           UpdateSketch.add(sketch, segment.index(), decoded);
         }
@@ -216,7 +226,8 @@ public final class ValidateUpdatesFunction extends ProcessFunction<ConsumedRecor
         squaredBufferNorm,
         record.prefix(),
         ticket,
-        TensorList.in(update, manifest));
+        TensorList.in(update, manifest),
+        zeros.isEmpty() ? null : zeros.stream().toArray());
   }
 
   private Segment segment(SegmentUpdate part, BitSet seen) throws MalformedUpdateException {

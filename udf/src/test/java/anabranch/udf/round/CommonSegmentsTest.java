@@ -81,7 +81,8 @@ class CommonSegmentsTest {
         0,
         Bytes.EMPTY,
         new Ticket(client, Bytes.of(client.getBytes(StandardCharsets.UTF_8)), Bytes.EMPTY),
-        list);
+        list,
+        null);
   }
 
   private void send(String client, List<String> tensors, int... segments) {

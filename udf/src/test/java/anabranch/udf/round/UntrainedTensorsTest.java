@@ -116,6 +116,10 @@ class UntrainedTensorsTest {
             named("seeded downlink", five().downlink(downlink(SEEDED)))));
   }
 
+  static Stream<Named<FederationPolicy>> ofDeltas() {
+    return all().filter(policy -> policy.getPayload().encoding().reference() == Reference.DELTA);
+  }
+
   private static PartialFederation start(
       FederationPolicy policy, boolean lists, boolean foldsAtOnce) {
     PartialFederation federation = new PartialFederation(MANIFEST, policy, foldsAtOnce);
@@ -271,7 +275,7 @@ class UntrainedTensorsTest {
   }
 
   @Test
-  void olderClientCountsAsTrainingEverythingAndIsNamed() {
+  void olderClientCanTrainAFrozenBlockAndIsNamed() {
     PartialFederation federation = start(five().build(), true, true);
     federation.checkIn("a", false, 0);
     round(federation, everyone("head"), true);
@@ -286,6 +290,18 @@ class UntrainedTensorsTest {
     assertThat((double) federation.values("base.w")[1])
         .isCloseTo(before + PartialFederation.change("a", 2, "base.w", 1) / 15.0, within(2e-7));
     assertThat(federation.plane.lastReport().note()).contains("upgrade a:", "tensor-lists");
+  }
+
+  @ParameterizedTest
+  @MethodSource("ofDeltas")
+  void zerosOfOlderClientsLeaveAFrozenBlockAsItIs(FederationPolicy policy) {
+    PartialFederation federation = start(policy, false, true);
+    Bytes before = federation.bits().get("base.w");
+
+    round(federation, everyone("a", "head"), false);
+
+    assertThat(federation.bits().get("base.w")).isEqualTo(before);
+    assertThat(federation.versions()).containsExactly(0L, 1L, 1L);
   }
 
   @Test

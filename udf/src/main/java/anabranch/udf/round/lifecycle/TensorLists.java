@@ -9,12 +9,13 @@ import anabranch.udf.round.update.Submission;
 import java.io.DataInputStream;
 import java.io.DataOutput;
 import java.io.IOException;
+import java.util.BitSet;
 import java.util.List;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
 /**
- * Stores the tensor lists of the updates under way. The rounds' own sections have no room for them,
+ * Stores what the updates under way have trained. The rounds' own sections have no room for them,
  * and must be read first.
  */
 public record TensorLists(RoundLifecycle rounds, EarlierRounds earlier) implements StateSection {
@@ -41,6 +42,12 @@ public record TensorLists(RoundLifecycle rounds, EarlierRounds earlier) implemen
       Layout.of(TensorList.class).write(all.get(place).tensors(), out);
       out.writeLong(all.get(place).unchanged().offset());
     }
+    int[] withZeros =
+        IntStream.range(0, all.size()).filter(i -> !all.get(i).zeros().isEmpty()).toArray();
+    Fields.writeInts(withZeros, out);
+    for (int place : withZeros) {
+      Fields.writeArray(all.get(place).zeros().toByteArray(), out);
+    }
   }
 
   @Override
@@ -48,6 +55,9 @@ public record TensorLists(RoundLifecycle rounds, EarlierRounds earlier) implemen
     List<Submission> all = submissions();
     for (int place : Fields.readInts(in)) {
       all.get(place).declare(Layout.of(TensorList.class).read(in), in.readLong());
+    }
+    for (int place : Fields.readInts(in)) {
+      all.get(place).zeros().or(BitSet.valueOf(Fields.readArray(in)));
     }
   }
 }

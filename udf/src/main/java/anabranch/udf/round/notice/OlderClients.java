@@ -50,7 +50,7 @@ public record OlderClients(
         lacking(
             ClientFeature.TENSOR_LISTS,
             frozen ? everyone : Set.of(),
-            "those sites upload frozen tensors, which then count as trained"),
+            "those sites upload frozen tensors, which the round may then change"),
         lacking(
             ClientFeature.BUFFER_RANGE,
             hiddenBuffers ? everyone : Set.of(),

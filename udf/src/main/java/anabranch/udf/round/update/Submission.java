@@ -20,6 +20,7 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.ToDoubleFunction;
+import java.util.stream.IntStream;
 
 /** What has come of one client's update for the open plan. */
 public final class Submission {
@@ -30,6 +31,7 @@ public final class Submission {
 
   private final TreeMap<Integer, Part> received = new TreeMap<>();
   private final BitSet segments = new BitSet();
+  private final BitSet zeros = new BitSet();
   private final int parts;
   private final long samples;
   private long weight;
@@ -100,6 +102,9 @@ public final class Submission {
     for (int segment : update.segments()) {
       segments.set(segment);
     }
+    if (update.zeros() != null) {
+      IntStream.of(update.zeros()).forEach(zeros::set);
+    }
     if (update.part() == 0) {
       metrics = update.metrics();
     }
@@ -120,6 +125,11 @@ public final class Submission {
   /** Null if its client has trained all that it sends. */
   public TensorList tensors() {
     return tensors;
+  }
+
+  /** Its segments of frozen blocks whose deltas are all 0. {@link #write} does not store them. */
+  public BitSet zeros() {
+    return zeros;
   }
 
   /** Stands for the segments of its blocks that it leaves out. */

@@ -65,11 +65,17 @@ public record UpdateContents(ModelManifest manifest, TensorIndex index) {
         || UploadTerms.reopenings(round.plan()) == 0 && !needed.equals(round.uploaded());
   }
 
-  /** The tensors that an update's client has trained, in a new set. */
+  /**
+   * The tensors that an update's client has trained, in a new set. Without a list, those are all
+   * that it sends, except where it sends only zeros for a frozen block.
+   */
   public BitSet trained(Submission update) {
-    return update.tensors() == null
-        ? index.tensorsIn(update.segments())
-        : update.tensors().trained();
+    if (update.tensors() != null) {
+      return update.tensors().trained();
+    }
+    BitSet changed = update.segments();
+    changed.andNot(update.zeros());
+    return index.tensorsIn(changed);
   }
 
   /** The segments with a tensor that an update's client has trained, in a new set. */
