@@ -50,7 +50,7 @@ class BudgetTest(unittest.TestCase):
         self.assertGreater(unlimited.peak, 1.25 * site.peak)
 
     def test_resnet_keeps_its_batches_dropout_masks_and_statistics(self) -> None:
-        arguments = {"loop": "split", "rounds": 2, "test_rows": 150}
+        arguments = {"loop": "split", "rounds": 2, "test_rows": 40}
         site = self.smallest("resnet", **arguments)
         self.assertIn("whole batches, activation checkpointing", site.plan)
         self.assertIsNotNone(site.alone)
@@ -103,9 +103,9 @@ class BudgetTest(unittest.TestCase):
             self.assertIn("only the blocks", site.plan)
 
     def test_stages(self) -> None:
-        arguments = {"publishing": {"stages": 3}, "rounds": 3, "rows": 96}
+        arguments = {"publishing": {"stages": 3}, "rounds": 3, "rows": 32}
         skipped = self.within("resnet", TOO_SMALL, **arguments).events
-        budgets = [int(size) for size in re.findall(r'in stage \d.*?max_memory="(\d+)mb"', "\n".join(skipped))]
+        budgets = list(map(int, re.findall(r'in stage \d.*?max_memory="(\d+)mb"', "\n".join(skipped))))
         self.assertEqual(len(budgets), 3)
         site = self.within("resnet", max(budgets), **arguments)
         self.assertEqual((site.events, len(site.blocks)), ([], 3))

@@ -180,6 +180,67 @@ class RoundTest(Case):
             limited = run(budget)
         self.assert_equal(limited, run(None))
 
+    def test_common_loops_run_dry_and_give_the_same_weights(self) -> None:
+        x, y = torch.randn(160, 100), torch.randint(3, (160,))
+
+        def loader(model: Any, loss: Any) -> None:
+            optimizer = torch.optim.SGD(model.parameters(), 0.1, momentum=0.9)
+            rows = torch.utils.data.TensorDataset(x, y)
+            for xb, yb in torch.utils.data.DataLoader(rows, 32, shuffle=True, num_workers=1):
+                with torch.autocast("cpu"):
+                    value = loss(model(xb), yb)
+                optimizer.zero_grad()
+                value.backward()
+                torch.nn.utils.clip_grad_norm_(model.parameters(), 1, error_if_nonfinite=True)
+                optimizer.step()
+            model.eval()(x).argmax(1).numpy()
+
+        def without_optimizer(model: Any, loss: Any) -> None:
+            for xb, yb in zip(x.split(32), y.split(32), strict=True):
+                loss(model(xb), yb).backward()
+                for parameter in model.parameters():
+                    parameter.data -= 0.1 * parameter.grad
+                    parameter.grad = None
+
+        def best_state(model: Any, loss: Any) -> None:
+            without_optimizer(model, loss)
+            best = copy.deepcopy(model.state_dict())
+            without_optimizer(model, loss)
+            model.load_state_dict(best)
+
+        def closure(model: Any, loss: Any) -> None:
+            def evaluate() -> Any:
+                model.zero_grad()
+                (value := loss(model(x), y)).backward()
+                return value
+
+            torch.optim.LBFGS(model.parameters(), max_iter=3).step(evaluate)
+
+        def run(budget: Any, loop: Any) -> Any:
+            torch.manual_seed(0)
+            module = torch.nn.Sequential(torch.nn.Linear(100, 100), torch.nn.Tanh(), torch.nn.Linear(100, 3))
+            loss = torch.nn.CrossEntropyLoss()
+            self.train(self.site(budget, module, lambda model, _: loop(model, loss)), 1)
+            return module.state_dict()
+
+        for loop in loader, without_optimizer, best_state, closure:
+            with self.subTest(loop.__name__), warned() as texts:
+                with self.budget() as budget:
+                    limited = run(budget, loop)
+                self.assert_equal(limited, run(None, loop))
+                self.assertEqual([text for text in texts if "dry run" in text], [])
+
+    def test_a_deep_copy_is_planned_for(self) -> None:
+        def planned(copies: int) -> int:
+            def fit(model: Any, ask: Any) -> dict[str, int]:
+                return {"copies": len([copy.deepcopy(model) for _ in range(copies)])}
+
+            with self.budget() as budget:
+                self.train(self.site(budget, torch.nn.Linear(2048, 2048, bias=False), fit), 1)
+            return int(budget.description.partition("at most ")[2].split()[0])
+
+        self.assertAlmostEqual(planned(5) - planned(3), 32, delta=1)
+
     def test_a_loop_that_cannot_run_dry_still_trains(self) -> None:
         def fit(model: Any, ask: Any) -> dict[str, float]:
             assert model(torch.ones(64, 200)).unique().numel() > 1, "constant outputs"

@@ -18,7 +18,7 @@ from anabranch.budget.guard import Guard, Weights, require_cpu
 from anabranch.budget.operators import Cost, Facts, Spec, cost_of, facts_of, written_by
 from anabranch.budget.pieces import pieces_of
 from anabranch.budget.process import PAGE, SMALL
-from anabranch.budget.pytorch import is_dense, storage_key, tensors_in, torch, view_of
+from anabranch.budget.pytorch import aten, is_dense, storage_key, tensors_in, torch, view_of
 from anabranch.budget.spool import touched_by
 
 PER_TENSOR = 1024  # bytes of headers and autograd nodes
@@ -47,6 +47,7 @@ class DryRun:
         self._read: dict[int, int] = {}
         self._peaks = [0] * len(Weights)
         self._graph_task = -1
+        self._wrapped = -1, -1  # the last two storages that were wrapped in a tensor
         self.in_memory: set[int] = set()  # keys of mapped storages that a real run would have moved
         self.live = self.real = self.most_real = self.assumed = self.passes = 0
         self.normalizes = False
@@ -79,6 +80,8 @@ class DryRun:
             result = operator(*args, **kwargs)
             if facts.name == "lift_fresh" and is_dense(result) and result.untyped_storage().resizable():
                 self._track(result, derived=False, real=True)  # torch.tensor() has no other operator
+            if operator is aten.set_.source_Storage:
+                self._wrapped = self._wrapped[-1], storage_key(result)
             return result
         require_cpu(kwargs)
         cost = cost_of(operator, args, kwargs)
@@ -88,6 +91,8 @@ class DryRun:
         written = tensors_in(written_by(facts, args, kwargs))
         derived = any(storage_key(each) in self._derived for each in inputs)
         size = cost.outputs + cost.workspace
+        if facts.name == "copy_" and cost.outputs and storage_key(args[0]) in self._wrapped:
+            self._track(args[0], derived, real=not derived)  # the new storage of a deepcopy
         if derived:  # scalars are computed, so that checks such as isfinite(loss) pass
             computed = facts.pointwise and all(each.numel() == 1 for each in inputs)
         else:

@@ -25,6 +25,7 @@ WITHOUT_TEMPORARIES = MATRIX_PRODUCTS | {
     "native_layer_norm_backward", "native_batch_norm", "native_group_norm", "nll_loss_forward",
     "nll_loss_backward", "max_pool2d_with_indices", "max_pool2d_with_indices_backward", "index_select",
     "embedding_dense_backward", "gelu", "gelu_backward", "threshold_backward"}
+CHANNEL_BLOCK = 16
 RNN_WORKSPACE = 16  # times the output: oneDNN's gates and states, which the meta kernel leaves out
 
 
@@ -141,6 +142,8 @@ def _cost(operator: Any, described: Any, keywords: Any) -> Cost:
     written = tensors_in(written_by(facts, args, kwargs))
     if facts.name == "_local_scalar_dense":
         return Cost(None, 0, 0)
+    if facts.name == "copy_" and all(each.dtype is torch.uint8 and each.ndim == 1 for each in inputs):
+        return Cost(None, size_of(args[0]), 0)  # deepcopy fills a storage that no operator has allocated
     if written and facts.name.endswith("_") and facts.name != "resize_":
         return Cost(None, 0, _workspace(facts, args, inputs, written))
     if any(argument.name == "device" and argument.kwarg_only for argument in operator._schema.arguments):
@@ -170,11 +173,10 @@ def _workspace(facts: Facts, args: Any, inputs: list[Any], outputs: list[Any]) -
     if name in WITHOUT_COPIES or not outputs:
         return 0
     everything = sum(map(size_of, (*inputs, *outputs)))
-    if name in ("convolution", "convolution_backward"):
-        # oneDNN reorders every operand. The kernels for other types unfold the input instead.
-        image, weight = (outputs[0], args[1]) if name == "convolution" else (args[0], args[2])
-        unfolded = size_of(image) // max(1, image.shape[1]) * math.prod(weight.shape[1:])
-        return everything + (0 if weight.dtype is torch.float32 else everything + unfolded)
+    if name == "convolution":
+        return _convolution(args[0], args[1], outputs[0], args[6], args[8], gradients=[])
+    if name == "convolution_backward":
+        return _convolution(args[1], args[2], args[0], args[7], args[9], gradients=args[10])
     if facts.pointwise and not name.startswith("gelu"):  # operands of another type are converted first
         widest = max(each.element_size() for each in (*inputs, *outputs))
         types = {each.dtype for each in inputs if each.ndim}
@@ -189,3 +191,27 @@ def _workspace(facts: Facts, args: Any, inputs: list[Any], outputs: list[Any]) -
     if name.startswith("mkldnn_rnn_layer"):
         return everything
     return copies + max(map(size_of, (*inputs, *outputs)))
+
+
+def _convolution(image: Any, weight: Any, output: Any, transposed: bool, groups: int, gradients: list[bool]
+                 ) -> int:
+    """gradients: whether those of the image and of the weight are computed; empty in the forward pass."""
+    def padding(channels: int) -> float:
+        return math.ceil(channels / CHANNEL_BLOCK) * CHANNEL_BLOCK / max(1, channels)
+
+    of_image, of_weight, *_ = *gradients, False, False
+    # oneDNN copies each operand into blocks of channels, with exceptions for RGB and depthwise layers.
+    is_rgb = image.ndim == 4 and image.shape[1] == 3 and groups == 1 and not transposed and not of_image
+    is_depthwise = weight.shape[1] == 1 and len(weight) == groups and image.is_contiguous()
+    size = size_of(image) * (1 if is_rgb else padding(image.shape[1]) * (1 + of_image))
+    size += size_of(output) * padding(output.shape[1]) + size_of(weight) * of_weight
+    padded = padding(len(weight) // groups) * padding(weight.shape[1])
+    size += size_of(weight) * (1 if is_depthwise else padded)
+    # Other kernels unfold the image: all of it, or in oneDNN one group of one row for each thread.
+    positions = image if transposed else output
+    unfolded = size_of(positions) // max(1, positions.shape[1]) * math.prod(weight.shape[1:])
+    if weight.dtype is not torch.float32:
+        return int(2 * size + unfolded)
+    if groups > 1 and weight.shape[1] % CHANNEL_BLOCK:
+        return int(size + unfolded * min(1, torch.get_num_threads() / max(1, len(image))))
+    return int(size)
