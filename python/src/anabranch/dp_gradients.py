@@ -11,6 +11,7 @@ from typing import Any
 
 import numpy as np
 
+from anabranch.budget import in_dry_run
 from anabranch.dp_rows import Rows
 from anabranch.errors import AnabranchError, AnabranchWarning
 from anabranch.forward import Forward, predictions_of
@@ -146,7 +147,7 @@ class RowGradients(contextlib.AbstractContextManager["RowGradients"]):
                 precision = max(1e-2, 8 * self._torch.finfo(parameter.dtype).eps)
                 if self._torch.as_tensor(abs(gap) * 1.0).norm() > precision * (norm + 1e-2 * max(norms)):
                     wrong[id(parameter)] = parameter
-        if wrong:
+        if wrong and not in_dry_run.get():  # a run that only measures memory has no real values
             raise _Unsupported(self._misuse(list(wrong.values())))
 
     def _misuse(self, parameters: list[Any]) -> str:
