@@ -22,6 +22,7 @@ from anabranch.codec import decode_segment
 from anabranch.console import Console
 from anabranch.join import TRIAL
 from anabranch.method_store import MethodStore
+from anabranch.methods import BUILT_IN, RESERVED
 from anabranch.model import Array, model_of
 from anabranch.records import Fields
 from anabranch.state import State
@@ -172,10 +173,11 @@ class HooksTest(SiteTest):
         self.plan("custom", method="counting(a=1)")
         self.assertEqual(self.run_site(Counting()), [[1] * SIZE])
 
-    def test_built_in_methods_train_plainly(self) -> None:
-        for method in "", "fedcom(rate=1)", "sign-sgd(step=0.001, momentum=0)", "ditto", "personal-top-k":
-            self.plan(method)
-            self.assertEqual(self.run_site(Counting()), [RAMP.tolist()])
+    def test_a_users_method_replaces_a_built_in_one_unless_its_name_is_reserved(self) -> None:
+        for name in {method.name for method in BUILT_IN}.difference(RESERVED):
+            self.plan(name)
+            self.assertEqual(self.run_site(method_with(name=name)), [[1] * SIZE])
+            self.receipt()
 
 
 class StateTest(SiteTest):
@@ -284,7 +286,7 @@ class ErrorsTest(SiteTest):
         self.count()
         self.receipt()
         cases: Iterable[tuple[str, dict[str, Any], str]] = (
-            ("scaffold(share=1)", {}, "scaffold is not available at this site, which has .*counting"),
+            ("fedlater(share=1)", {}, "fedlater is not available at this site, which has .*counting"),
             ("custom", {}, "training.extra.method does not name a method"),
             ("counting(fast)", {}, "parameters must be named numbers"),
             ("counting", {"after_encoding": lambda round, sent: round.skip("too small")}, "'counting': too"),

@@ -16,7 +16,7 @@ from anabranch.errors import AnabranchError, Away, SitOut
 from anabranch.features import declare_all
 from anabranch.innovation import Novelty, is_asked
 from anabranch.invitation import Invitation
-from anabranch.method_run import HOOKS, MethodRun, overrides, requested
+from anabranch.method_run import MethodRun, needs_run, requested
 from anabranch.method_store import MethodStore
 from anabranch.methods import ClientMethod, by_name
 from anabranch.notices import Notice
@@ -436,7 +436,7 @@ class Client:
                               "local tensors are kept")
         encoder = UpdateEncoder(self.me, plan, manifest)
         task, run = {**announcement, "plan": plan}, None
-        if not overrides(method, *HOOKS):  # hooks cost copies of the model
+        if not needs_run(method, isinstance(self.trainer, MethodTrainer), self.listener.say):
             trained = self.trainer.train(task, manifest, received, encoder)
         elif isinstance(self.trainer, MethodTrainer):
             kept = self._method_store.load(method, announcement)

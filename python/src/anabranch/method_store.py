@@ -45,45 +45,66 @@ class MethodStore:
             return {}
         header, arrays = _read(file)
         rolled_back = header["rollbacks"] != features.rollbacks(announcement["plan"])
-        if header["manifest"] != announcement["manifest"].hex() or rolled_back and method.mirrors_server:
+        if header["manifest"] != announcement["manifest"].hex() or rolled_back and (
+                method.mirrors_server or not method.survives_rollback):
             return {}
         return arrays
+
+    def read(self, name: str, prefix: str) -> dict[str, Array]:
+        """The entries of a method's committed state that have this prefix, without it."""
+        file = self._committed(name)
+        arrays = _read(file, prefix)[1] if file.exists() else {}
+        return {key.removeprefix(prefix): array for key, array in arrays.items()}
 
     def stage(self, method: ClientMethod, announcement: Fields, state: Mapping[str, Array]) -> None:
         """Writes the state that applies if the update for this plan is aggregated."""
         plan = announcement["plan"]
         header = {"format": FORMAT, "method": method.name, "mirrorsServer": method.mirrors_server,
                   "plan": plan["planId"], "manifest": announcement["manifest"].hex(),
-                  "rollbacks": features.rollbacks(plan), "names": list(state)}
+                  "rollbacks": features.rollbacks(plan), "mirrored": list(method.mirrored)}
+        self._write(self._staged, header, state)
+
+    def _write(self, file: pathlib.Path, header: Fields, state: Mapping[str, Array]) -> None:
+        header = {**header, "names": list(state)}
         unfinished = self._folder / "method.unfinished"
         try:
             with open(unfinished, "wb") as out:
                 np.savez(out, *state.values(), header=np.array(json.dumps(header)))
                 out.flush()
                 os.fsync(out.fileno())
-            os.replace(unfinished, self._staged)
+            os.replace(unfinished, file)
         except OSError as problem:
-            raise AnabranchError(f"the state of the client method '{method.name}' cannot be written to "
+            raise AnabranchError(f"the state of the client method '{header['method']}' cannot be written to "
                                  f"{self._folder} ({problem.strerror}): free some space") from None
 
     def settle(self, plan_id: int, aggregated: bool | None) -> None:
         """Commits or discards the staged state. aggregated: None if that will never be known."""
         if not self._staged.exists():
             return
-        header, _ = _read(self._staged)
+        header, _ = _read(self._staged, None)
         if header["plan"] == plan_id and aggregated:
             os.replace(self._staged, self._committed(header["method"]))
         elif header["plan"] == plan_id and aggregated is None and header["mirrorsServer"]:
             self._committed(header["method"]).unlink(missing_ok=True)
+        elif header["plan"] == plan_id and aggregated is None and header.get("mirrored"):
+            self._forget(self._committed(header["method"]), tuple(header["mirrored"]))
         self._staged.unlink(missing_ok=True)
 
+    def _forget(self, file: pathlib.Path, prefixes: tuple[str, ...]) -> None:
+        if file.exists():
+            header, arrays = _read(file)
+            kept = {name: array for name, array in arrays.items() if not name.startswith(prefixes)}
+            self._write(file, header, kept)
 
-def _read(file: pathlib.Path) -> tuple[dict[str, Any], dict[str, Array]]:
+
+def _read(file: pathlib.Path, prefix: str | None = "") -> tuple[dict[str, Any], dict[str, Array]]:
+    """prefix: of the entries to read; None reads only the header."""
     try:
         with open(file, "rb") as stream, np.load(stream, allow_pickle=False) as stored:
             header = json.loads(str(stored["header"]))
             if header["format"] == FORMAT:
-                return header, {name: stored[f"arr_{index}"] for index, name in enumerate(header["names"])}
+                return header, {name: stored[f"arr_{index}"] for index, name in enumerate(header["names"])
+                                if prefix is not None and name.startswith(prefix)}
     except (OSError, ValueError, KeyError, TypeError, EOFError, zipfile.BadZipFile) as problem:
         raise AnabranchError(f"{file} is damaged ({problem}): restore it from a backup, or delete it to "
                              "continue without this state of the client method") from None

@@ -5,25 +5,23 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 
+from anabranch.builtin import BUILT_IN as BUILT_IN
+from anabranch.builtin.base import PlainTraining as PlainTraining
 from anabranch.errors import AnabranchError
 from anabranch.method_api import ClientMethod as ClientMethod
+from anabranch.method_api import Grid as Grid
 from anabranch.method_api import MethodRound as MethodRound
 
 NAME = re.compile(r"[a-z][a-z0-9]*(-[a-z0-9]+)*")
-
-
-class PlainTraining(ClientMethod):
-    """A method that the server's settings implement, so that sites only have to train."""
-
-    def __init__(self, name: str) -> None:
-        self.name = name
-
-
-BUILT_IN = tuple(map(PlainTraining, ("fedavg", "fedcom", "sign-sgd", "ditto", "personal-top-k")))
+# Sites have always answered these. Programs may have their own implementations of the other built-in names.
+RESERVED = "fedavg", "fedcom", "sign-sgd", "ditto", "personal-top-k"
 
 
 def by_name(methods: Iterable[ClientMethod] = ()) -> dict[str, ClientMethod]:
-    """The built-in methods and the given ones. AnabranchError if one is invalid or a name is taken."""
+    """The built-in methods and the given ones, which replace them unless the name is reserved.
+
+    AnabranchError if one is invalid or a name is taken.
+    """
     if not isinstance(methods, Iterable) or isinstance(methods, str):
         raise AnabranchError(f"methods must be a list of ClientMethod instances, not {methods!r}")
     found: dict[str, ClientMethod] = {}
@@ -35,7 +33,7 @@ def by_name(methods: Iterable[ClientMethod] = ()) -> dict[str, ClientMethod]:
         if not isinstance(name, str) or not NAME.fullmatch(name):
             raise AnabranchError(f"the client method {kind} has the name {name!r}: set `name` to lower-case "
                                  "words joined by hyphens, such as 'my-method'")
-        if name in found:
+        if name in found and (found[name] not in BUILT_IN or name in RESERVED):
             other = type(found[name]).__name__
             raise AnabranchError(
                 f"the client method {kind} has the same name, '{name}', as "
