@@ -9,7 +9,7 @@ import java.util.List;
     name = "local-head",
     purpose =
         "The last block stays with each client (FedPer), so the global model is not usable by"
-            + " itself. In Python, use `publish(…, local=…)`.",
+            + " itself.",
     source = "Arivazhagan et al., arXiv 1912.00818")
 public record LocalHead() implements TrainingMethod {
 
