@@ -7,6 +7,7 @@
 `simulate` runs a whole federation on one computer, `join` takes part in one, `publish` makes its first model.
 """
 from anabranch.ask import Ask
+from anabranch.dp_sgd import dp_sgd
 from anabranch.errors import AnabranchError, AnabranchWarning
 from anabranch.follow import ModelVersion, export_adapter, follow
 from anabranch.invitation import Invitation
@@ -17,4 +18,5 @@ from anabranch.publish import publish
 from anabranch.simulate import simulate
 
 __all__ = ["AnabranchError", "AnabranchWarning", "Ask", "ClientMethod", "Invitation", "MethodRound",
-           "ModelVersion", "PrivacyFloor", "Result", "export_adapter", "follow", "join", "publish", "simulate"]
+           "ModelVersion", "PrivacyFloor", "Result", "dp_sgd", "export_adapter", "follow", "join",
+           "publish", "simulate"]

@@ -22,6 +22,7 @@ from anabranch.invitation import Invitation, invitation
 from anabranch.methods import BUILT_IN, ClientMethod, by_name
 from anabranch.model import Arrays, model_of
 from anabranch.notices import Notice
+from anabranch.personal import personal_model
 from anabranch.privacy.floor import PrivacyFloor
 from anabranch.privacy.model_key import ModelKey
 from anabranch.readings import Readings
@@ -53,6 +54,9 @@ class Result:
     notices: each round that this client skipped, and each of its updates that was rejected, clipped or capped
     base: the tensors of a PEFT model that no round has changed, which `save_adapter` leaves out
     plan: how the site last fitted its training into `max_memory`
+    personal: the site's own model under a client method that keeps one, else None. It is a copy of `model`
+        that shares its frozen tensors
+    personal_score: its score on the test samples
     """
 
     model: Any
@@ -64,12 +68,17 @@ class Result:
     notices: list[Notice] = dataclasses.field(default_factory=list)
     base: frozenset[str] = dataclasses.field(default=frozenset(), repr=False)
     plan: str | None = None
+    personal: Any = None
+    personal_score: Score | None = None
 
     def save_adapter(self, folder: str | os.PathLike[str]) -> None:
         """Saves the model's PEFT adapter, for `peft.PeftModel.from_pretrained`."""
         adapter.save_adapter(self.model, folder, self.base)
 
     def __str__(self) -> str:
+        return self._verdict() + (f"; personal model: {self.personal_score}" if self.personal_score else "")
+
+    def _verdict(self) -> str:
         if self.together is None:
             return f"part of {self.counted} rounds; with test=(x, y) this says whether it was worth it"
         if self.alone is None:
@@ -181,11 +190,13 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
             client.close()
             training.settle()
         together = None if test is None else training.score()
+        personal = personal_model(ours, by_name(methods), kept.folder, training.asked,
+                                  None if test is None else training.score, training.warn)
         baseline = None
         if alone and not limit and finished and together and kept.rounds and training.asked:
             baseline = budget.baseline(apart.best) if budget else apart.best()
         return Result(model, kept.rounds, together, baseline, console.rounds, finished, client.notices, training.base,
-                      budget.description if budget else None)
+                      budget.description if budget else None, *personal)
 
 
 def declare_memory(client: Client, size: int) -> None:

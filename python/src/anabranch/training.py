@@ -26,6 +26,7 @@ from anabranch.innovation import is_asked
 from anabranch.local import LocalTensors
 from anabranch.features import users_extras
 from anabranch.manifest import Layout, some
+from anabranch.method_loop import Loop
 from anabranch.method_run import MethodRun
 from anabranch.model import Adjust, Array, Arrays, Model, TorchModel, storage_of
 from anabranch.randomness import preserved, secret
@@ -36,7 +37,7 @@ from anabranch.snapshot import Snapshot
 from anabranch.state import State
 from anabranch.stepped import recording_steps
 from anabranch.steps import METRIC as STEPS, StepCounter
-from anabranch.weights import Version, require_shape, views_of
+from anabranch.weights import Version, require_shape
 
 Fit = Callable[..., Any]  # (model, ask), and what a user gives beside these
 INNOVATION_METRICS = 3  # that the client adds where a plan asks for innovations
@@ -170,13 +171,15 @@ class Training:
 
         proximal = np.float32(plan["training"]["proximal"])
 
-        def adjust(gradients: dict[str, Array]) -> dict[str, Array]:
-            if method and method.adjusts:
-                gradients = method.adjust(gradients)
+        def restrict(gradients: dict[str, Array]) -> dict[str, Array]:
             if plan["encoding"]["restricted"]:
                 graded = {layout.block[name] for name in gradients if name in layout.block}.intersection(blocks)
                 kept = layout.arrays(encoder.restrict(layout.vectors(gradients, graded)))
                 gradients = {name: kept.get(name, array) for name, array in gradients.items()}
+            return gradients
+
+        def adjust(gradients: dict[str, Array]) -> dict[str, Array]:
+            gradients = restrict(gradients)
             if proximal:
                 now = self.model.read(gradients)
                 gradients = {name: array + proximal * (now[name] - version.array(name))
@@ -184,7 +187,7 @@ class Training:
                              for name, array in gradients.items()}
             return gradients
 
-        adjusts = plan["encoding"]["restricted"] or proximal or method and method.adjusts
+        adjusts = plan["encoding"]["restricted"] or proximal
         self._state.asked = asked_by(plan)
         metrics = {**self.held_out(plan["assignment"]), **beside}
         local = self.model.read({name for name in names if name not in layout.block})
@@ -196,12 +199,8 @@ class Training:
             if isinstance(self._fit, Revertible):
                 self._fit.revert()
 
-        try:
-            resumed = has_checkpoint(folder)
-            if method:
-                shared = self.model.read(set(sent) - layout.buffers - frozen)
-                self.model.write(method.before_training(layout, shared, encoder.seed))
-            measured = self.fit(plan["round"], encoder.seed, trained, adjust if adjusts else None, folder,
+        def fit(checkpoints: pathlib.Path, hook: Adjust | None) -> dict[str, float]:
+            measured = self.fit(plan["round"], encoder.seed, trained, hook, checkpoints,
                                 local=local.keys(), stored=lambda: {*local, *trained - frozen, *version.changed(
                                     frozen.intersection(sent), self.model.views())})
             views = self.model.views()
@@ -213,11 +212,21 @@ class Training:
             if problem := next(filter(None, problems), None):
                 raise SitOut(f"fit has left {problem}: check the data for NaN or extreme values, or lower "
                              "the learning rate")
+            self._changed = changed | self._stepped.intersection(sent)
+            return measured
+
+        try:
             uploaded: Arrays = {}
             if method:
-                uploaded, reported = method.after_training(self.model.read(shared), measured, resumed)
-                measured = sendable(reported, self.warn)
-                changed |= version.changed(uploaded, views_of(uploaded))
+                uploaded, measured = method.train(Loop(
+                    self.model, layout, trained, encoder.seed, folder, fit,
+                    restrict if plan["encoding"]["restricted"] else None, lambda: self._changed, version.array,
+                    lambda: self.held_out(plan["assignment"]), self.warn, self._console.say))
+                encoder.method = method.segments
+                self._changed = method.tensors(version.changed(sent, self.model.views()))
+            else:
+                measured = fit(folder, adjust if adjusts else None)
+            own = self.model.read(self.model.types().keys() - layout.block.keys() - self.model.external)
         except SitOut:
             undo()
             raise
@@ -225,7 +234,6 @@ class Training:
             self.model.write(local)  # the checkpoints stay, so that the round can be resumed
             raise
         self._local.stage(plan["planId"], own, undo)
-        self._changed = changed | self._stepped.intersection(sent)
         metrics = self._limited({**metrics, **measured}, INNOVATION_METRICS if is_asked(plan) else 0)
         old, new = version.vectors(blocks), version.trained_vectors(blocks, uploaded)
         if all(isinstance(vector, np.ndarray) for vector in received.values()):
