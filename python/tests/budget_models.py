@@ -128,6 +128,12 @@ def surprising(model: Any, ask: Any, *data: Any) -> None:
     del ballast
 
 
+def many_shapes(model: Any, ask: Any, *data: Any) -> None:
+    """A long run with texts of many lengths makes oneDNN generate a kernel for each."""
+    for length in range(2, 1000 if ask.round else 3):
+        functional.gelu(torch.ones(length, requires_grad=True)).sum().backward()
+
+
 def trainer(model: Any, ask: Any, columns: dict[str, Any]) -> None:
     import transformers
 
@@ -141,4 +147,5 @@ def trainer(model: Any, ask: Any, columns: dict[str, Any]) -> None:
 
 
 MODELS = {"mlp": mlp, "resnet": resnet, "vit": vit, "bert": bert, "gpt2": lambda: with_lora(gpt2_base())}
-LOOPS = {"plain": plain, "split": split, "surprising": surprising, "trainer": trainer}
+LOOPS = {"plain": plain, "split": split, "surprising": surprising, "trainer": trainer,
+         "many_shapes": many_shapes}

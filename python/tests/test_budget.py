@@ -92,6 +92,9 @@ class BudgetTest(unittest.TestCase):
         self.assertRegex(site.error, "training was stopped.*no leaner plan")
         self.assertLessEqual(site.peak, budget)
 
+    def test_generated_kernels_do_not_accumulate(self) -> None:
+        self.assertLess(self.smallest("resnet", loop="many_shapes").peak, TOO_SMALL + 8)
+
     def test_a_span_is_requested_unless_updates_are_masked(self) -> None:
         whole, message = self.refusal("mlp", publishing={"spans": True}, masked=True)
         self.assertIn("masked, so a site cannot train a span", message)

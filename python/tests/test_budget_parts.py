@@ -90,6 +90,20 @@ class MappingTest(Case):
             module = build(factory, budget)
         self.assert_equal(module.state_dict(), factory().state_dict())
 
+    @needs("transformers")
+    def test_a_checkpoint_of_another_type_is_converted_and_saved_again(self) -> None:
+        transformers = optional("transformers")
+        transformers.logging.disable_progress_bar()
+        original = transformers.AutoModelForCausalLM.from_config(transformers.GPT2Config(
+            vocab_size=40_000, n_embd=64, n_layer=1, n_head=2, bos_token_id=0, eos_token_id=0))
+        original.half().save_pretrained(self.folder / "half")
+        load = transformers.AutoModelForCausalLM.from_pretrained
+        with self.budget() as budget:
+            module = build(lambda: load(self.folder / "half", dtype=torch.float32), budget)
+        self.assertEqual(resident(module.lm_head.weight), 0)
+        module.save_pretrained(self.folder / "full")
+        self.assert_equal(load(self.folder / "full").state_dict(), original.float().state_dict())
+
     def test_writes_survive_and_the_model_stays_savable(self) -> None:
         module = torch.nn.Linear(1200, 1000).requires_grad_(False)
         module.alias = torch.nn.Parameter(module.weight.data[500:], requires_grad=False)

@@ -22,6 +22,8 @@ if TYPE_CHECKING:
 shared_process = contextvars.ContextVar("shared_process", default=False)
 # True while fit runs only to be measured. Values that depend on the model are meaningless then.
 in_dry_run = contextvars.ContextVar("in_dry_run", default=False)
+# The folder of the checkpoint that is being read, which may have moved since it was written.
+reading_from: contextvars.ContextVar[pathlib.Path | None] = contextvars.ContextVar("folder", default=None)
 
 
 def limit_of(max_memory: int | str | None) -> int:

@@ -31,10 +31,12 @@ class Accounts:
         self.imported = 0
         self.is_settled = False  # real computation has begun, so that measuring would count KERNELS twice
 
-    def observe(self, unexplained: int) -> None:
-        """Takes note of the resident bytes that a dry run could not attribute to its tensors."""
+    def observe(self, unexplained: int, growth: int = 0) -> None:
+        """Takes note of resident bytes that are not tensors. growth: what the last dry run has left."""
         if not self.is_settled:
             self.imported = max(self.imported, unexplained - self._unmapped() - EXPECTED)
+        elif growth > EXPECTED // 2:
+            self.imported += growth
 
     def _unmapped(self) -> int:
         module = self._model.module

@@ -15,6 +15,7 @@ import secrets
 import zlib
 from typing import IO, Any
 
+from anabranch.budget import reading_from
 from anabranch.budget.pytorch import is_dense, size_of, torch, view_of
 from anabranch.budget.spool import SMALLEST, Spool
 from anabranch.vectors import chunks
@@ -53,8 +54,9 @@ class _Packed:
 
 def unpack(content: bytes, path: str) -> Any:
     """The state, or None if its tensors are missing or torn. Stored pickles name this function."""
+    file = pathlib.Path(path)
     try:
-        with open(path, "rb") as tensors:
+        with open((reading_from.get() or file.parent) / file.name, "rb") as tensors:
             return _Unpickler(io.BytesIO(content), tensors).load()
     except (FileNotFoundError, _Torn):
         return None

@@ -22,6 +22,8 @@ RESERVE = 10 * MIB  # kept free for what no check sees coming: library code, Pyt
 SMALL = 8 * MIB
 M_TRIM_THRESHOLD, M_MMAP_THRESHOLD = -1, -3
 PR_SET_THP_DISABLE, PR_GET_THP_DISABLE = 41, 42
+# oneDNN keeps a generated kernel for each input shape. Its default of 1,024 can take 60 MiB.
+KERNEL_CACHES = "ONEDNN_PRIMITIVE_CACHE_CAPACITY", "LRU_CACHE_CAPACITY"
 PRESENT_FILE_PAGE = np.uint64(1 << 63 | 1 << 61)  # bits of an entry in /proc/self/pagemap
 
 libc = ctypes.CDLL(None, use_errno=True)
@@ -105,6 +107,8 @@ def eager_free() -> Iterator[None]:
             libc.mallopt(M_MMAP_THRESHOLD, mapped)
             libc.mallopt(M_TRIM_THRESHOLD, 2 * mapped)
 
+    for name in KERNEL_CACHES:  # read when oneDNN is first used
+        os.environ.setdefault(name, "128")
     were_disabled = libc.prctl(PR_GET_THP_DISABLE, 0, 0, 0, 0) > 0
     libc.prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0)
     thresholds(64 << 10)

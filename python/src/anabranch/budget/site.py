@@ -139,7 +139,8 @@ class Budget(SiteExtension):
         """Trains the local-only baseline, or says why it does not fit."""
         assert self._training.asked
         settings = {**self._training.asked, "noise": None}
-        work = self._work(frozenset(self._model.types().keys() - self._model.external), settings, staged=False)
+        trained = frozenset(self._model.types().keys() - self._model.external)
+        work = self._work(trained, settings, staged=False)
         work.copies = self._chosen[0].copies if self._chosen else 0
         while plan := self._choose(work):
             self._chosen = work, plan
@@ -179,6 +180,7 @@ class Budget(SiteExtension):
     def _rehearse(self, trained: frozenset[str], settings: Fields, staged: bool, trial: Trial) -> Measurement:
         rehearsal = Rehearsal(self.guard, self._model, trial.shortcuts, trial.most_steps, trial.most_rows)
         asks: list[Ask] = []
+        before = self._meter.used()
 
         def amend(ask: Ask) -> Ask:
             # Round 0 would not run a stage. `around_fit` resets the number before the user's loop sees it.
@@ -200,7 +202,7 @@ class Budget(SiteExtension):
                 ask = dataclasses.replace(asks[0], round=0, trained=frozenset(), noise_multiplier=0)
                 self._scorer.measure_function(lambda: evaluate(self._model.module, ask))
         found = rehearsal.finish()
-        self._accounts.observe(found.unexplained)
+        self._accounts.observe(found.unexplained, self._meter.used() - before)
         return found
 
     def _between_fits(self, work: Work) -> int:
@@ -248,6 +250,8 @@ class Budget(SiteExtension):
     @contextlib.contextmanager
     def around_scoring(self, assignment: Fields | None) -> Iterator[None]:
         work = self._chosen[0] if self._chosen else None
+        if work is None:  # an evaluation round may come before any training
+            self._accounts.observe(self._meter.used())
         held = work.copies + work.planner.whole.kept if work else 0
         self._scorer.room = self._meter.limit - self._accounts.fixed - self._scorer.outputs - held
         self._accounts.is_settled = True
@@ -267,8 +271,8 @@ class Budget(SiteExtension):
             with recomputing(module) if trial.recompute else contextlib.nullcontext(), rehearsal.running():
                 yield dataclasses.replace(ask, round=0, _pack=_nothing)
             raise Enough  # the other extensions need not inspect weights that cannot have changed
-        if self._chosen is None:  # the trial that counts samples
-            with Rehearsal(self.guard, self._model, shortcuts=False).running():
+        if self._chosen is None:
+            with self._counting(ask):
                 yield dataclasses.replace(ask, _pack=_nothing)
             return
         work, plan = self._chosen
@@ -283,6 +287,21 @@ class Budget(SiteExtension):
                                  "there is no leaner plan: raise max_memory") from None
             work.ceiling = max(leanest.peak, plan.peak * 2 // 3)
             raise TrainAgain(f"{problem}; training again with a leaner plan") from None
+
+    @contextlib.contextmanager
+    def _counting(self, ask: Ask) -> Iterator[None]:
+        """The trial that counts samples precedes any plan, so it is a dry run too."""
+        assert not ask.round, "narrow must choose a plan before a round"
+        try:
+            with Rehearsal(self.guard, self._model, shortcuts=False).running():
+                yield
+        except AnabranchError:
+            raise
+        except Exception as problem:
+            raise AnabranchError(
+                f"fit failed in the dry run that counts its samples ({type(problem).__name__}: {problem}). "
+                "With max_memory the model's outputs are meaningless there: pass data= or samples= to join"
+            ) from problem
 
     @contextlib.contextmanager
     def _following(self, plan: Plan) -> Iterator[None]:
