@@ -15,6 +15,7 @@ from typing import Any, Callable, Collection, Iterator, Mapping
 
 import numpy as np
 
+from anabranch.budget import reading_from
 from anabranch.budget.micro_batches import micro_batches
 from anabranch.model import Adjust, Array, storage_of
 from anabranch.randomness import global_random, set_global_random
@@ -182,6 +183,7 @@ def read(file: pathlib.Path) -> Any:
 
 def read_all(file: pathlib.Path) -> list[Any]:
     """All values that were written together; none if the file is missing or incomplete."""
+    reading_from.set(file.parent)  # a checkpoint may refer to files beside it
     try:
         content = file.read_bytes()
     except FileNotFoundError:
