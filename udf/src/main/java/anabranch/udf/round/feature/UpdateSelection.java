@@ -59,7 +59,11 @@ public final class UpdateSelection implements DeferringFeature, StateSection {
       return false;
     }
     BitSet parameters = new BitSet();
+    List<Submission> updates = round.complete();
     round.segments().stream()
+        // Nobody sends the segments of a frozen base.
+        .filter(
+            segment -> updates.stream().anyMatch(update -> update.overlaps(new int[] {segment})))
         .filter(segment -> context.manifest().segments().get(segment).role() != Role.BUFFER)
         .forEach(parameters::set);
     comparison = new UpdateComparison(round.plan().planId(), round.completed(), parameters);
