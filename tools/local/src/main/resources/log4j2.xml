@@ -7,6 +7,8 @@
     </Console>
   </Appenders>
   <Loggers>
+    <!-- Warns whenever a reader asks for the end of a partition that it has not assigned. -->
+    <Logger name="org.apache.kafka.clients.consumer.internals.OffsetFetcherUtils" level="ERROR"/>
     <!-- It repeats every failed attempt to connect; the command says it once, when it gives up. -->
     <Logger name="org.apache.kafka.clients.NetworkClient" level="ERROR"/>
     <!-- Flink registers some of its own and of Kafka's metrics twice, and says so at every checkpoint. -->
