@@ -37,7 +37,10 @@ record FlinkPlaces(RuntimeContext context) implements Places {
     return known == null ? new MessageSerializer<>(type) : (TypeSerializer<T>) known;
   }
 
-  /** The serializer of stored values. Keys have no checksum, as RocksDB cannot migrate them. */
+  /**
+   * The serializer of stored values. RocksDB cannot migrate keys, so {@link StateInventory} checks
+   * those.
+   */
   static <T> TypeSerializer<T> checked(Class<T> type) {
     return new CheckedSerializer<>(serializer(type));
   }
@@ -45,6 +48,8 @@ record FlinkPlaces(RuntimeContext context) implements Places {
   @Override
   public <T> Value<T> value(String name, Class<T> type) {
     ValueState<T> state = context.getState(new ValueStateDescriptor<>(name, checked(type)));
+    StateInventory inventory = StateInventory.ofOpeningOperator();
+    StateInventory.Keys keys = inventory == null ? null : unchecked(() -> inventory.ofValue(name));
     return new Value<>() {
       @Override
       public T get() {
@@ -56,6 +61,9 @@ record FlinkPlaces(RuntimeContext context) implements Places {
         unchecked(
             () -> {
               state.update(value);
+              if (keys != null) {
+                keys.setPresent(value != null);
+              }
               return null;
             });
       }
@@ -66,6 +74,9 @@ record FlinkPlaces(RuntimeContext context) implements Places {
   public <K, V> Entries<K, V> entries(String name, Class<K> key, Class<V> value) {
     MapState<K, V> state =
         context.getMapState(new MapStateDescriptor<>(name, serializer(key), checked(value)));
+    StateInventory inventory = StateInventory.ofOpeningOperator();
+    StateInventory.Keys keys =
+        inventory == null ? null : unchecked(() -> inventory.ofEntries(name, state));
     return new Entries<>() {
       @Override
       public V get(K at) {
@@ -76,6 +87,9 @@ record FlinkPlaces(RuntimeContext context) implements Places {
       public void put(K at, V entry) {
         unchecked(
             () -> {
+              if (keys != null && !state.contains(at)) {
+                keys.added(at);
+              }
               state.put(at, entry);
               return null;
             });
@@ -85,6 +99,9 @@ record FlinkPlaces(RuntimeContext context) implements Places {
       public void remove(K at) {
         unchecked(
             () -> {
+              if (keys != null && state.contains(at)) {
+                keys.removed(at);
+              }
               state.remove(at);
               return null;
             });

@@ -7,10 +7,14 @@ import anabranch.udf.message.PendingAnnouncement;
 import anabranch.udf.message.RecordHeader;
 import anabranch.udf.message.Sealed;
 import anabranch.udf.message.SubmittedJars;
+import java.lang.reflect.InvocationHandler;
 import java.lang.reflect.InvocationTargetException;
+import java.lang.reflect.Method;
 import java.lang.reflect.Proxy;
 import java.util.Set;
 import java.util.stream.Stream;
+import org.apache.flink.runtime.state.VoidNamespaceSerializer;
+import org.apache.flink.streaming.api.operators.AbstractStreamOperator;
 import org.apache.flink.streaming.api.operators.AbstractStreamOperatorFactory;
 import org.apache.flink.streaming.api.operators.KeyContextHandler;
 import org.apache.flink.streaming.api.operators.OneInputStreamOperator;
@@ -84,22 +88,70 @@ public final class RestoreGuard<A, B, O> extends AbstractStreamOperatorFactory<O
         Proxy.newProxyInstance(
             RestoreGuard.class.getClassLoader(),
             interfaces,
-            (proxy, method, arguments) -> {
-              try {
-                return method.invoke(operator, arguments);
-              } catch (InvocationTargetException e) {
-                if (RESTORING.contains(method.getName())
-                    && e.getCause() instanceof Exception failure) {
-                  StateFailures.refuseIfUnrestorable(failure);
-                }
-                throw e.getCause();
-              }
-            });
+            new Guard((AbstractStreamOperator<O>) operator));
   }
 
   @Override
   @SuppressWarnings("rawtypes")
   public Class<? extends StreamOperator> getStreamOperatorClass(ClassLoader classLoader) {
     return operators.getStreamOperatorClass(classLoader);
+  }
+
+  /** Passes calls on to the operator, and keeps its {@link StateInventory}. */
+  private static final class Guard implements InvocationHandler {
+    private final AbstractStreamOperator<?> operator;
+    private StateInventory inventory;
+
+    Guard(AbstractStreamOperator<?> operator) {
+      this.operator = operator;
+    }
+
+    @Override
+    public Object invoke(Object proxy, Method method, Object[] arguments) throws Exception {
+      if (RESTORING.contains(method.getName())) {
+        try {
+          restore(method, arguments);
+          return null;
+        } catch (Exception | OutOfMemoryError e) {
+          StateFailures.refuseIfTooLong(e);
+          if (e instanceof Exception failure) {
+            StateFailures.refuseIfUnrestorable(failure);
+          }
+          throw e;
+        }
+      }
+      if (method.getName().equals("snapshotState")) {
+        inventory.countTimers();
+      }
+      return call(method, arguments);
+    }
+
+    private void restore(Method method, Object[] arguments) throws Exception {
+      if (!method.getName().equals("open")) {
+        OperatorStateTrial.read(
+            operator.getContainingTask(), operator.getOperatorID(), (state, name) -> {});
+        call(method, arguments);
+        inventory = new StateInventory(operator);
+        return;
+      }
+      inventory.open(() -> call(method, arguments));
+      if (operator instanceof CoordinateOperator coordinator) {
+        // The name under which KeyedProcessOperator keeps them.
+        inventory.checkTimers(
+            coordinator.getInternalTimerService(
+                "user-timers", VoidNamespaceSerializer.INSTANCE, coordinator));
+      }
+    }
+
+    private Object call(Method method, Object[] arguments) throws Exception {
+      try {
+        return method.invoke(operator, arguments);
+      } catch (InvocationTargetException e) {
+        if (e.getCause() instanceof Error error) {
+          throw error;
+        }
+        throw e.getCause() instanceof Exception cause ? cause : e;
+      }
+    }
   }
 }

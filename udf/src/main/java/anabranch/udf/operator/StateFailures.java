@@ -35,7 +35,13 @@ final class StateFailures {
           "org.apache.flink.api.common.typeutils.",
           "org.apache.flink.core.io.",
           "org.apache.flink.core.memory.",
-          "org.apache.flink.types.");
+          "org.apache.flink.runtime.state.memory.",
+          "org.apache.flink.types.",
+          "org.xerial.snappy.");
+
+  /** Where a damaged offset into a local file is noticed. */
+  private static final String NEGATIVE_OFFSET =
+      "org.apache.flink.core.fs.local.LocalDataInputStream.seek";
 
   private static final List<Class<? extends Exception>> PERMANENT =
       List.of(
@@ -69,6 +75,30 @@ final class StateFailures {
       throw refusal(failure);
     }
     refuseIfUndecodable(failure);
+  }
+
+  /** Fails the job for good unless reading state failed because its storage is unavailable. */
+  static void refuseIfPermanent(Throwable failure) {
+    refuseIfTooLong(failure);
+    if (failure instanceof Exception exception && isPermanent(chain(failure))) {
+      throw refusal(exception);
+    }
+  }
+
+  /** Fails the job for good if a stored length exceeds the heap. Flink allocates it unchecked. */
+  static void refuseIfTooLong(Throwable failure) {
+    for (Throwable link : chain(failure)) {
+      if (link instanceof OutOfMemoryError
+          && passes(link, "org.apache.flink.runtime.state.")
+          // The job's own decoders allocate only as bytes arrive, so there the heap is really full.
+          && !passes(link, CheckedSerializer.class.getName() + ".deserialize")) {
+        throw new SuppressRestartsException(
+            UnreadableStateException.damaged(
+                "a stored length exceeds the free heap; if the files are intact, raise the"
+                    + " TaskManager's heap",
+                failure));
+      }
+    }
   }
 
   /** Fails the job for good if a stored value could not be decoded. */
@@ -143,6 +173,9 @@ final class StateFailures {
       String reason = String.valueOf(root.getMessage()).toLowerCase(Locale.ROOT);
       return Stream.of("corrupt", "checksum", "mismatch", "bad table").anyMatch(reason::contains);
     }
+    if (root instanceof IllegalArgumentException && passes(root, NEGATIVE_OFFSET)) {
+      return true;
+    }
     boolean inStorage =
         chain.stream()
             .flatMap(link -> Stream.of(link.getStackTrace()))
@@ -151,6 +184,11 @@ final class StateFailures {
         && (root instanceof RuntimeException
             || root instanceof IOException
                 && DECODERS.stream().anyMatch(prefix -> startsIn(root, prefix)));
+  }
+
+  private static boolean passes(Throwable failure, String prefix) {
+    return Stream.of(failure.getStackTrace())
+        .anyMatch(frame -> (frame.getClassName() + "." + frame.getMethodName()).startsWith(prefix));
   }
 
   private static boolean startsIn(Throwable failure, String prefix) {
