@@ -2,6 +2,7 @@
 package anabranch.job;
 
 import anabranch.job.config.FederationConfig;
+import anabranch.job.kafka.CheckedSource;
 import anabranch.job.kafka.FederationSources;
 import anabranch.job.kafka.GroupLease;
 import anabranch.job.kafka.KafkaPayloadLog;
@@ -14,6 +15,7 @@ import anabranch.udf.message.RecordHeader;
 import anabranch.udf.message.type.MessageType;
 import anabranch.udf.operator.AggregateOperatorFactory;
 import anabranch.udf.operator.CheckpointRequests;
+import anabranch.udf.operator.ConnectorState;
 import anabranch.udf.operator.CoordinateFunction;
 import anabranch.udf.operator.RestoreGuard;
 import anabranch.udf.operator.SealFunction;
@@ -86,53 +88,59 @@ public final class FederatedLearningJob {
 
     SingleOutputStreamOperator<RecordHeader> updates =
         source(env, sources.updates(), "updates")
-            .process(
-                new ValidateUpdatesFunction(
-                    head.manifest(),
-                    policy.bounds(),
-                    policy.aggregation(),
-                    policy.encoding().transformation(),
-                    policy.similarity(),
-                    log,
-                    signatures,
-                    policy.updates()))
-            .returns(MessageType.HEADER)
-            .uid("validate-updates")
-            .name("validate updates");
+            .transform(
+                "validate updates",
+                MessageType.HEADER,
+                ConnectorState.checkedBy(
+                    new ValidateUpdatesFunction(
+                        head.manifest(),
+                        policy.bounds(),
+                        policy.aggregation(),
+                        policy.encoding().transformation(),
+                        policy.similarity(),
+                        log,
+                        signatures,
+                        policy.updates())))
+            .uid("validate-updates");
     SingleOutputStreamOperator<RecordHeader> checkIns =
         source(env, sources.clients(), "check-ins")
-            .process(new ValidateCheckInsFunction(signatures))
-            .returns(MessageType.HEADER)
-            .uid("validate-check-ins")
-            .name("validate check-ins");
+            .transform(
+                "validate check-ins",
+                MessageType.HEADER,
+                ConnectorState.checkedBy(new ValidateCheckInsFunction(signatures)))
+            .uid("validate-check-ins");
     SingleOutputStreamOperator<RecordHeader> model =
         source(env, sources.model(), "model")
-            .process(new ValidateModelFunction(head.manifest(), log))
-            .returns(MessageType.HEADER)
-            .uid("validate-model")
-            .name("validate model");
+            .transform(
+                "validate model",
+                MessageType.HEADER,
+                ConnectorState.checkedBy(new ValidateModelFunction(head.manifest(), log)))
+            .uid("validate-model");
 
     SingleOutputStreamOperator<RecordHeader> deltas =
         source(env, sources.deltas(head.deltasNeededSince()), "deltas")
-            .process(new ValidateDeltasFunction(head.manifest(), log))
-            .returns(MessageType.HEADER)
-            .uid("validate-deltas")
-            .name("validate deltas");
+            .transform(
+                "validate deltas",
+                MessageType.HEADER,
+                ConnectorState.checkedBy(new ValidateDeltasFunction(head.manifest(), log)))
+            .uid("validate-deltas");
 
     SingleOutputStreamOperator<RecordHeader> control =
         source(env, sources.control(), "control")
-            .process(new ValidateControlFunction())
-            .returns(MessageType.HEADER)
-            .uid("validate-control")
-            .name("validate control");
+            .transform(
+                "validate control",
+                MessageType.HEADER,
+                ConnectorState.checkedBy(new ValidateControlFunction()))
+            .uid("validate-control");
 
     // The graph is the same whether anybody has to sign, so a savepoint fits both.
     SingleOutputStreamOperator<RecordHeader> roster =
         source(env, sources.roster(), "roster")
-            .process(new ValidateRosterFunction())
-            .returns(MessageType.HEADER)
-            .uid("validate-roster")
-            .name("validate roster");
+            .transform(
+                "validate roster",
+                MessageType.HEADER,
+                ConnectorState.checkedBy(new ValidateRosterFunction()))
+            .uid("validate-roster");
 
     SingleOutputStreamOperator<Order> orders =
         updates
@@ -200,8 +208,11 @@ public final class FederatedLearningJob {
 
   private static DataStream<ConsumedRecord> source(
       StreamExecutionEnvironment env, KafkaSource<ConsumedRecord> source, String name) {
-    return env.fromSource(source, WatermarkStrategy.noWatermarks(), name)
-        .returns(MessageType.CONSUMED_RECORD)
+    return env.fromSource(
+            new CheckedSource<>(source),
+            WatermarkStrategy.noWatermarks(),
+            name,
+            MessageType.CONSUMED_RECORD)
         .uid(name);
   }
 }

@@ -113,12 +113,12 @@ final class AdminClosingSink<T>
 
   @Override
   public SimpleVersionedSerializer<KafkaCommittable> getCommittableSerializer() {
-    return sink.getCommittableSerializer();
+    return new CheckedRecords<>(sink.getCommittableSerializer(), "the Kafka transactions");
   }
 
   @Override
   public SimpleVersionedSerializer<KafkaWriterState> getWriterStateSerializer() {
-    return sink.getWriterStateSerializer();
+    return new CheckedRecords<>(sink.getWriterStateSerializer(), "the Kafka transactional ids");
   }
 
   @Override

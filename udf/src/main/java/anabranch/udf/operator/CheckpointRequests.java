@@ -41,6 +41,8 @@ public final class CheckpointRequests extends AbstractStreamOperatorFactory<Outp
   @SuppressWarnings("unchecked")
   public <T extends StreamOperator<OutputRecord>> T createStreamOperator(
       StreamOperatorParameters<OutputRecord> parameters) {
+    // The sink is chained to this operator.
+    ConnectorState.check(parameters.getContainingTask());
     return (T) new Operator(parameters);
   }
 
