@@ -9,6 +9,8 @@ import torch
 from torch import nn
 from torch.nn import functional
 
+import anabranch
+
 CLASSES = 5
 
 
@@ -28,8 +30,8 @@ def resnet() -> Any:
                          nn.AdaptiveAvgPool2d(1), nn.Flatten(), nn.Linear(16, CLASSES))
 
 
-def mlp(width: int = 1280) -> Any:
-    hidden = [layer for _ in range(4) for layer in (nn.Linear(width, width), nn.ReLU(inplace=True))]
+def mlp(width: int = 1280, inplace: bool = True) -> Any:
+    hidden = [layer for _ in range(4) for layer in (nn.Linear(width, width), nn.ReLU(inplace))]
     return nn.Sequential(nn.Linear(64, width), nn.ReLU(), *hidden, nn.Linear(width, CLASSES))
 
 
@@ -75,7 +77,7 @@ def data_of(model: str, rows: int, seed: int) -> tuple[Any, ...]:
         mask = (torch.arange(192) < lengths[:, None]).long()
         tokens = torch.randint(1000, (rows, 192), generator=random)
         return ({"input_ids": tokens, "attention_mask": mask, "labels": labels},)
-    shape = {"mlp": (64,), "resnet": (3, 48, 48), "vit": (3, 64, 64)}[model]
+    shape = {"mlp": (64,), "resnet": (3, 48, 48), "vit": (3, 64, 64)}[model.split()[-1]]
     return torch.randn(rows, *shape, generator=random), labels
 
 
@@ -134,6 +136,11 @@ def many_shapes(model: Any, ask: Any, *data: Any) -> None:
         functional.gelu(torch.ones(length, requires_grad=True)).sum().backward()
 
 
+def private(model: Any, ask: Any, *data: Any) -> Any:
+    optimizer = torch.optim.SGD(model.parameters(), ask.learning_rate)
+    return anabranch.dp_sgd(model, ask, optimizer, data, functional.cross_entropy)
+
+
 def trainer(model: Any, ask: Any, columns: dict[str, Any]) -> None:
     import transformers
 
@@ -146,6 +153,7 @@ def trainer(model: Any, ask: Any, columns: dict[str, Any]) -> None:
         transformers.Trainer(model, arguments, collate, rows).train()
 
 
-MODELS = {"mlp": mlp, "resnet": resnet, "vit": vit, "bert": bert, "gpt2": lambda: with_lora(gpt2_base())}
+MODELS = {"mlp": mlp, "narrow mlp": lambda: mlp(512, inplace=False), "resnet": resnet, "vit": vit,
+          "bert": bert, "gpt2": lambda: with_lora(gpt2_base())}
 LOOPS = {"plain": plain, "split": split, "surprising": surprising, "trainer": trainer,
-         "many_shapes": many_shapes}
+         "many_shapes": many_shapes, "private": private}

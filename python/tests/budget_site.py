@@ -21,11 +21,15 @@ import types
 from typing import Any
 from unittest import mock
 
+from method_site import DENSE
+
 import anabranch
 from anabranch.budget.errors import TrainAgain
 from anabranch.budget.span_levels import estimate
 from anabranch.errors import SitOut
 from anabranch.join import TRIAL
+from anabranch.method_run import MethodRun, requested
+from anabranch.methods import by_name
 from anabranch.model import model_of
 from anabranch.publish import describe, first_version
 from anabranch.vector_file import VectorFile
@@ -123,7 +127,7 @@ class Job:
         self.blocks: list[list[int]] = []
 
     def _plan(self, number: int) -> dict[str, Any]:
-        plan = {"planId": number, "round": number, "draw": None, "encoding": {"restricted": False},
+        plan = {"planId": number, "round": number, "draw": None, "encoding": DENSE,
                 "training": {**TRIAL, "learningRate": 0.001, **self._settings},
                 "protection": {"kind": "MASKED"} if self._masked else None}
         spans = [{"trainBlocks": cost["trainBlocks"], "requiredMemoryBytes": estimate(cost, plan)}
@@ -142,10 +146,13 @@ class Job:
         while number <= self._rounds:
             try:
                 plan = training.narrow(self._plan(number), self._manifest)
-                announcement = {"blocks": [], "manifest": b"m", "sequence": number, "plan": plan}
+                announcement = {"blocks": [], "manifest": b"m", "sequence": number, "plan": plan,
+                                "modelVersion": number}
                 needed = plan["assignment"]["trainBlocks"] + plan["assignment"]["holdBlocks"]
-                trained = training.train(announcement, self._manifest, {b: self._version[b] for b in needed},
-                                         types.SimpleNamespace(seed=number))
+                method = MethodRun(*requested(plan, by_name(())), announcement, state.samples, {})
+                trained = training.train_with(method, announcement, self._manifest,
+                                              {block: self._version[block] for block in needed},
+                                              types.SimpleNamespace(seed=number))
             except SitOut as reason:
                 self.events.append(str(reason))
                 number += not isinstance(reason, TrainAgain)

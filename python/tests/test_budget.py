@@ -59,6 +59,16 @@ class BudgetTest(unittest.TestCase):
     def test_mlp_with_adam_checkpoints_and_counted_samples(self) -> None:
         self.smallest("mlp", epochs=2, counted=True, factory=False, test_rows=20, proximal=0.1)
 
+    def test_the_copies_of_a_client_method(self) -> None:
+        self.smallest("mlp", extra={"training.method": "ditto"})
+
+    @needs("opacus")
+    def test_the_gradients_of_each_row_in_dp_sgd(self) -> None:
+        noise = {"by": "TRAINING", "multiplier": 1.0, "clip": 1.0}
+        site = self.within("narrow mlp", 200, loop="private", noise=noise, rows=64)
+        self.assertEqual(site.events, [])
+        self.assertIn("micro-batches of", site.plan)
+
     @needs("transformers")
     def test_vit_in_micro_batches(self) -> None:
         self.assertIn("micro-batches of", self.smallest("vit", loop="split").plan)

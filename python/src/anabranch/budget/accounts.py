@@ -5,11 +5,12 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable
 
+from anabranch import method_run
 from anabranch.budget.process import MIB, RESERVE
 from anabranch.budget.pytorch import size_of, torch
 from anabranch.budget.spool import Spool
 from anabranch.layout import Layout
-from anabranch.methods import ClientMethod
+from anabranch.methods import ClientMethod, by_name
 from anabranch.model import TorchModel
 from anabranch.records import Fields
 
@@ -59,5 +60,6 @@ class Accounts:
                     if name not in layout.block and name not in self._model.external)
         buffers = sum(4 * tensors[name].numel() for name in layout.buffers)
         count = (PROXIMAL_COPIES * bool(plan["training"]["proximal"])
-                 + RESTRICTED_COPIES * plan["encoding"]["restricted"])
+                 + RESTRICTED_COPIES * plan["encoding"]["restricted"]
+                 + method_run.copies(plan, by_name(methods)))
         return int(LOCAL_COPIES * local + count * (trained + buffers))
