@@ -16,6 +16,7 @@ from unittest import mock
 from offline_site import OfflineSite, needs, optional, published, warned
 
 from anabranch import AnabranchError
+from anabranch.ask import read_all
 from anabranch.budget import build, limit_of, shared_process, site_budget
 from anabranch.join import TRIAL
 
@@ -297,6 +298,12 @@ class RoundTest(Case):
                 with contextlib.nullcontext() if case == "no budget" else self.budget() as budget:
                     self.assertEqual(run(budget, case), expected)
                 self.assertEqual(epochs, remaining)
+
+    def test_a_stored_checkpoint_opens_from_another_folder(self) -> None:
+        state, steps = read_all(pathlib.Path(__file__).parent / "fixtures/checkpoint-tensors-1/kept")
+        self.assertEqual(steps, 3)
+        self.assert_equal(state, {"epochs": 1, "large": torch.arange(8192.0).view(64, 128),
+                                  "small": torch.tensor([1, 2])})
 
     def test_scoring_splits_its_batches(self) -> None:
         module = torch.nn.Sequential(torch.nn.Linear(3, 50_000), torch.nn.ReLU(), torch.nn.Linear(50_000, 1))
