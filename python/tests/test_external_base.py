@@ -14,6 +14,7 @@ from anabranch import AnabranchError, publish
 from anabranch.base_digests import SETTING, published_base
 from anabranch.external_base import ExternalBase, verify_base
 from anabranch.model import model_of
+from anabranch.records import Records
 
 torch = optional("torch")
 nn = torch and torch.nn
@@ -26,6 +27,15 @@ def network(dtype="float32"):
     body[2].weight = body[0].weight
     body.codes = nn.Parameter(torch.arange(5, dtype=torch.int8), requires_grad=False)
     return nn.Sequential(body.requires_grad_(False), nn.Linear(600, 2)).to(getattr(torch, dtype))
+
+
+def stored_network():
+    """The model of fixtures/external-base-manifest.avro, with values that are equal on every platform."""
+    model = nn.Sequential(nn.Linear(3, 2), nn.Linear(2, 1))
+    for parameter in model.parameters():
+        parameter.data = torch.arange(parameter.numel()).reshape(parameter.shape) / 4
+    model[0].requires_grad_(False).half()
+    return model
 
 
 def step(model, ask):
@@ -87,6 +97,13 @@ class ExternalBaseTest(unittest.TestCase):
             for model in strided, network(dtype).float(), nn.DataParallel(network(dtype)):
                 with self.subTest(dtype):
                     self.assertEqual(len(verify_base(model_of(model), manifest)), 6)
+
+    def test_a_stored_manifest_still_identifies_its_base(self):
+        stored = pathlib.Path(__file__).parent / "fixtures" / "external-base-manifest.avro"
+        manifest, model = Records().decode(stored.read_bytes()), stored_network()
+        self.assertEqual(set(verify_base(model_of(model), manifest)), {"0.weight", "0.bias"})
+        model[0].bias[1] = 1
+        self.assertRaisesRegex(AnabranchError, "'0.bias' has other", verify_base, model_of(model), manifest)
 
     def test_a_setting_of_a_later_release_is_refused(self):
         manifest, _ = self.publish(network())
