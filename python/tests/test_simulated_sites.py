@@ -30,7 +30,9 @@ class BudgetsTest(unittest.TestCase):
             ({"max_memory": [1, 2, 0]}, "`max_memory` of west is 0"),
             ({"max_memory": ["1gb"]}, "a list of 3 sizes"),
             ({"memory": {"east": "1gb"}}, "names 'east', but the sites are north, south, west"),
-            ({"memory": "1gb"}, "`memory` needs `example`")]
+            ({"memory": "1gb"}, "`memory` needs `example`"),
+            ({"base": "elsewhere"}, "base is 'elsewhere'"),
+            ({"local": ["head.*"]}, "head")]
         data = dict.fromkeys(SITES, np.zeros((10, 2), np.float32))
         for arguments, message in cases:
             with self.subTest(arguments), self.assertRaisesRegex(AnabranchError, message), \

@@ -15,6 +15,7 @@ from typing import Any, Callable, Collection, Iterable, Literal, Mapping, Sequen
 
 from anabranch.ask import Ask
 from anabranch.batches import reusable
+from anabranch.budget import shared_process
 from anabranch.cluster import Reader
 from anabranch.console import Console, measured
 from anabranch.errors import AnabranchError
@@ -28,7 +29,7 @@ from anabranch.model import model_of
 from anabranch.notices import Notice
 from anabranch.privacy.update import CLIPPED_AT_SITE
 from anabranch.progress import Watchdog
-from anabranch.publish import publish
+from anabranch.publish import describe, write
 from anabranch.randomness import exclusive, secret, seeded
 from anabranch.records import Fields
 from anabranch.score import Metric, require_metric, verdict
@@ -108,6 +109,8 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
     models = {name: factory if factory and name in limits["max_memory"]
               else replica(first, model if makes else None) for name in data}
     staged = {name: value for name, value in [("stages", stages), ("blocks", blocks)] if value is not None}
+    published = model_of(first)
+    manifest = describe(published, local, example=example, micro_batches=micro_batches, base=base, **staged)
     console = Console(quiet)
     console.now("starting the broker")
     retry = {} if any(key.startswith("round.retry.") for key in settings or {}) else QUICK_RETRY
@@ -116,8 +119,7 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
     jars = [plugins] if isinstance(plugins, (str, os.PathLike)) else plugins
     with Jvm(config, jars, keys=keys, sites=len(data)) as jvm, \
             tempfile.TemporaryDirectory(prefix="anabranch-") as folder:
-        publish(first, Invitation(jvm.publish_to, [jvm.brokers]), ring=jvm.ring, local=local,
-                example=example, micro_batches=micro_batches, base=base, **staged)
+        write(published, {**manifest, "ring": jvm.ring}, Invitation(jvm.publish_to, [jvm.brokers]))
         console.now("starting the job")
         console.say(f"{len(data)} sites, {rounds} rounds; Flink's web UI: {jvm.submit()}")
         turn = threading.Lock()
@@ -127,6 +129,9 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
                             **{kind: sizes[name] for kind, sizes in limits.items() if name in sizes})
                  for name, own in data.items()}
         results = run(sites, jvm, rounds, console, methods)
+    for name, result in results.items():
+        if result.plan:
+            console.say(f"{name}: {result.plan}")
     if not quiet:
         print(table(results, data, counts))
     return results
@@ -182,6 +187,7 @@ class Site:
     def take_part(self) -> Result:
         """Joins, to the end."""
         self._thread = threading.get_ident()
+        shared_process.set(True)
         try:
             return join(self._invitation, self._model, self._fit, data=self._data, test=self._test,
                         state=self._state, quiet=True, metric=self._metric, samples=self._samples,
