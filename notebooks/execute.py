@@ -6,6 +6,11 @@
 
 `join.ipynb` is one of its six hospitals, `follow.ipynb` reads what came of it. Module and tables are those of
 docs/your-own-model.md.
+
+`fine-tuning.ipynb` downloads DistilBERT and takes about 12 minutes, so it runs only on request:
+
+    pip install transformers peft
+    BANKING77=FOLDER python notebooks/execute.py --fine-tuning
 """
 import argparse
 import json
@@ -45,10 +50,10 @@ def take_part(number, brokers):
         state=f"state-{number}")
 
 
-def execute(name, output):
+def execute(name, output, timeout=900):
     """Executes a notebook in the working directory, and writes it with what it shows."""
     notebook = nbformat.read(HERE / name, as_version=4)
-    NotebookClient(notebook, timeout=900, record_timing=False, coalesce_streams=True).execute()
+    NotebookClient(notebook, timeout=timeout, record_timing=False, coalesce_streams=True).execute()
     notebook.metadata.language_info = {"name": "python"}
     nbformat.write(notebook, output / name)
 
@@ -56,8 +61,15 @@ def execute(name, output):
 def main():
     parser = argparse.ArgumentParser(description="Executes the notebooks.")
     parser.add_argument("--output", type=pathlib.Path, default=HERE, help="folder for what comes out")
-    output = parser.parse_args().output.resolve()
+    parser.add_argument("--fine-tuning", action="store_true", help="execute only fine-tuning.ipynb")
+    arguments = parser.parse_args()
+    output = arguments.output.resolve()
     output.mkdir(parents=True, exist_ok=True)
+    if arguments.fine_tuning:
+        if "BANKING77" not in os.environ:
+            parser.error("set BANKING77 to the folder with Banking77's train.csv and test.csv")
+        execute("fine-tuning.ipynb", output, timeout=3600)
+        return
     with tempfile.TemporaryDirectory() as folder, Jvm(SETTINGS) as jvm:
         os.chdir(folder)
         os.environ.update(BROKERS=jvm.brokers, XDG_STATE_HOME=folder)
