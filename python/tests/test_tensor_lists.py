@@ -9,6 +9,7 @@ from collections.abc import Collection
 import numpy as np
 
 from anabranch import frozen, frozen_blocks
+from anabranch.audit_lists import TrainedTensors
 from anabranch.codec import PLAIN, decode_segment
 from anabranch.codec.segments import encode_segment
 from anabranch.codec.update import OF_BUFFERS
@@ -130,3 +131,17 @@ class UploadsTest(unittest.TestCase):
         self.assertFalse(self.choose(SHAPES, tensors="common").is_request)
         self.assertTrue(self.choose(["body.a"], tensors="common").is_request)
         self.assertEqual(self.sent(self.choose(["body.a"], version=0, tensors="all")), [0, 1, 2, 3])
+
+
+class AuditTest(unittest.TestCase):
+    def test_zeros_protect_a_frozen_block_only_under_a_job_that_knows_lists(self) -> None:
+        split = frozen_blocks.separate(manifest(), BASE)
+        update = {segment["index"]: {
+            "reference": "DELTA", "transform": (PLAIN, {}),
+            **encode_segment(np.zeros(segment["length"], np.float32), OF_BUFFERS, 0).fields}
+            for segment in split["segments"]}
+        cases: list[tuple[dict[str, str], set[int]]] = [({frozen.MODE: "own"}, {0}), ({}, set())]
+        for extra, untouched in cases:
+            plan = {"training": {"extra": extra}, "protection": None}
+            tensors = TrainedTensors(split, TensorIndex(split), plan, [update])
+            self.assertEqual({s["block"] for s in split["segments"] if tensors.untouched(s)}, untouched)

@@ -11,6 +11,7 @@ from anabranch.codec.ranges import saturated
 from anabranch.codec.segments import encode_segment
 from anabranch.codec.update import OF_BUFFERS
 from anabranch.codec.values import Floats
+from anabranch.frozen import MODE
 from anabranch.frozen_blocks import marked
 from anabranch.privacy.floor import kind_of
 from anabranch.records import Fields
@@ -27,7 +28,8 @@ class TrainedTensors:
         """updates: None for one that is no longer on its topic, which may have trained anything"""
         self._index, found, frozen = index, list(updates), marked(manifest)
         self._tensors: set[int] | None = None
-        if None in found or not (frozen or any(update and SEGMENT in update for update in found)):
+        has_lists = any(update and SEGMENT in update for update in found)
+        if MODE not in plan["training"]["extra"] or None in found or not (frozen or has_lists):
             return
         self._tensors = set()
         readable = kind_of(plan) in ("plain", "sealed")

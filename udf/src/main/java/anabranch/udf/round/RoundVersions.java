@@ -3,6 +3,7 @@ package anabranch.udf.round;
 
 import anabranch.protocol.message.BlockVersion;
 import anabranch.protocol.message.Mixing;
+import anabranch.protocol.message.UploadTerms;
 import anabranch.protocol.model.FrozenBlocks;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Role;
@@ -108,8 +109,9 @@ final class RoundVersions {
   /** The tensors that the round changes. */
   private BitSet trained(OpenRound round) {
     List<Submission> updates = round.complete();
-    if (updates.stream().allMatch(update -> update.tensors() == null)
-        && FrozenBlocks.of(manifest).isEmpty()) {
+    if (UploadTerms.mode(round.plan()).isEmpty()
+        || updates.stream().allMatch(update -> update.tensors() == null)
+            && FrozenBlocks.of(manifest).isEmpty()) {
       // Even a block in nobody's span gets a version, as it always has.
       return contents.index().tensorsIn(round.segments());
     }

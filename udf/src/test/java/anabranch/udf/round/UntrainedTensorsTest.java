@@ -306,7 +306,10 @@ class UntrainedTensorsTest {
 
   @Test
   void planHasNoTermsUnlessAClientCanUseThem() {
-    PartialFederation federation = start(five().build(), false, true);
+    ModelManifest unmarked =
+        new ModelManifest("partial", Map.of(), 4, MANIFEST.blocks(), MANIFEST.segments());
+    PartialFederation federation = new PartialFederation(unmarked, five().build(), true);
+    CLIENTS.forEach(client -> federation.checkIn(client, false, 0));
     assertThat(UploadTerms.mode(federation.plane.plan())).isEmpty();
 
     federation.answer("a", federation.plane.plan(), List.of("a"), true);

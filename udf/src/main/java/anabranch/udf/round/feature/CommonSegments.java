@@ -53,7 +53,10 @@ public final class CommonSegments implements RoundFeature, StateSection {
     masked = settings.privacy().kind() == Protection.Kind.MASKED;
   }
 
-  /** Adds the terms for tensor lists, if a client of the cohort can use them. */
+  /**
+   * Adds the terms for tensor lists if a client of the cohort can use them. With frozen blocks it
+   * always does, because they also tell an auditor that untrained tensors keep their bits.
+   */
   public TrainingSettings declare(
       TrainingSettings training, List<String> cohort, AggregationRule rule) {
     long able =
@@ -61,7 +64,7 @@ public final class CommonSegments implements RoundFeature, StateSection {
             .map(context.registry()::get)
             .filter(ClientFeature.TENSOR_LISTS::isDeclaredBy)
             .count();
-    if (able == 0) {
+    if (able == 0 && FrozenBlocks.of(context.manifest()).isEmpty()) {
       return training;
     }
     if (!masked) {
