@@ -28,7 +28,7 @@ ROUNDED = 2e-6
 
 
 def floats(text: str) -> Array:
-    return np.frombuffer(bytes.fromhex(text), "<f4")
+    return np.frombuffer(bytes.fromhex(text), "<f4").copy()
 
 
 def vectors(blocks: list[str]) -> dict[int, Array]:
