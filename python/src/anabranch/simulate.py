@@ -334,4 +334,6 @@ def table(results: Mapping[str, Result], data: Sites, counts: Mapping[str, int] 
                 rows.append(f"{'':{width}}  samples  {measure} together  alone")
             rows.append(f"{name:{width}}  {samples:>7}  {result.together.value:{len(measure) + 9}.3f}  "
                         f"{result.alone.value:5.3f}  {verdict(result.together, result.alone)}")
+            if result.personal_score:
+                rows[-1] += f"; personal model: {result.personal_score.value:.3f}"
     return "\n".join(rows)
