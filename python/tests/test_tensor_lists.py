@@ -49,6 +49,13 @@ class FrozenBlocksTest(unittest.TestCase):
         records = Records()
         self.assertEqual(records.decode(records.encode("ModelManifest", split)), split)
 
+    def test_no_segment_holds_two_frozen_tensors(self) -> None:
+        for divided in False, True:
+            split = frozen_blocks.separate(manifest(divided=divided), BASE)
+            for block in frozen_blocks.marked(split):
+                starts = {s["offset"] for s in split["segments"] if s["block"] == block}
+                self.assertLessEqual({t["offset"] for t in split["blocks"][block]["tensors"]}, starts)
+
     def test_stages_and_spans_list_both_halves(self) -> None:
         whole = {**manifest(divided=True), "stages": [{"trainBlocks": [1, 2], "holdBlocks": [0]}],
                  "spans": [{"trainBlocks": [0, 2], "fixedBytes": 7}]}

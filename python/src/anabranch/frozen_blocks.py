@@ -40,10 +40,10 @@ def separate(manifest: Fields, frozen: Collection[str]) -> Fields:
         if base:
             marks.append(first)
         if base and any(tensor["role"] != "LOCAL" for tensor in rest):
-            _append(blocks, segments, _unused(block["name"] + SUFFIX, names), base)
+            _append(blocks, segments, _unused(block["name"] + SUFFIX, names), base, apart=True)
             _append(blocks, segments, block["name"], rest)
         else:
-            _append(blocks, segments, block["name"], block["tensors"])
+            _append(blocks, segments, block["name"], block["tensors"], apart=bool(base))
         halves[block["index"]] = list(range(first, len(blocks)))
 
     def renumbered(fields: Fields) -> Fields:
@@ -63,7 +63,9 @@ def _unused(name: str, names: set[str]) -> str:
     return name
 
 
-def _append(blocks: list[Fields], segments: list[Fields], name: str, tensors: list[Fields]) -> None:
+def _append(blocks: list[Fields], segments: list[Fields], name: str, tensors: list[Fields],
+            apart: bool = False) -> None:
+    """apart: no two tensors share a segment, so that unfreezing one does not upload its neighbours"""
     from anabranch.manifest import cuts  # manifest.py may import this module
 
     runs: dict[str, list[Fields]] = {}
@@ -74,7 +76,7 @@ def _append(blocks: list[Fields], segments: list[Fields], name: str, tensors: li
         for tensor in run:
             tensor["offset"] = end
             end += math.prod(tensor["shape"])
-        for offset, length in cuts(run):
+        for offset, length in (cut for tensor in run for cut in cuts([tensor])) if apart else cuts(run):
             segments.append({"index": len(segments), "block": len(blocks), "role": role, "offset": offset,
                              "length": length})
     blocks.append({"index": len(blocks), "name": name,
