@@ -39,6 +39,7 @@ class TrainingTest(unittest.TestCase):
 
         def fit(model, ask):
             calls.append(ask.seed)
+            self.assertEqual((ask.round, ask.schedule_round), (0, len(calls)))
             model["w"] += 1
 
         with tempfile.TemporaryDirectory() as folder:

@@ -2,6 +2,8 @@
 """What a site would have without the others."""
 from __future__ import annotations
 
+import dataclasses
+import functools
 import math
 
 from anabranch.ask import read, write
@@ -76,7 +78,7 @@ class Alone:
             for round_ in range(self._rounds + 1, self._kept.rounds + 1):
                 self._console.progress("training alone", round_ - 1, self._kept.rounds)
                 training.fit(0, round_, frozenset(together), None, self._kept.task_folder(f"alone {round_}"),
-                             stored=altered)
+                             amend=functools.partial(dataclasses.replace, schedule_round=round_), stored=altered)
                 self._newest = training.score()
                 if (self._best is None or math.isnan(self._best.value)
                         or self._newest.value > self._best.value):

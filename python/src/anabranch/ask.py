@@ -59,6 +59,8 @@ class Ask:
         generators are then seeded by the operating system: do not seed them again. The loop returns
         {"noisySteps": ask.steps}, or nothing is sent. The local-only baseline gets noise_clip but no noise
     samples: the rows that this site joined with; 0 while they are being counted
+    schedule_round: the round for schedules such as gradual unfreezing. It equals `round`, but also counts
+        the rounds of the local-only baseline
     """
 
     round: int
@@ -83,6 +85,7 @@ class Ask:
     noise_clip: float = dataclasses.field(default=0, kw_only=True)
     _counter: StepCounter | None = dataclasses.field(default=None, kw_only=True, repr=False, compare=False)
     samples: int = dataclasses.field(default=0, kw_only=True)
+    schedule_round: int = dataclasses.field(default=0, kw_only=True)
     _mentor: Callable[[Any, Any], Any] | None = _private()
     _pack: Callable[[Any], Any] | None = _private()  # prepares a checkpoint for pickling
     _unchanged: Callable[[], Collection[Any]] | None = _private()  # storage that a checkpoint can omit

@@ -355,7 +355,8 @@ class Training:
                    lambda done, of: self._console.progress(what, done, of),
                    micro_batch_size=asked.get("microBatchSize") or asked["batchSize"],
                    mask_absent_labels=asked.get("maskAbsentLabels", False),
-                   noise_multiplier=multiplier, noise_clip=inside["clip"], samples=self._state.samples)
+                   noise_multiplier=multiplier, noise_clip=inside["clip"], samples=self._state.samples,
+                   schedule_round=round_)
 
 
 def has_checkpoint(folder: pathlib.Path) -> bool:
