@@ -143,7 +143,7 @@ class SimulateMethodsTest(unittest.TestCase):
             np.testing.assert_allclose(trained(result.model), w, atol=1e-5)
             np.testing.assert_allclose(trained(result.personal), expected, atol=1e-5)
             self.assertIs(result.personal[0].weight, result.model[0].weight)
-            self.assertIn(f"personal model: score {expected.sum():.2f}", str(result))
+            self.assertIn(f"score {expected.sum():.2f} with the personal model", str(result))
 
 
 def trained(model: Any) -> Array:

@@ -24,6 +24,7 @@ class Console:
     def __init__(self, quiet: bool = False) -> None:
         self._quiet, self._live = quiet, not quiet and sys.stdout.isatty()
         self._status, self._reason, self._round = "", "", 0
+        self._sizes: dict[int, int] = {}  # of the updates that await a receipt, by round
         self.rounds: list[dict[str, object]] = []
 
     def say(self, text: str) -> None:
@@ -64,12 +65,13 @@ class Console:
 
     def sent(self, plan: Fields, metrics: Mapping[str, float], size: int) -> None:
         """An update is with the cluster."""
+        self._sizes[plan["round"]] = size
         self.now(f"round {plan['round']}: {amount(size)} sent, waiting for the other sites")
 
     def receipt(self, round_: int, metrics: Mapping[str, float], outcome: str) -> None:
         """What became of an update."""
         self.rounds.append({"round": round_, "outcome": outcome, "metrics": dict(metrics),
-                            "at": time.time()})
+                            "at": time.time(), "bytes": self._sizes.pop(round_, None)})
         self.say(f"round {round_}: {', '.join([OUTCOMES.get(outcome, outcome), *measured(metrics)])}")
 
 

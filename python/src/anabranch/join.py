@@ -49,7 +49,8 @@ class Result:
     together: its score on the test samples, None without any
     alone: the best score after any round of training alone, as often and from the weights that the model
         had in the beginning; None without test samples or where nothing was trained
-    rounds: of each receipt, what became of the round's update and what was measured in it
+    rounds: of each receipt, what became of the round's update, what was measured in it, and its size as
+        "bytes" (None if an earlier process sent it)
     finished: whether the federation has ended, and not only this client's part
     notices: each round that this client skipped, and each of its updates that was rejected, clipped or capped
     base: the tensors of a PEFT model that no round has changed, which `save_adapter` leaves out
@@ -76,9 +77,9 @@ class Result:
         adapter.save_adapter(self.model, folder, self.base)
 
     def __str__(self) -> str:
-        return self._verdict() + (f"; personal model: {self.personal_score}" if self.personal_score else "")
-
-    def _verdict(self) -> str:
+        if self.personal_score and self.together:
+            alone = f", {self.alone.value:.2f} alone: {verdict(self.personal_score, self.alone)}" if self.alone else ""
+            return f"{self.personal_score} with the personal model, {self.together.value:.2f} together{alone}"
         if self.together is None:
             return f"part of {self.counted} rounds; with test=(x, y) this says whether it was worth it"
         if self.alone is None:

@@ -326,14 +326,15 @@ def table(results: Mapping[str, Result], data: Sites, counts: Mapping[str, int] 
     width = max(map(len, results))
     rows: list[str] = []
     measure = ""
+    personal = any(result.personal_score for result in results.values())
     for name, result in results.items():
         if result.together and result.alone:
             samples = (counts or {}).get(name) or count_rows(data[name]) or ""
             if measure != result.together.name:
                 measure = result.together.name
-                rows.append(f"{'':{width}}  samples  {measure} together  alone")
+                rows.append(f"{'':{width}}  samples  {measure} together{'  personal' * personal}  alone")
+            own = result.personal_score or result.together
             rows.append(f"{name:{width}}  {samples:>7}  {result.together.value:{len(measure) + 9}.3f}  "
-                        f"{result.alone.value:5.3f}  {verdict(result.together, result.alone)}")
-            if result.personal_score:
-                rows[-1] += f"; personal model: {result.personal_score.value:.3f}"
+                        + f"{own.value:8.3f}  " * personal
+                        + f"{result.alone.value:5.3f}  {verdict(own, result.alone)}")
     return "\n".join(rows)
