@@ -106,7 +106,12 @@ class CompatibilityPageTest {
     StringBuilder table = new StringBuilder("| Setting |");
     COLUMNS.forEach(column -> table.append(" %s |".formatted(listed(List.of(column)))));
     table.append("\n|---|").append("---|".repeat(COLUMNS.size())).append('\n');
-    rows.forEach((row, same) -> table.append("| %s | %s |\n".formatted(listed(same), row.get(1))));
+    rows.forEach(
+        (row, same) -> {
+          if (row.get(1).contains("**no**")) {
+            table.append("| %s | %s |\n".formatted(listed(same), row.get(1)));
+          }
+        });
     return table.toString();
   }
 
