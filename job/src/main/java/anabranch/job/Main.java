@@ -35,13 +35,14 @@ import picocli.CommandLine.ParameterException;
 @Command(
     name = "anabranch-job",
     mixinStandardHelpOptions = true,
-    description = "Runs a federation: reads client updates from Kafka, publishes the model.")
+    description = "Run a federation: read client updates from Kafka and publish the model.")
 public final class Main {
 
   /** The help text of {@code --allow-lost-rounds}. */
   public static final String ALLOW_LOST_ROUNDS =
-      "without a checkpoint, continue from older weights if the newest version cannot be rebuilt"
-          + " from the topics. They are published under a new version number";
+      "Without a checkpoint, continue from older weights if the newest version"
+          + " cannot be rebuilt from the topics. They are published under a new version"
+          + " number.";
 
   /** How long a job may take beyond its round until all that it announced is readable. */
   private static final Duration HANDOVER = Duration.ofMinutes(2);
@@ -52,7 +53,7 @@ public final class Main {
   @Option(
       names = "--set",
       paramLabel = "KEY=VALUE",
-      description = "sets one key, over the file's; may be repeated")
+      description = "Override a configuration key. Repeatable.")
   private List<String> settings = List.of();
 
   @Option(
@@ -64,8 +65,8 @@ public final class Main {
   @Option(
       names = "--rewind",
       description =
-          "goes on from a state that is older than the topics, under a new incarnation; from one that is"
-              + " not older it publishes the model once more")
+          "Resume from a state that is older than the topics, under a new incarnation."
+              + " If the state is not older, republish the model.")
   private boolean rewind;
 
   @Option(names = "--rollback", hidden = true)
@@ -74,8 +75,8 @@ public final class Main {
   @Option(
       names = "--take-over",
       description = {
-        "has the job that runs the federation end with its round, and goes on behind it without its"
-            + " state. For a cluster that cannot be reached: a savepoint keeps more"
+        "Ask the running job to stop after its round, and continue without its state."
+            + " Use this if its cluster is unreachable; a savepoint preserves more."
       })
   private boolean takeOver;
 
@@ -121,8 +122,8 @@ public final class Main {
     define(env, config, rewind || rollback, takeOver, allowLostRounds);
     if (!config.signed()) {
       System.out.printf(
-          "auth is open: whoever may write to %s and %s takes part, under any name; 'auth: signed'"
-              + " gives every name to a key%n",
+          "auth is open: anyone who can write to %s and %s can take part under any name;"
+              + " 'auth: signed' binds each name to a key%n",
           config.topics().clients(), config.topics().updates());
     }
     env.execute(jobName(config));

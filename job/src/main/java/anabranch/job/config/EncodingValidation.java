@@ -180,8 +180,8 @@ final class EncodingValidation {
     if (encoding.transformation().transform() != Transform.NONE) {
       checks.report(
           DOWNLINK_PRESET,
-          "has a transform, but clients add the changes of versions element by element. Choose a preset"
-              + " without one");
+          "has a transform, but clients add model deltas element by element. Choose a"
+              + " preset without one");
     } else if (!encoding.sparsification().unbiased() && code.bits() < least) {
       checks.report(
           DOWNLINK_PRESET,

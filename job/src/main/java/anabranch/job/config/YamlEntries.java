@@ -38,7 +38,7 @@ final class YamlEntries {
     } catch (JsonProcessingException e) {
       // What is nested too deeply has no place.
       String place = e.getLocation() == null ? "file" : "line " + e.getLocation().getLineNr();
-      errors.add("", place, "no YAML: " + firstLine(e));
+      errors.add("", place, "invalid YAML: " + firstLine(e));
     } catch (IOException e) {
       throw new IllegalStateException("reading from memory failed", e);
     }

@@ -53,7 +53,7 @@ final class MarkerSource extends NumberSequenceSource {
         try {
           probe.leaveMarker();
         } catch (IOException e) {
-          LOG.warn("the checkpoint folder can be written to no more", e);
+          LOG.warn("the checkpoint folder is no longer writable", e);
         }
       }
       sequence.start();

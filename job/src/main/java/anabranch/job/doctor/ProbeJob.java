@@ -22,7 +22,9 @@ import picocli.CommandLine.ParameterException;
  * <p>The reports, one {@link NodeReport} a slot and one of the JobManager, come back as the
  * accumulator {@link #REPORTS}, whose text is a JSON array.
  */
-@Command(name = "anabranch-probe", description = "Looks around on every machine of the cluster.")
+@Command(
+    name = "anabranch-probe",
+    description = "Run the doctor's checks on every machine of the cluster.")
 public final class ProbeJob {
 
   /** Name of the accumulator. */
@@ -31,15 +33,15 @@ public final class ProbeJob {
   /** Name of the operator that looks around. */
   public static final String OPERATOR = "probe";
 
-  @Option(names = "--id", required = true, description = "distinguishes this look around")
+  @Option(names = "--id", required = true, description = "Unique id of this probe.")
   private String id;
 
   @Option(
       names = "--checkpoint-dir",
-      description = "the checkpoint folder; by default that of the cluster's configuration")
+      description = "Checkpoint directory (default: the cluster's).")
   private String checkpoints;
 
-  @Option(names = "--kafka", description = "a property of Kafka clients; may be repeated")
+  @Option(names = "--kafka", description = "Kafka client property. Repeatable.")
   private Map<String, String> kafka = Map.of();
 
   private ProbeJob() {}

@@ -190,7 +190,7 @@ public final class GroupLease implements FederationLease {
           .isEmpty()) {
         if (System.nanoTime() > deadline) {
           throw new IllegalStateException(
-              "job %s publishes nothing, since it does not have federation '%s'"
+              "job %s publishes nothing, since it does not hold the lease of federation '%s'"
                   .formatted(job, federation));
         }
         sleep();
@@ -213,19 +213,20 @@ public final class GroupLease implements FederationLease {
               .orElseThrow(
                   () ->
                       new IllegalStateException(
-                          ("nobody can have federation '%s', since topic '%s' is gone. Make it again"
-                                  + " with './anabranch topics create': the job goes on from its"
-                                  + " state")
+                          ("no job can run federation '%s', since topic '%s' is gone."
+                                  + " Recreate it with './anabranch topics create', and the"
+                                  + " job resumes from its state")
                               .formatted(federation, topics().plans()))));
     }
   }
 
   private FederationTakenException taken(MemberDescription member) {
     return new FederationTakenException(
-        ("federation '%s' is already run by %s, and two jobs would undo each other's rounds. To go"
-                + " on with another jar or configuration, stop it with a savepoint and start from"
-                + " that. If its cluster cannot be reached, submit with --take-over: then it ends"
-                + " with its round, and the new job goes on behind it, without its state")
+        ("federation '%s' is already run by %s, and two jobs would undo each other's"
+                + " rounds. To continue with another jar or configuration, stop it with a"
+                + " savepoint and start from that. If its cluster cannot be reached, submit"
+                + " with --take-over: then it stops after its round, and the new job continues"
+                + " without its state")
             .formatted(federation, JobGroup.describe(member)));
   }
 

@@ -77,7 +77,7 @@ final class JobGroup implements AutoCloseable {
       if (e.getCause() instanceof GroupIdNotFoundException) {
         return Optional.empty();
       }
-      throw new KafkaException("cannot look at the members of group " + group, e.getCause());
+      throw new KafkaException("cannot list the members of group " + group, e.getCause());
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
       throw new KafkaException("interrupted while another job may have the federation", e);

@@ -119,7 +119,7 @@ final class LeaseHolder implements ConsumerRebalanceListener {
       successor = group.member(JobGroup::isSuccessor).map(JobGroup::describe).orElse(null);
       membersChanged = false;
     } catch (KafkaException e) {
-      LOG.debug("looks again with the next poll", e);
+      LOG.debug("retrying with the next poll", e);
     }
   }
 
@@ -134,12 +134,12 @@ final class LeaseHolder implements ConsumerRebalanceListener {
         long end = consumer.endOffsets(List.of(plans), ANSWER).get(plans);
         if (end < plansEnd) {
           throw new IllegalStateException(
-              "%s ended at offset %d and ends at %d now: was the topic deleted and made anew?"
+              "%s ended at offset %d and ends at %d now: was the topic deleted and recreated?"
                   .formatted(plans, plansEnd, end));
         }
         plansEnd = end;
       } catch (TimeoutException e) {
-        LOG.debug("nobody tells where {} ends", plans, e);
+        LOG.debug("the end offset of {} is unknown", plans, e);
       }
     }
   }

@@ -41,7 +41,7 @@ public final class RoomForRound {
       requireTopic(admin, topics.updates(), bytes);
       requireDisk(admin, topics.updates(), bytes);
     } catch (ExecutionException | KafkaException e) {
-      LOG.debug("nobody can tell whether a round has room", e);
+      LOG.debug("cannot check whether the brokers have room for a round", e);
     } catch (InterruptedException e) {
       throw new InterruptException(e);
     }
@@ -98,8 +98,8 @@ public final class RoomForRound {
     if (free < bytes) {
       // What is old may go in time.
       LOG.warn(
-          "the brokers' disks have {} MB free and {}: a broker whose disk is full stops. Let {} go"
-              + " sooner, or make room",
+          "the brokers' disks have {} MB free and {}: a broker whose disk is full stops."
+              + " Lower the retention of {}, or free some space",
           "%,.0f".formatted(free / MEGABYTE),
           needed,
           topic);

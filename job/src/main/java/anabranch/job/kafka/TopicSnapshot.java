@@ -73,9 +73,10 @@ public record TopicSnapshot(
             announcements.isEmpty()
                 ? "federation '%s' has no model yet on %s: run './anabranch model init' first"
                     .formatted(topics.federation(), brokers)
-                : ("%s on %s has not the manifest that is announced: the model was deleted. './anabranch"
-                        + " model init', as at the beginning, writes the manifest again; then submit from"
-                        + " the newest savepoint or checkpoint with --rewind")
+                : ("%s on %s does not have the announced manifest: the model was"
+                        + " deleted. Run the original './anabranch model init' to restore the"
+                        + " manifest; then submit from the newest savepoint or checkpoint with"
+                        + " --rewind")
                     .formatted(topics.model(), brokers));
       }
       return new TopicSnapshot(manifest, announcements, modelPartitions, deltasPartitions);
@@ -188,7 +189,7 @@ public record TopicSnapshot(
           if (Announcement.RING_KEYS.contains(key(record))) {
             byKey.put(key(record), record);
           } else {
-            LOG.warn("{} is no announcement and is left out", place(record));
+            LOG.warn("{} is not an announcement and is skipped", place(record));
           }
           return false;
         });
@@ -211,7 +212,7 @@ public record TopicSnapshot(
       return false;
     }
     if (!Records.isMarked(record.value())) {
-      LOG.warn("{} is no announcement and is left out", place(record));
+      LOG.warn("{} is not an announcement and is skipped", place(record));
       return false;
     }
     if (LegacyFingerprints.match(record.value())) {
@@ -299,7 +300,7 @@ public record TopicSnapshot(
       }
       if (System.nanoTime() > deadline) {
         throw new SubmissionException(
-            "%s does not deliver what it has: no record for %s".formatted(partition, PATIENCE));
+            "%s has stopped delivering records: no record for %s".formatted(partition, PATIENCE));
       }
     }
   }

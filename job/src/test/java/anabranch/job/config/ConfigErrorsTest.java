@@ -161,7 +161,7 @@ class ConfigErrorsTest {
   @ValueSource(strings = {"federation: [a", "federation: a: b", "\tfederation: a", "{}}"})
   void brokenYamlIsToldOnceWithItsLine(String yaml) {
     assertThat(Configurations.fileError(directory.resolve("federation.yaml"), yaml))
-        .startsWith("line 1: no YAML: ");
+        .startsWith("line 1: invalid YAML: ");
   }
 
   @Test
@@ -169,7 +169,7 @@ class ConfigErrorsTest {
     String yaml = "a: " + "{b: ".repeat(100_000) + "1" + "}".repeat(100_000);
 
     assertThat(Configurations.fileError(directory.resolve("federation.yaml"), yaml))
-        .startsWith("file: no YAML: ");
+        .startsWith("file: invalid YAML: ");
   }
 
   @Test

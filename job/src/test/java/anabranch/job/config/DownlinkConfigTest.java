@@ -41,7 +41,7 @@ class DownlinkConfigTest {
   void presetWithATransformIsRefused(String preset) {
     assertThat(Configurations.error("downlink.preset=" + preset))
         .isEqualTo(
-            "--set: downlink.preset: %s has a transform, but clients add the changes of versions"
+            "--set: downlink.preset: %s has a transform, but clients add model deltas"
                     .formatted(preset)
                 + " element by element. Choose a preset without one");
   }

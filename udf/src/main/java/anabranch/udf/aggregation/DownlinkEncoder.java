@@ -124,7 +124,7 @@ public final class DownlinkEncoder {
       SegmentDecoder.decode(update, length, SegmentDecoder.EVERY_FINITE, decoded);
     } catch (MalformedUpdateException e) {
       throw new IllegalStateException(
-          "segment %d: a change that was just encoded does not decode".formatted(update.segment()),
+          "segment %d: a delta that was just encoded does not decode".formatted(update.segment()),
           e);
     }
   }

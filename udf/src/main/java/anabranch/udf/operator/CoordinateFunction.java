@@ -155,13 +155,14 @@ public final class CoordinateFunction extends KeyedProcessFunction<Integer, Reco
       // Its sources would read on in the other's topics, and its model be published in these.
       throw new SuppressRestartsException(
           new IllegalStateException(
-              "the savepoint is of federation '%s', not of '%s': take one of this, or start without any"
+              ("the savepoint belongs to federation '%s', not to '%s': use a savepoint of"
+                      + " this federation, or start without one")
                   .formatted(restored.federation(), policy.federation())));
     }
     if (restored != null && !restored.fits(manifest)) {
       throw new SuppressRestartsException(
           new ForeignStateException(
-              "the savepoint is of another model than the one on the topics of '%s': start without it"
+              "the savepoint holds a different model than the topics of '%s': start without it"
                   .formatted(policy.federation())));
     }
     take();
@@ -212,8 +213,8 @@ public final class CoordinateFunction extends KeyedProcessFunction<Integer, Reco
     if (restored == null && heads.isEmpty()) {
       throw new SuppressRestartsException(
           new IllegalStateException(
-              ("the topic of plans of '%s' has no announcement any more, so nothing tells which model"
-                      + " is the newest: start from a savepoint or a checkpoint")
+              ("the plans topic of '%s' has no announcement, so the newest model is"
+                      + " unknown: start from a savepoint or a checkpoint")
                   .formatted(policy.federation())));
     }
   }
@@ -230,10 +231,10 @@ public final class CoordinateFunction extends KeyedProcessFunction<Integer, Reco
     Announcement head = newest.get(0);
     throw new SuppressRestartsException(
         new IllegalStateException(
-            ("the state is older than the topic: it knows announcement %d (model version %d,"
-                    + " incarnation %d), %s has %d (model version %d, incarnation %d). Start from a"
-                    + " newer savepoint, or with --rewind to go on from this state under a new"
-                    + " incarnation")
+            ("the state is older than the topic: it knows announcement %d (model"
+                    + " version %d, incarnation %d), %s has %d (model version %d, incarnation"
+                    + " %d). Start from a newer savepoint, or with --rewind to resume from"
+                    + " this state under a new incarnation")
                 .formatted(
                     restored.sequence(),
                     restored.modelVersion(),
@@ -255,7 +256,7 @@ public final class CoordinateFunction extends KeyedProcessFunction<Integer, Reco
     if (coordinator.hasRetired()) {
       throw new SuppressRestartsException(
           new FederationTakenException(
-              "federation '%s' was handed over to %s, behind announcement %d"
+              "federation '%s' was handed over to %s, after announcement %d"
                   .formatted(
                       policy.federation(),
                       successor.orElseThrow(),
@@ -363,9 +364,9 @@ public final class CoordinateFunction extends KeyedProcessFunction<Integer, Reco
     } else {
       throw new SuppressRestartsException(
           new IllegalStateException(
-              ("auth is signed, and in the state of '%s' are clients that have checked in without a"
-                      + " signature. Start without the savepoint: the job goes on from the newest"
-                      + " version, and reads anew who has checked in")
+              ("auth is signed, but the state of '%s' has clients that checked in"
+                      + " without a signature. Start without the savepoint: the job resumes"
+                      + " from the newest version and rereads the check-ins")
                   .formatted(policy.federation())));
     }
     if (restored != null) {

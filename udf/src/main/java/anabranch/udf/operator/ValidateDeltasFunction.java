@@ -63,7 +63,7 @@ public final class ValidateDeltasFunction extends ProcessFunction<ConsumedRecord
           RecordHeader.Unusable.of(
               record,
               Reason.SEGMENT,
-              "a change of segment %d, which is not in the manifest".formatted(read.segment())));
+              "a delta of segment %d, which is not in the manifest".formatted(read.segment())));
       return;
     }
     payloads.remember(record.id(), record.size(), List.of(read.change()));

@@ -32,7 +32,7 @@ public final class PayloadRecords {
         case UPDATES -> TensorList.segmentsOf(updates.read(value).update());
         case MODEL, AVERAGE -> List.of(whole(Records.decodeModelSegment(value)));
         case DELTAS -> List.of(Records.decodeModelDelta(value).change());
-        default -> throw new IllegalStateException("no payloads lie on " + id.topic());
+        default -> throw new IllegalStateException("no payloads are stored on " + id.topic());
       };
     } catch (MalformedUpdateException e) {
       // The job was restored with another key or protection: to it the record is gone.

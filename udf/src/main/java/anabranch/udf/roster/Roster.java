@@ -101,7 +101,7 @@ public final class Roster {
       return enrolled.id().offset() < next() ? enrolled : change(enrolled);
     }
     if (header instanceof FromClient unsigned && !(header instanceof Unusable)) {
-      return refused(unsigned, clientId(unsigned), Refusal.UNSIGNED, "nobody has signed it");
+      return refused(unsigned, clientId(unsigned), Refusal.UNSIGNED, "it is not signed");
     }
     return header;
   }

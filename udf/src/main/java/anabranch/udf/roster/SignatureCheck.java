@@ -34,7 +34,10 @@ public record SignatureCheck(String federation) implements Serializable {
       return validate.apply(record);
     }
     if (record.value() == null) {
-      return refused(record, Refusal.UNSIGNED, "a tombstone says nothing: to leave, say LEAVING");
+      return refused(
+          record,
+          Refusal.UNSIGNED,
+          "a tombstone is not a check-in: to leave, send the status LEAVING");
     }
     if (record.key() == null
         || record.signature() == null

@@ -166,7 +166,7 @@ final class Admission {
           state.rounds.number());
     } else {
       refusals.reject(
-          update, Rejection.UNKNOWN_PLAN, "plan id %x was never given", update.planId());
+          update, Rejection.UNKNOWN_PLAN, "plan id %x was never issued", update.planId());
     }
   }
 
@@ -201,7 +201,8 @@ final class Admission {
     Submission submission = round.submissions().get(update.clientId());
     if (!round.inCohort(update.clientId())) {
       tellNotDrawn(update, round);
-      refusals.reject(update, Rejection.NOT_IN_COHORT, "plan %x did not draw it", update.planId());
+      refusals.reject(
+          update, Rejection.NOT_IN_COHORT, "plan %x did not select it", update.planId());
     } else if (update.round() != round.plan().round() && policy.updates().common() != null) {
       // Its positions were checked against those of the round that it names.
       refusals.reject(

@@ -138,7 +138,8 @@ final class Eligibility {
     int stage = stages.current();
     long least = cohort.leastRequiredMemoryBytes();
     if (least > 0 && available() < policy.leastClients() && available() < state.registry.size()) {
-      return "%d of %d clients have the samples and the %d bytes of memory that training takes at least, and %d are wanted"
+      return ("%d of %d clients have the samples and the %d bytes of memory that training"
+              + " needs at least, and %d are required")
           .formatted(available(), state.registry.size(), least, policy.leastClients());
     }
     if (available() < policy.leastClients() && available() < state.registry.size()) {
@@ -162,7 +163,7 @@ final class Eligibility {
               policy.training().noise().epsilon(),
               policy.training().noise().multiplier());
     }
-    return "%d of %d clients have the %d bytes of memory that it takes, round.quorum is %d"
+    return "%d of %d clients have the %d bytes of memory that it needs, round.quorum is %d"
         .formatted(
             withMemory,
             state.registry.size(),
@@ -197,14 +198,16 @@ final class Eligibility {
         && !isFit(stages.current())
         && available() >= policy.leastClients()
         && everAble() >= policy.round().quorum()) {
-      return "fewer clients than round.quorum have room for another round within noise.epsilon";
+      return "fewer clients than round.quorum have privacy budget for another round within"
+          + " noise.epsilon";
     }
     boolean worn =
         manifest.encryption() != null
             && Math.max(state.model.updates(), state.modelVersion() * policy.updatesOfVersion())
                 >= Ciphers.of(manifest.encryption()).mostAdditions();
     return worn
-        ? "the cipher takes no more additions: export the model, and begin a federation with it"
+        ? "the ciphertexts allow no more additions: export the model, and start a new"
+            + " federation with it"
         : "";
   }
 

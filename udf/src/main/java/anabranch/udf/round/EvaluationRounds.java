@@ -29,14 +29,14 @@ record EvaluationRounds(
   /** Takes an operator's wish for one; returns why there can be none, or nothing. */
   String request() {
     if (policy.training().noise() != null) {
-      return "no noise covers what clients measure";
+      return "differential privacy does not cover evaluation results";
     }
     if (state.rounds.phase() != Phase.LOADING) {
       if (state.rounds.number() == 0 && lacksClients()) {
         return "the first clients are still awaited";
       }
       if (able().findAny().isEmpty()) {
-        return "no client is here who answers and can hold the model";
+        return "no client is responsive and has memory for the model";
       }
     }
     state.control.requestEvaluation();

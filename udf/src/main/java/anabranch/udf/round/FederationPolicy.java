@@ -240,8 +240,8 @@ public record FederationPolicy(
     if (training.noise() != null
         && manifest.segments().stream().anyMatch(segment -> segment.role() == Role.BUFFER)) {
       throw new IllegalArgumentException(
-          "noise.by does not cover the model's buffers, which tell statistics of the data as they"
-              + " are: take group normalisation in place of batch normalisation");
+          "noise.by does not cover the model's buffers, which reveal statistics of the"
+              + " data: use group normalization instead of batch normalization");
     }
     int stages = schedule.stages(manifest).size();
     int sizes = cohort.requiredMemoryBytes().size();

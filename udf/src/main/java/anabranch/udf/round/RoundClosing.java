@@ -265,7 +265,8 @@ final class RoundClosing {
     }
     return tooLarge == 0
         ? ""
-        : "%d of %d updates scaled down by aggregation.clipping: too large beside the others"
+        : ("%d of %d updates scaled down by aggregation.clipping: too large compared"
+                + " with the others")
             .formatted(tooLarge, round.completed());
   }
 

@@ -147,7 +147,9 @@ final class RoundOpening {
   private String untrainable(List<Span> divided) {
     List<Integer> beyond =
         divided.isEmpty() ? List.of() : spans.beyond(divided.get(0).requiredMemoryBytes());
-    return beyond.isEmpty() ? "" : "nobody of the cohort has the memory for the blocks " + beyond;
+    return beyond.isEmpty()
+        ? ""
+        : "no client in the cohort has the memory for the blocks " + beyond;
   }
 
   /**

@@ -209,7 +209,9 @@ public final class StageProgress {
 
   /** The decision that is awaited will not come: the stage goes on. */
   public void giveUpDecision(long modelVersion) {
-    tell("no decision about version %d came, the stage goes on".formatted(counting(modelVersion)));
+    tell(
+        "no decision about version %d arrived, so the stage continues"
+            .formatted(counting(modelVersion)));
     decided = counting(modelVersion);
   }
 

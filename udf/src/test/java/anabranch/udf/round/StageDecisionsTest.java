@@ -97,7 +97,7 @@ class StageDecisionsTest {
 
     assertThat(round(plane)).isEqualTo(1);
     assertThat(plane.lastReport().note())
-        .isEqualTo("no decision about version 1 came, the stage goes on");
+        .isEqualTo("no decision about version 1 arrived, so the stage continues");
     assertThat(plane.reports()).extracting(r -> r.outcome()).containsOnly(RoundOutcome.COMPLETED);
   }
 

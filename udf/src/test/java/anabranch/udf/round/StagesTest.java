@@ -98,8 +98,8 @@ class StagesTest {
     assertThat(plane.lastReport().cohort().eligible()).isEqualTo(1);
     assertThat(plane.lastReport().note())
         .isEqualTo(
-            "stage 1 waits: 1 of 3 clients have the 300 bytes of memory that it takes, round.quorum"
-                + " is 2");
+            "stage 1 waits: 1 of 3 clients have the 300 bytes of memory that it needs,"
+                + " round.quorum is 2");
     plane.pass(Duration.ofSeconds(1));
     plane.checkIn("d", SAMPLES, 301);
     assertThat(plane.plan().cohort()).containsExactly("a", "d");
@@ -117,9 +117,9 @@ class StagesTest {
     assertThat(plans).extracting(plan -> plan.assignment().stage()).containsExactly(3, 3);
     assertThat(plane.reports().get(0).note())
         .isEqualTo(
-            "stage 1 was skipped: 0 of 2 clients have the 300 bytes of memory that it takes,"
-                + " round.quorum is 2; stage 2 was skipped: 1 of 2 clients have the 200 bytes of"
-                + " memory that it takes, round.quorum is 2");
+            "stage 1 was skipped: 0 of 2 clients have the 300 bytes of memory that it"
+                + " needs, round.quorum is 2; stage 2 was skipped: 1 of 2 clients have the 200"
+                + " bytes of memory that it needs, round.quorum is 2");
     plane.checkIn("c", SAMPLES, 200);
     plane.plan().cohort().forEach(plane::answer);
     assertThat(plane.plan().assignment().stage()).as("two clients can train it now").isEqualTo(2);

@@ -100,7 +100,7 @@ final class MethodEpoch implements RoundFeature, StateSection {
             .orElse("a record");
     end();
     return continuity == Continuity.SUMMED
-        ? "%s is missing or out of step: the sum of innovations begins anew".formatted(who)
+        ? "%s is missing or out of step: the sum of innovations is reset".formatted(who)
         : "";
   }
 

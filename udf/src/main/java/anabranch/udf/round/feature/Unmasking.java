@@ -139,7 +139,8 @@ final class Unmasking {
   /** Why the sum was not opened. */
   String note() {
     return outdated().isEmpty()
-        ? "%d openers are needed, answered have %s: see what the others say"
+        ? ("%d unmasking servers are needed, and only %s answered: check the logs of"
+                + " the others")
             .formatted(threshold(), answered())
         : ("unmasking servers %s do not support the wide buffer encoding: upgrade them. The next"
                 + " rounds use the single-word encoding")
