@@ -31,9 +31,11 @@ nav:
   - Tutorials:
       - Quickstart: docs/quickstart.md
       - Your own model: docs/your-own-model.md
+      - Simulation: docs/simulation.md
       - Fine-tuning: docs/fine-tuning.md
       - Notebook for sites: notebooks/join.ipynb
       - Notebook for operators: notebooks/follow.ipynb
+      - Notebook for fine-tuning: notebooks/fine-tuning.ipynb
   - Concepts:
       - Architecture: docs/architecture.md
       - Fault tolerance: docs/fault-tolerance.md
@@ -43,6 +45,7 @@ nav:
       - Aggregation: docs/aggregation.md
       - Round triggers and sampling: docs/triggers.md
       - Compression: docs/presets.md
+      - Frozen tensors: docs/frozen-tensors.md
       - Client algorithms: docs/methods.md
       - Low-memory clients: docs/memory.md
       - SCALEFL: docs/scalefl.md
@@ -95,6 +98,7 @@ nav:
       - docs/benchmarks/fleet.md
       - docs/benchmarks/peers.md
       - docs/benchmarks/memory.md
+      - docs/benchmarks/pytorch.md
       - docs/benchmarks/protections.md
       - docs/benchmarks/encoders.md
       - docs/benchmarks/kernels.md
