@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import pathlib
 import unittest
 from collections.abc import Collection
 
@@ -152,3 +153,13 @@ class AuditTest(unittest.TestCase):
             plan = {"training": {"extra": extra}, "protection": None}
             tensors = TrainedTensors(split, TensorIndex(split), plan, [update])
             self.assertEqual({s["block"] for s in split["segments"] if tensors.untouched(s)}, untouched)
+
+
+class StoredRecordsTest(unittest.TestCase):
+    def test_a_stored_manifest_and_update_name_the_same_tensor(self) -> None:
+        folder = pathlib.Path(__file__).resolve().parents[2] / "protocol/src/test/resources/tensor-lists"
+        stored, update = (Records().decode((folder / f"{name}.bin").read_bytes())
+                          for name in ("ModelManifest", "ClientUpdate"))
+        self.assertEqual(frozen_blocks.marked(stored), {0})
+        self.assertEqual(TensorList.of(update["segments"][0]),
+                         ({0, 1}, TensorIndex(stored).numbers(["head.scale"])))

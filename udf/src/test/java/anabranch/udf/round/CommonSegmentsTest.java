@@ -21,11 +21,16 @@ import anabranch.udf.privacy.PrivacyPolicy;
 import anabranch.udf.testkit.ControlPlane;
 import anabranch.udf.testkit.PolicyBuilder;
 import anabranch.udf.testkit.UpdateBuilder;
+import java.io.IOException;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Collections;
+import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
+import java.util.TreeMap;
 import org.junit.jupiter.api.Test;
 
 /** Which segments masked rounds name, and how clients have a round reopened with others. */
@@ -150,6 +155,41 @@ class CommonSegmentsTest {
                   .containsExactly(10L, 6L, 4L);
             });
     assertThat(federation.versions()).containsExactly(1L, 1L, 0L);
+  }
+
+  /**
+   * Round 2 was reopened for base.b after a round that trained a. Two clients have answered again.
+   */
+  private void restoreStoredState() throws IOException {
+    List<Bytes> lines =
+        Files.readAllLines(Path.of("src/test/resources/tensor-lists/coordinator.txt")).stream()
+            .map(line -> Bytes.of(HexFormat.of().parseHex(line)))
+            .toList();
+    plane.restore(new ControlPlane.Snapshot(lines.get(0), new TreeMap<>(Map.of(0, lines.get(1)))));
+    plane.coordinator().announceAgain();
+    offset = 100;
+  }
+
+  @Test
+  void storedStateKeepsTheListsOfItsUpdates() throws IOException {
+    restoreStoredState();
+
+    upload(List.of("ccc", "dddd"), "base.b");
+    unmask(0, 1);
+
+    assertThat(plane.output.orders(Order.Step.class))
+        .extracting(step -> step.untrained().edges())
+        .containsExactly(List.of(0, 64), List.of(48, 61));
+  }
+
+  @Test
+  void storedStateKeepsTheSegmentsOfTheLastRound() throws IOException {
+    restoreStoredState();
+
+    plane.passDeadline();
+    plane.pass(Duration.ofSeconds(2));
+
+    assertThat(named()).containsExactly(1);
   }
 
   @Test
