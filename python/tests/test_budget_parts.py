@@ -245,6 +245,16 @@ class RoundTest(Case):
                 self.assert_equal(limited, run(None, loop))
                 self.assertEqual([text for text in texts if "dry run" in text], [])
 
+    def test_a_compiled_module_runs_eagerly(self) -> None:
+        backend = mock.Mock(side_effect=lambda graph, _: graph)
+        module = torch.compile(torch.nn.Sequential(torch.nn.Linear(200, 200), torch.nn.ReLU()),
+                               backend=lambda graph, inputs: backend(graph, inputs))
+        self.addCleanup(torch.compiler.reset)
+        with self.budget() as budget:
+            site = self.site(budget, module, lambda model, _: {"rows": len(model(torch.ones(8, 200)))})
+            self.assertEqual(self.train(site, 1).metrics["rows"], 8)
+        backend.assert_not_called()
+
     def test_a_deep_copy_is_planned_for(self) -> None:
         def planned(copies: int) -> int:
             def fit(model: Any, ask: Any) -> dict[str, int]:

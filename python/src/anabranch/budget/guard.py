@@ -50,10 +50,6 @@ class Guard(DispatchMode):  # type: ignore[misc]
         self._resident: set[int] = set()
         self._process = os.getpid()
 
-    @classmethod
-    def _should_skip_dynamo(cls) -> bool:
-        return False  # the default imports torch._dynamo on the first operator
-
     def __torch_dispatch__(self, operator: Any, types: Any, args: Any = (), kwargs: Any = None) -> Any:
         if os.getpid() != self._process:  # a forked DataLoader worker
             return operator(*args, **kwargs or {})
