@@ -28,7 +28,8 @@ class Loop:
 
     def __init__(self, work: Workload, steps: int, micro_batches: bool) -> None:
         self._work, self._steps, self._micro_batches = work, steps, micro_batches
-        self.seconds: list[float] = []  # the mean CPU time of a step, for each call
+        # The mean CPU time of a step, by round. The real call replaces the dry runs of a site with a budget.
+        self.seconds: dict[int, float] = {}
 
     def __call__(self, model: torch.nn.Module, ask: Any, x: torch.Tensor, y: torch.Tensor) -> None:
         if not self._steps:  # changes every weight, so that the whole model is uploaded
@@ -41,7 +42,7 @@ class Loop:
         start = time.process_time()
         for _ in range(self._steps):
             self._step(model, ask, optimizer, x, y)
-        self.seconds.append((time.process_time() - start) / self._steps)
+        self.seconds[ask.round if ask else 1] = (time.process_time() - start) / self._steps
 
     def _step(self, model: torch.nn.Module, ask: Any, optimizer: torch.optim.Optimizer, x: torch.Tensor,
               y: torch.Tensor) -> None:
@@ -70,7 +71,8 @@ def measure(task: dict[str, Any]) -> dict[str, Any]:
         if result.counted != task["rounds"]:
             raise RuntimeError(f"the site counted in {result.counted} rounds: {result.notices}")
         model, plan = result.model, result.plan if budget else ""
-    return {"peak": resident_bytes("VmHWM") - baseline, "seconds": loop.seconds, "plan": plan,
+    seconds = [loop.seconds[number] for number in sorted(loop.seconds) if number]
+    return {"peak": resident_bytes("VmHWM") - baseline, "seconds": seconds, "plan": plan,
             "model_bytes": sum(p.nbytes for p in model.parameters()),
             "trainable_bytes": sum(p.nbytes for p in model.parameters() if p.requires_grad)}
 

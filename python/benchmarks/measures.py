@@ -88,7 +88,7 @@ def stages(name: str, target: float, tiny: bool, steps: int) -> list[Row]:
     rows = []
     for site, variant in zip(sites, ("", ", mapped weights"), strict=True):
         model, saved = task.work.title + variant, 1 - site["peak"] / plain["peak"]
-        seconds = site["seconds"][-STAGES:]
+        seconds = site["seconds"]
         speed_up = plain["seconds"][0] / statistics.mean(seconds)
         rows += [Row("RSS saved in the worst stage", model, mib(plain["peak"]), mib(site["peak"]),
                      f"{saved:.0%}", f"≥ {target:.0%}", saved >= target, site["plan"]),
