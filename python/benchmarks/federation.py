@@ -51,7 +51,10 @@ class Federation:
         self._task, self._jvm = task, jvm
 
     def run_sites(self, budgets: Sequence[int | None]) -> list[Measured]:
-        """Runs one site for each `max_memory`, to the federation's end."""
+        """Runs one site for each `max_memory`, to the federation's end.
+
+        A site that refuses its budget starts again with the one that it names.
+        """
         return _run([{**dataclasses.asdict(self._task), "federation": NAME, "brokers": self._jvm.brokers,
                       "site": f"site-{number}", "max_memory": budget}
                      for number, budget in enumerate(budgets, 1)], self._jvm)
@@ -77,23 +80,30 @@ def _run(tasks: list[dict[str, Any]], jvm: Jvm | None) -> list[Measured]:
     script = pathlib.Path(__file__).with_name("measured_process.py")
     with contextlib.ExitStack() as stack:
         folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="anabranch-")))
-        processes = {}
-        for number, task in enumerate(tasks):
-            output = folder / f"{number}.json"
-            processes[output] = stack.enter_context(subprocess.Popen(
-                [sys.executable, script, json.dumps({**task, "state": str(folder / str(number))}), output],
+
+        def start(number: int) -> subprocess.Popen[bytes]:
+            task = json.dumps({**tasks[number], "state": str(folder / str(number))})
+            process = stack.enter_context(subprocess.Popen(
+                [sys.executable, script, task, folder / f"{number}.json"],
                 env={**os.environ, "OMP_NUM_THREADS": "1"}))
-            stack.callback(processes[output].kill)
-        while True:
-            codes = [process.poll() for process in processes.values()]
-            if any(codes):
-                raise RuntimeError(f"a process of {tasks[0]['workload']} failed; its error is above")
-            ended = [json.loads(output.read_text()) for output, code in zip(processes, codes, strict=True)
-                     if code == 0]
-            if len(ended) == len(tasks):
-                return ended
-            if any("smallest_budget" in each for each in ended):  # the others would wait for it forever
-                raise RuntimeError(f"a site of {tasks[0]['workload']} refused its budget: {ended}")
+            stack.callback(process.kill)
+            return process
+
+        running, ended = {number: start(number) for number in range(len(tasks))}, {}
+        while running:
+            for number in [number for number, process in running.items() if process.poll() is not None]:
+                task = tasks[number]
+                if running.pop(number).returncode:
+                    raise RuntimeError(f"a process of {task['workload']} failed; its error is above")
+                measured = json.loads((folder / f"{number}.json").read_text())
+                if "smallest_budget" not in measured:
+                    ended[number] = {**task, **measured}
+                elif "refused" in task:
+                    raise RuntimeError(f"a site of {task['workload']} refused the budget that it had named")
+                else:
+                    task.update(refused=task["max_memory"], max_memory=measured["smallest_budget"])
+                    running[number] = start(number)
             if jvm:
                 jvm.require_health()
             time.sleep(0.2)
+        return [ended[number] for number in range(len(tasks))]

@@ -11,7 +11,7 @@ import time
 from collections.abc import Callable
 
 import torch
-from federation import NAME, Task, federation, run_plain
+from federation import NAME, Measured, Task, federation, run_plain
 
 import anabranch
 from anabranch.jvm import Jvm
@@ -39,6 +39,11 @@ def mib(size: float) -> str:
     return f"{size / MIB:,.0f} MiB"
 
 
+def plan_of(site: Measured) -> str:
+    refusal = f"The site refused {mib(site['refused'])} and named this budget. " if "refused" in site else ""
+    return f"{refusal}{site['plan']}"
+
+
 def lora(base: str, tiny: bool, steps: int) -> list[Row]:
     task = Task("distilgpt2-lora", tiny, steps, rounds=2)
     plain = run_plain(task)
@@ -64,34 +69,30 @@ def dense(tiny: bool, steps: int) -> list[Row]:
 
 
 def budget(name: str, base: str, tiny: bool, steps: int) -> list[Row]:
-    task, limit, refusal = Task(name, tiny, steps, micro_batches=True), BUDGET, ""
+    task = Task(name, tiny, steps, micro_batches=True)
     plain = run_plain(task)
     with federation(task, base=base) as running:
-        site, = running.run_sites([limit])
-        if "smallest_budget" in site:
-            limit, refusal = site["smallest_budget"], f"The site refused {mib(BUDGET)} and named this one. "
-            site, = running.run_sites([limit])
-    if "smallest_budget" in site:
-        raise RuntimeError(f"the site of {name} refused the budget that it had named, {mib(limit)}")
-    ratio = site["peak"] / limit
-    return [Row("RSS / `max_memory`", f"{task.work.title}, budget {mib(limit)}", mib(plain["peak"]),
-                mib(site["peak"]), f"{ratio:.2f}", "≤ 1", ratio <= 1, refusal + site["plan"])]
+        site, = running.run_sites([BUDGET])
+    ratio = site["peak"] / site["max_memory"]
+    return [Row("RSS / `max_memory`", f"{task.work.title}, budget {mib(site['max_memory'])}",
+                mib(plain["peak"]), mib(site["peak"]), f"{ratio:.2f}", "≤ 1", ratio <= 1, plan_of(site))]
 
 
 def stages(name: str, target: float, tiny: bool, steps: int) -> list[Row]:
-    """One site has no budget. The other's is ample, and only makes it map the weights."""
+    """One site has no budget. The other declares the target as its budget."""
     task = Task(name, tiny, steps, rounds=STAGES)
     plain = run_plain(dataclasses.replace(task, rounds=1))
     with federation(task, {"schedule.preset": "scalefl", "cohort.size": 2}, example=task.work.batch()[0],
                     stages=STAGES) as running:
-        sites = running.run_sites([None, max(2 * plain["peak"], BUDGET)])
+        sites = running.run_sites([None, int((1 - target) * plain["peak"])])
     rows = []
-    for site, variant in zip(sites, ("", ", mapped weights"), strict=True):
+    for site in sites:
+        variant = f", budget {mib(site['max_memory'])}" if site["max_memory"] else ", no budget"
         model, saved = task.work.title + variant, 1 - site["peak"] / plain["peak"]
         seconds = site["seconds"]
         speed_up = plain["seconds"][0] / statistics.mean(seconds)
         rows += [Row("RSS saved in the worst stage", model, mib(plain["peak"]), mib(site["peak"]),
-                     f"{saved:.0%}", f"≥ {target:.0%}", saved >= target, site["plan"]),
+                     f"{saved:.0%}", f"≥ {target:.0%}", saved >= target, plan_of(site)),
                  Row("Mean speed-up of a stage's step", model, f"{plain['seconds'][0]:.2f} s",
                      ", ".join(f"{each:.2f}" for each in seconds) + " s", f"{speed_up:.2f}", "≥ 1.9",
                      speed_up >= 1.9)]

@@ -38,7 +38,8 @@ METHOD = """\
 - The site without training adds a constant to every weight. Its RSS includes the model.
 - Sites with a budget get a model factory, and their loop uses `ask.micro_batches`.
 - Stages use `stages=4` and `schedule.preset: scalefl` for four rounds, without micro-batches. Of the two
-  sites, one has no budget. The other has a `max_memory` above the plain loop's RSS, which maps its weights.
+  sites, one has no budget. The other declares the target as its `max_memory`, and so may also map its weights
+  and checkpoint activations.
   The speed-up is the plain step's time divided by the mean time of the four stages' steps.
 """
 
