@@ -312,8 +312,7 @@ final class RoundKeys {
         path,
         new Choice<>(DiscardReporting.class),
         "count",
-        "`count` only counts %s in the ledger; `record` also reports each on"
-            + " `<f>.rejected`.".formatted(which));
+        "`count` only counts %s; `record` also reports each on `<f>.rejected`.".formatted(which));
   }
 
   /**

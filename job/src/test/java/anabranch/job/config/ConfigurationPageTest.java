@@ -46,7 +46,7 @@ class ConfigurationPageTest {
                     ConfigurationPageTest::section,
                     LinkedHashMap::new,
                     Collectors.mapping(ConfigurationPageTest::row, Collectors.joining())));
-    String header = "| Key | Values | Default | Unit | Description |\n|---|---|---|---|---|\n";
+    String header = "| Key | Values | Default | Description |\n|---|---|---|---|\n";
     return sections.entrySet().stream()
         .map(section -> "\n### %s\n\n%s%s".formatted(section.getKey(), header, section.getValue()))
         .collect(Collectors.joining("", "", "\n"));
@@ -58,13 +58,29 @@ class ConfigurationPageTest {
   }
 
   private static String row(ConfigKey<?> key) {
-    return "| `%s` | %s | %s | %s | %s |\n"
-        .formatted(
-            key.path(),
-            key.type().allowed().replace("|", " or "),
-            fallback(key),
-            key.unit(),
-            key.reason());
+    assertThat(key.reason()).as("description of %s", key.path()).doesNotContain("%s");
+    return "| `%s` | %s | %s | %s |\n"
+        .formatted(key.path(), values(key), fallback(key), key.reason());
+  }
+
+  /** Shortens the wording of error messages to interval notation. */
+  private static String values(ConfigKey<?> key) {
+    String presets = new ValueType.Preset().allowed();
+    return key.type()
+        .allowed()
+        .replace(presets, "a [preset](presets.md#presets)")
+        .replace("|", " or ")
+        .replaceAll("a (duration|size) \\(.*?\\) ", "")
+        .replaceAll("a number (?=from|above)", "")
+        .replaceAll("(a whole number|an integer) from", "integer from")
+        .replaceAll("from (-?[\\w.]+) to below ([\\w.]+)", "[$1,$2)")
+        .replaceAll("from (-?[\\w.]+) to ([\\w.]+)", "[$1,$2]")
+        .replaceAll("above (\\d+)(?: to|, at most) ([\\w.]+)", "($1,$2]")
+        .replaceAll("from (\\d+)", "≥$1")
+        .replaceAll("above (\\d+)", ">$1")
+        .replaceAll("\\b10{12}\\b", "10¹²")
+        .replaceAll("\\b10{9}\\b", "10⁹")
+        .replaceAll("\\b10{6}\\b", "10⁶");
   }
 
   private static String fallback(ConfigKey<?> key) {
