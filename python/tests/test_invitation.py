@@ -28,7 +28,7 @@ class InvitationTest(unittest.TestCase):
 
     def test_what_cannot_be_used_says_what_to_do(self):
         for content, said in (
-                ("PK", "is no invitation"), ({}, "is no invitation"),
+                ("PK", "is not an invitation"), ({}, "is not an invitation"),
                 ({**GOOD, "anabranch": 2}, "of another release"),
                 ({**GOOD, "kafka": {"plugin.library.paths": "x"}}, "not known here: plugin.library.paths"),
                 ({"anabranch": 1, "federation": "f"}, "is damaged"),

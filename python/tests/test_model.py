@@ -35,7 +35,7 @@ class ArraysTest(unittest.TestCase):
             with self.assertRaisesRegex(AnabranchError, said):
                 Layout(manifest, model_of({**zeros, **change}), "f")
         del zeros["b"]
-        with self.assertRaisesRegex(AnabranchError, r"'b' of shape \(3,\), the model that is here has none"):
+        with self.assertRaisesRegex(AnabranchError, r"'b' of shape \(3,\), this site's model has none"):
             Layout(manifest, model_of(zeros), "f")
 
     def test_long_tensors_are_cut_between_rows_and_short_ones_share_a_segment(self):

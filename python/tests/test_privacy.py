@@ -105,11 +105,11 @@ class ProtectorTest(TestCase):
         protector.admit(plan("CLIENTS", sound), 100)
         for reason, less in {
                 "plain updates": plan("CLIENTS"),
-                "another key": plan("CLIENTS", {**sound, "jobKey": "cd"}),
-                "other openers": plan("CLIENTS", {**sound, "openers": {**openers, "sets": []}}),
+                "job key differs": plan("CLIENTS", {**sound, "jobKey": "cd"}),
+                "unmasking servers differ": plan("CLIENTS", {**sound, "openers": {**openers, "sets": []}}),
                 "no noise by clients": plan("JOB", sound),
                 "out of range": plan("CLIENTS", sound, clip=-1.0),
-                "data choose": plan("CLIENTS", sound, "SMALLEST")}.items():
+                "based on the data": plan("CLIENTS", sound, "SMALLEST")}.items():
             with self.assertRaisesRegex(SitOut, reason):
                 protector.admit(less, 100)
         with self.assertRaisesRegex(AnabranchError, "takes openers"):

@@ -81,7 +81,7 @@ class ChangesTest(unittest.TestCase):
         with self.assertRaisesRegex(Away, "another digest"):
             self.topics.blocks([{**self.topics.named(8), "digest": bytes(32)}], MODEL, {})
         del self.topics.kept["deltas"][3]
-        with self.assertRaisesRegex(Away, "no changes lead"):
+        with self.assertRaisesRegex(Away, "no deltas lead"):
             self.topics.found(8, {})
 
 

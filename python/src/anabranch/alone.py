@@ -53,12 +53,12 @@ class Alone:
         self._load()
         if self._rounds >= self._kept.rounds:
             return self._best
-        self._console.say(f"training alone, {self._kept.rounds - self._rounds} times, to compare")
+        self._console.say(f"training the local-only baseline, {self._kept.rounds - self._rounds} rounds")
         try:
             self._catch_up()
             return self._best
         except KeyboardInterrupt:
-            self._console.say("the comparison was broken off")
+            self._console.say("the comparison was interrupted")
             return None
 
     def _catch_up(self) -> None:

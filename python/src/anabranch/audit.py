@@ -107,7 +107,7 @@ class Auditor:
             return record
         content = self.key.open(federation, record["sealed"]) if self.key else None
         if content is None:
-            raise AnabranchError("updates are sealed: give the key that they are sealed to by --key")
+            raise AnabranchError("updates are sealed: pass the job's private key with --key")
         return {**self.decode(content, branches=True), "maskKey": record["maskKey"]}
 
     def check_all(self) -> list[bool]:
@@ -118,7 +118,7 @@ class Auditor:
                 missing = self.missing(report)
                 if missing:
                     self.recalled = None
-                    print(f"round {report['round']}: not checked, {missing} is no longer there")
+                    print(f"round {report['round']}: not checked, {missing} is no longer available")
                 else:
                     agree += [self.check(report)]
         return agree
@@ -135,10 +135,10 @@ class Auditor:
             if (index, old) not in self.model:
                 return f"version {old} of block {segment['block']}"
             if self.is_encoded(report, segment) and (index, old, new) not in self.changes:
-                return f"the change from version {old} of block {segment['block']} to version {new}"
+                return f"the delta from version {old} of block {segment['block']} to version {new}"
         if report["mixing"]["recalled"] and (self.recalled is None
                                              or report["round"] > 1 and not self.recalled):
-            return "what the rounds before it have left"
+            return "the state from earlier rounds"
         if not all(self.is_encoded(report, segment) for segment in self.trained(report)):
             for contribution in report["contributions"]:
                 if answer(report, contribution) not in self.updates:
@@ -195,8 +195,8 @@ class Auditor:
         updates = len(report["contributions"])
         print(f"round {report['round']}: {len(digests)} blocks of {updates} updates, "
               + (f"NOT AS ANNOUNCED: {', '.join(other)}" if other else "as announced")
-              + (f"; {len(encoded)} by their published changes, which the updates of one round do "
-                 "not give: the job adds what it left out of earlier ones" if encoded else ""))
+              + (f"; {len(encoded)} from their published deltas, which also "
+                 "contain the residuals of earlier rounds" if encoded else ""))
         return not other
 
     def weighs_as_sent(self, report: Fields, contribution: Fields) -> bool:
@@ -319,17 +319,17 @@ def answer(report: Fields, contribution: Fields) -> tuple[int, str]:
 def main() -> None:
     parser = argparse.ArgumentParser(
         prog="python -m anabranch.audit",
-        description="Computes versions of closed rounds anew and compares digests.")
+        description="Recompute the versions of closed rounds and compare their digests.")
     where = parser.add_mutually_exclusive_group(required=True)
-    where.add_argument("--federation", help="its name, by which the topics begin")
-    where.add_argument("--invitation", metavar="FILE", help="of somebody who may read its topics")
-    parser.add_argument("--brokers", default="localhost:9092", help="host:port, several with commas")
+    where.add_argument("--federation", help="name of the federation")
+    where.add_argument("--invitation", metavar="FILE", help="invitation of a user who may read its topics")
+    parser.add_argument("--brokers", default="localhost:9092", help="comma-separated host:port")
     parser.add_argument("--rule", default="weighted-mean",
                         choices=["weighted-mean", "coordinate-count-mean", "majority-vote"],
                         help="aggregation.rule of the federation's configuration")
     parser.add_argument("--server-learning-rate", type=float, default=1.0, metavar="RATE",
                         help="the rate of sgd(RATE), if aggregation.optimizer has one")
-    parser.add_argument("--key", metavar="FILE", help="the job's, where updates are sealed or masked")
+    parser.add_argument("--key", metavar="FILE", help="the job's private key, for sealed or masked updates")
     args = parser.parse_args()
     invited = (Invitation.read(args.invitation) if args.invitation
                else Invitation(args.federation, args.brokers.split(",")))

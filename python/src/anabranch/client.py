@@ -174,11 +174,11 @@ class Client:
                     if self.newest:
                         self.topics.cluster.confirm_topics()
                     if backoff.succeeded():
-                        self.listener.say("the cluster answers again")
+                        self.listener.say("the cluster is reachable again")
                         self.check_ins.missed_by_many()
                 except Away as away:
                     if backoff.failed():
-                        self.listener.say(f"{away}; trying again until it works")
+                        self.listener.say(f"{away}; retrying")
 
     def _follow_run(self, news: list[Fields]) -> None:
         """Makes sure that the state belongs to the run that these announcements are from."""
@@ -219,7 +219,7 @@ class Client:
 
     def _require_model(self) -> None:
         raise AnabranchError(
-            f"the federation '{self.topics.federation}' has no model yet: its operator makes one with "
+            f"the federation '{self.topics.federation}' has no model yet: its operator publishes one with "
             "anabranch.publish(module, ...) or ./anabranch model init")
 
     def check_in(self, status: str = "READY") -> None:
@@ -333,8 +333,8 @@ class Client:
             self._refusals = self._refusals or self.topics.receipts(signer.public.hex(), None)
             for refusal in self._refusals.poll():
                 if refusal["round"] == 0:
-                    self.listener.say(f"{self.me} is not enrolled with this invitation's key, or no more: "
-                                      "ask the federation's operator; trying again from time to time")
+                    self.listener.say(f"{self.me} is not enrolled with this invitation's key, or is revoked: "
+                                      "ask the federation's operator; retrying periodically")
                 if refusal["round"] == 0 or refusal["round"] > signer.number:
                     # This machine's clock was set back, or somebody has repeated an old record.
                     signer.number = max(signer.number, refusal["round"])

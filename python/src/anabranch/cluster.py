@@ -82,7 +82,7 @@ class Cluster:
         if self._refusal:
             raise AnabranchError(
                 f"the brokers at {self.brokers} refuse this invitation ({self._refusal.str()}): "
-                "ask the federation's operator whether it still holds")
+                "ask the federation's operator whether it is still valid")
 
     def away(self, what: str = "") -> Exception:
         """What to raise where no answer has come."""

@@ -173,7 +173,7 @@ class Download(Generic[Target]):
                 if not missing:
                     return
         if not optional:
-            raise WrongVersion("no changes lead from the version that is here to the one that is announced")
+            raise WrongVersion("no deltas lead from the cached version to the announced one")
 
     def _deltas(self, since: int, patience: float) -> Iterator[Fields]:
         return (self._topics.records.decode(record.value or b"", branches=True)

@@ -275,13 +275,13 @@ def announced_model(invited: Invitation, in_order: bool, console: Console) -> di
                 newest = plans.poll(0)
             if not newest:
                 raise AnabranchError(
-                    f"the federation '{topics.federation}' has no model yet: its operator makes one with "
+                    f"the federation '{topics.federation}' has no model yet: its operator publishes one with "
                     "anabranch.publish(module, ...) or ./anabranch model init")
             manifest = topics.manifest(newest[-1]["manifest"])
             break
         except Away as away:
             if backoff.failed():
-                console.say(f"{away}; trying again until it works")
+                console.say(f"{away}; retrying")
     if manifest["stages"]:
         raise AnabranchError(f"the federation '{topics.federation}' has a model that is cut into stages, "
                              "which Flower's apps do not know: take part with anabranch.join")

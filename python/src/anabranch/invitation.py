@@ -60,13 +60,13 @@ class Invitation:
         except FileNotFoundError:
             raise AnabranchError(
                 f"there is no invitation {path.absolute()}: ask the federation's operator for it, who "
-                "makes one with ./anabranch invite NAME") from None
+                "creates one with ./anabranch invite NAME") from None
         except OSError as problem:
             raise AnabranchError(f"the invitation {path} cannot be read: {problem.strerror}") from None
         except ValueError:
             content = None
         if not isinstance(content, dict) or "anabranch" not in content:
-            raise AnabranchError(f"{path} is no invitation: it may be damaged, ask for it once more")
+            raise AnabranchError(f"{path} is not an invitation: it may be damaged, ask for it again")
         if content["anabranch"] != VERSION:
             raise AnabranchError(
                 f"the invitation {path} is of another release: pip install --upgrade anabranch, or ask "
@@ -80,7 +80,7 @@ class Invitation:
             if isinstance(missing, AnabranchError):
                 raise AnabranchError(f"{path}: {missing}") from None
             raise AnabranchError(
-                f"the invitation {path} is damaged ({missing}): ask for it once more") from None
+                f"the invitation {path} is damaged ({missing}): ask for it again") from None
 
 
 def invitation(given: str | os.PathLike[str] | Invitation) -> Invitation:

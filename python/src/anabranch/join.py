@@ -81,7 +81,7 @@ class Result:
             alone = f", {self.alone.value:.2f} alone: {verdict(self.personal_score, self.alone)}" if self.alone else ""
             return f"{self.personal_score} with the personal model, {self.together.value:.2f} together{alone}"
         if self.together is None:
-            return f"part of {self.counted} rounds; with test=(x, y) this says whether it was worth it"
+            return f"contributed to {self.counted} rounds; pass test=(x, y) for a local-only baseline"
         if self.alone is None:
             return f"{self.together} together"
         ours, theirs = self.together.value, self.alone.value
@@ -136,11 +136,11 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
     """
     invited = invitation(invite)
     if not invited.client:
-        raise AnabranchError("this invitation is for no client: it lacks a name")
+        raise AnabranchError("this invitation has no client name")
     if not callable(fit):
         raise AnabranchError("fit has to be a function: def fit(model, ask)")
     if samples is not None and samples < 1:
-        raise AnabranchError(f"samples is {samples}: nobody can take part without any")
+        raise AnabranchError(f"samples is {samples}: a site needs at least one")
     require_metric(metric, test)
     methods = [method for method in by_name(methods).values() if method not in BUILT_IN]
     console, limit, bound = Console(quiet), bytes_of(memory), limit_of(max_memory)
@@ -227,9 +227,9 @@ def take_part(client: Client, training: Training, console: Console, rounds: int 
                 return bool(newest["state"] == "FINISHED")
             except Away as away:
                 if backoff.failed():
-                    console.say(f"{away}; trying again until the newest weights are here")
+                    console.say(f"{away}; retrying until the newest weights are downloaded")
     except KeyboardInterrupt:
-        console.say("left; join again to go on")
+        console.say("left; call join again to resume")
         try:
             if client.newest:
                 bring_home(client, training, client.newest)

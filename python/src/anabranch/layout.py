@@ -97,8 +97,8 @@ def other(name: str, found: tuple[int, ...] | None, expected: tuple[int, ...], f
           here: Collection[str]) -> str:
     """Says how a tensor differs."""
     if found is None:
-        return (f"the federation '{federation}' has a tensor '{name}' of shape {expected}, the model that is "
-                f"here has none; it has {some(here)}. Build it as the federation's operator did")
+        return (f"the federation '{federation}' has a tensor '{name}' of shape {expected}, this site's "
+                f"model has none; it has {some(here)}. Build it as the federation's operator did")
     return (f"tensor '{name}' has the shape {found}, the federation '{federation}' expects {expected}: build "
             "the model as the federation's operator did")
 

@@ -165,7 +165,7 @@ def require_none(topics: Topics) -> None:
     if newest:
         raise AnabranchError(
             f"the federation '{topics.federation}' has a model already (version "
-            f"{newest[-1]['modelVersion']}): start the job to go on with it, choose "
+            f"{newest[-1]['modelVersion']}): start the job to resume it, choose "
             "another name, or delete its topics first")
 
 

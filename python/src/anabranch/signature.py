@@ -23,7 +23,7 @@ class Signer:
         except ValueError as problem:
             raise AnabranchError(f"the invitation's key is damaged: {problem}") from None
         if not isinstance(secret, Ed25519PrivateKey):
-            raise AnabranchError("the invitation's key is none of Ed25519: ask for a new one")
+            raise AnabranchError("the invitation's key is not an Ed25519 key: ask for a new one")
         self._secret = secret
         self.public = secret.public_key().public_bytes(
             serialization.Encoding.Raw, serialization.PublicFormat.Raw)

@@ -87,7 +87,7 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
     data: Sites = {name: each if isinstance(each, (tuple, list)) else (each,)
                    for name, each in named(datasets)}
     if not data:
-        raise AnabranchError("simulate needs the data of one site at least")
+        raise AnabranchError("simulate needs the data of at least one site")
     for name, own in data.items():
         if count_rows(own) == 0:
             raise AnabranchError(f"{name} has no rows: remove it from the data sets")
@@ -272,7 +272,7 @@ class Commentary:
         self._note = note
         self._console.say(f"round {report['round']}: {', '.join(filter(None, parts))}")
         if report["modelVersion"] >= self._rounds:
-            self._console.now("each site trains alone, to compare")
+            self._console.now("training local-only baselines for comparison")
         else:
             self._console.progress("rounds", report["modelVersion"], self._rounds)
 

@@ -43,7 +43,7 @@ def within(plan: Fields, manifest: Fields, memory: int) -> Fields:
     span = next((each for each in spans if each["requiredMemoryBytes"] <= memory), None)
     if span is None:
         raise SitOut(f"it needs {spans[-1]['requiredMemoryBytes'] / 2**20:.1f} MiB of memory and this "
-                     f"client gives {memory / 2**20:.1f} MiB")
+                     f"client's limit is {memory / 2**20:.1f} MiB")
     trained = span["trainBlocks"]
     held = sorted(set(assignment["trainBlocks"] + assignment["holdBlocks"]) - set(trained))
     at_once = training["batchSize"]
@@ -92,8 +92,8 @@ def costs(model: Model, manifest: Fields, example: Any, micro_batches: bool) -> 
     normalises = any(isinstance(each, torch.nn.modules.batchnorm._BatchNorm)
                      for each in trial.module.modules())
     if micro_batches and normalises:
-        raise AnabranchError("batch normalisation needs the whole batch at once: leave out micro_batches, or "
-                             "take GroupNorm")
+        raise AnabranchError("batch normalization needs the whole batch at once: remove micro_batches, or "
+                             "use GroupNorm")
     weights = sum(array.nbytes for array in model.read().values())
     last = len(manifest["blocks"]) - 1
     found = []

@@ -13,7 +13,7 @@ KINDS = "plain", "sealed", "masked", "encrypted"
 NOISES = "job", "clients", "training"
 BASES = {  # what an ε rests on, by who adds the noise
     "job": "declared by the job: this client cannot verify the job's noise",
-    "clients": "self-declared: this client adds noise and keeps the count; with pinned openers and "
+    "clients": "self-declared: this client adds noise and keeps the count; with pinned unmasking servers and "
                "noise.honest above 1 it also relies on other sites' noise",
     "training": "self-declared: it is computed from the noisySteps that fit returns, and nothing verifies "
                 "that fit clips gradients and adds the noise",
@@ -46,7 +46,7 @@ class PrivacyFloor:
         if self.protection not in KINDS or self.noise not in (None, *NOISES):
             raise AnabranchError(f"protection is one of {KINDS}, and noise None or one of {NOISES}")
         if not (self.epsilon >= 0 and 0 < self.delta < 1) or self.epsilon and not self.noise:
-            raise AnabranchError("a budget takes an epsilon above 0, a delta between 0 and 1, and `noise`")
+            raise AnabranchError("a budget requires an epsilon above 0, a delta between 0 and 1, and `noise`")
         needed = {"job_key": ("sealed", "masked"), "openers": ("masked",), "model_key": ("encrypted",)}
         for name, kinds in needed.items():
             if bool(getattr(self, name)) != (self.protection in kinds):
@@ -61,14 +61,14 @@ class PrivacyFloor:
         """SitOut if the plan protects less."""
         kind, asked, noise = kind_of(plan), plan["protection"], plan["training"]["noise"]
         if kind not in KINDS[KINDS.index(self.protection):]:
-            raise SitOut(f"the plan asks for {kind} updates, and this client sends no less than "
+            raise SitOut(f"the plan asks for {kind} updates, but this client requires at least "
                          f"{self.protection} ones")
         if kind == "encrypted" and not self.model_key:
-            raise SitOut("the plan asks for encrypted updates, and this client has no key of the model")
+            raise SitOut("the plan asks for encrypted updates, but this client has no model key")
         if self.job_key and self.job_key.lower() != asked["jobKey"].lower():
-            raise SitOut(f"the plan has another key of the job than {self.job_key}")
+            raise SitOut(f"the plan's job key differs from {self.job_key}")
         if self.openers and not (asked["openers"] and self.openers.lower() == fingerprint(asked["openers"])):
-            raise SitOut(f"the plan has other openers than {self.openers}")
+            raise SitOut(f"the plan's unmasking servers differ from {self.openers}")
         if self.noise and not (noise and noise["by"].lower() == self.noise):
             raise SitOut(f"the plan has no noise by {self.noise}")
 

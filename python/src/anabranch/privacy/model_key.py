@@ -40,7 +40,7 @@ class ModelKey:
         numbers = self.secret.decrypt(stored, segment["length"])
         if np.abs(numbers).max() > 2**VALUE_BITS:
             raise AnabranchError(f"segment {segment['index']} decrypts to values beyond its bound: the model "
-                                 "has outgrown it, or somebody has added what is no update")
+                                 "has outgrown it, or a client has sent an invalid update")
         return (numbers * unit(manifest)).astype(np.float32)
 
 

@@ -43,16 +43,16 @@ class Protector:
         elif noise and noise["by"] == "TRAINING":
             self._warn_once(f"This federation's ε is {BASES['training']}")
         if noise and not plan["assignment"]["trainBlocks"]:
-            raise SitOut("the plan asks for measurements, which no noise covers")
+            raise SitOut("the plan asks for an evaluation, which differential privacy does not cover")
         if has_common_positions(plan) and (plan["encoding"]["index"] not in ("DENSE", "SEEDED")
                                            or is_asked(plan)):
-            raise SitOut("the plan has the data choose what is sent")
+            raise SitOut("the plan's encoding selects elements based on the data")
         # A job could make one client's residual its whole update, and have that sent beside zeros.
         if has_common_positions(plan) and plan["encoding"]["errorFeedback"]:
             raise SitOut("the plan has error feedback")
         hidden = kind_of(plan) in ("masked", "encrypted")
         if hidden and noise and noise["by"] != "TRAINING" and plan["maxSamples"] != 1:
-            raise SitOut("the plan weighs clients, and the noise of light ones hides no heavy one")
+            raise SitOut("the plan weights clients unequally, so the noise would not hide a large client")
         if noise and not is_sound(noise) or kind_of(plan) == "masked" and not (
                 8 <= plan["protection"]["bits"] < 32):
             raise SitOut("the plan's noise or masks are out of range")
@@ -73,7 +73,7 @@ class Protector:
         if not noise:
             return metrics
         if noise["by"] == "TRAINING" and not 1 <= steps <= steps_of(plan, samples):
-            raise SitOut(f"the plan asks for noise inside training (see Ask), and fit does not return from 1 "
+            raise SitOut(f"the plan requires DP-SGD (see Ask), but fit does not return from 1 "
                          f"to ask.steps '{STEPS}'")
         self._spent.append(self._release(plan, samples, steps))
         with open(self._file, "a", encoding="ascii") as file:

@@ -53,7 +53,7 @@ public final class Opener {
    */
   public Opener(OpenerKey key, int fewest, Supplier<Map<String, String>> members, Path notes) {
     if (fewest < Masks.FEWEST_CONTRIBUTORS) {
-      throw new IllegalArgumentException("a sum has at least 3 contributors, not " + fewest);
+      throw new IllegalArgumentException("a sum needs at least 3 contributors, not " + fewest);
     }
     this.key = key;
     this.fewest = fewest;
@@ -76,7 +76,7 @@ public final class Opener {
     Plan plan = asking.plan();
     Refused.unless(
         plan != null && key.openers().equals(plan.protectionOrPlain().openers()),
-        "the plan names other openers than %s",
+        "the plan's unmasking servers differ from %s",
         key.openers().fingerprint());
     BitSet uploaded;
     // Clients answer a reopened plan with the same values, so all plans of a round share one sum.
@@ -93,7 +93,7 @@ public final class Opener {
     String question = HexFormat.of().formatHex(context) + Tickets.digest(asking.opening()).toHex();
     Refused.unless(
         answered.getOrDefault(planId, question).equals(question),
-        "another sum was opened for this plan, and the two would show their difference");
+        "another sum was already unmasked for this plan, and two would reveal their difference");
     List<Map<Integer, byte[]>> seeds =
         asking.opening().stream().map(ticket -> key.seeds(ticket.maskKey(), context)).toList();
     if (!answered.containsKey(planId)) {
@@ -128,7 +128,7 @@ public final class Opener {
     int least = Math.max(fewest, noise == null ? 0 : noise.honest());
     Refused.unless(
         tickets.size() >= least,
-        "the sum has %d contributors, and none of fewer than %d is opened",
+        "the sum has %d contributors, and at least %d are required",
         tickets.size(),
         least);
     Refused.unless(

@@ -101,6 +101,7 @@ class ReopenedPlanTest {
     answer(first);
     Plan third = UploadTerms.reopen(UploadTerms.reopen(first, 8, new BitSet()), 9, new BitSet());
 
-    assertThatThrownBy(() -> answer(third)).hasMessageContaining("another sum was opened");
+    assertThatThrownBy(() -> answer(third))
+        .hasMessageContaining("another sum was already unmasked");
   }
 }

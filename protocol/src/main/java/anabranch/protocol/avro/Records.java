@@ -298,7 +298,8 @@ public final class Records {
       return ENVELOPE.decode(bytes);
     } catch (UnreadableRecordException e) {
       throw new MalformedUpdateException(
-          Reason.WRONG_PROTECTION, "this federation takes sealed updates alone: " + e.getMessage());
+          Reason.WRONG_PROTECTION,
+          "this federation accepts only sealed updates: " + e.getMessage());
     }
   }
 }

@@ -55,7 +55,7 @@ public record Seeded(long seed, double p) implements IndexCode {
     int present = draw(length, drawn);
     if (!Arrays.equals(indices, 0, count, drawn, 0, present)) {
       throw new IllegalArgumentException(
-          "the %d indices are not those that seed %d draws".formatted(count, seed));
+          "the %d indices are not those that seed %d generates".formatted(count, seed));
     }
     return new byte[0];
   }

@@ -30,7 +30,8 @@ public record Openers(int threshold, List<String> signers, List<String> sets)
     if (sets.size() != members(signers.size(), threshold).length
         || !Stream.concat(signers.stream(), sets.stream())
             .allMatch(key -> key.matches("[0-9a-f]{64}"))) {
-      throw new IllegalArgumentException("keys of openers are missing or damaged");
+      throw new IllegalArgumentException(
+          "the keys of the unmasking servers are missing or damaged");
     }
   }
 
@@ -42,7 +43,7 @@ public record Openers(int threshold, List<String> signers, List<String> sets)
   public static int[] members(int count, int threshold) {
     if (count < 1 || count > MOST || threshold > count || 3 * threshold < 2 * count) {
       throw new IllegalArgumentException(
-          "%d of %d openers: there are 1 to %d, and from two thirds of them to all must answer"
+          "%d of %d unmasking servers: there must be 1 to %d, and from two thirds of them to all must answer"
               .formatted(threshold, count, MOST));
     }
     return IntStream.range(1, 1 << count)
@@ -58,7 +59,7 @@ public record Openers(int threshold, List<String> signers, List<String> sets)
   public static Openers parse(String text) {
     String[] parts = text.strip().split("/");
     if (parts.length != 3) {
-      throw new IllegalArgumentException("keys of openers have three parts");
+      throw new IllegalArgumentException("the keys of unmasking servers have three parts");
     }
     return new Openers(
         Integer.parseInt(parts[0]), List.of(parts[1].split("-")), List.of(parts[2].split("-")));

@@ -28,12 +28,12 @@ public enum RoundOutcome {
       case QUORUM_MISSED ->
           "Too few updates arrived. The round's note names sites that skipped or were rejected; if sites are slow, raise round.deadline.";
       case NO_ELIGIBLE_CLIENTS ->
-          "Too few clients are here who can train it. It goes on when they check in.";
+          "Too few clients are eligible. Training resumes when more check in.";
       case ALL_REJECTED ->
           "Every update was skipped or rejected. The round's note has the reasons.";
       case ABANDONED ->
-          "The job has begun anew, or lacks a record or a client. The next round makes up for it.";
-      case NOT_OPENED -> "Too few openers answered. See what they say.";
+          "The job restarted, or a record or a client is missing. The next round replaces this one.";
+      case NOT_OPENED -> "Too few unmasking servers answered. Check their logs.";
     };
   }
 }

@@ -245,8 +245,8 @@ public final class ModelKey {
     long[] numbers = secret.decrypt(stored, segment.length());
     if (!areWithinBound(numbers)) {
       throw new IllegalStateException(
-          ("segment %d decrypts to values beyond 2^%d: the model has outgrown its bound, or somebody has"
-                  + " added what is no update. Go back to a savepoint")
+          ("segment %d decrypts to values beyond 2^%d: the model has outgrown its bound, or a client "
+                  + "has sent an invalid update. Restore a savepoint")
               .formatted(segment.index(), manifest.encryption().maxExponent()));
     }
     for (int i = 0; i < numbers.length; i++) {

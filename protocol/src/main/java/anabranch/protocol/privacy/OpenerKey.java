@@ -36,7 +36,7 @@ public final class OpenerKey {
     this.signer = signer;
     this.number = openers.signers().indexOf(signer.publicKey().toHex()) + 1;
     if (number == 0) {
-      throw new IllegalArgumentException("its key is none of the openers'");
+      throw new IllegalArgumentException("its key does not belong to any of the unmasking servers");
     }
     List<String> known = keys.stream().map(key -> key.publicKey().toHex()).toList();
     int[] members = Openers.members(openers.signers().size(), openers.threshold());

@@ -172,8 +172,8 @@ class MaskedRoundsITCase {
     List<BlockVersion> other =
         asking.blocks().stream().map(block -> block.withDigest(asking.manifest())).toList();
 
-    refuses(1, asking, asking.blocks(), real.subList(0, 3), "another sum was opened");
-    refuses(2, asking, asking.blocks(), real.subList(0, 2), "none of fewer than 3");
+    refuses(1, asking, asking.blocks(), real.subList(0, 3), "another sum was already unmasked");
+    refuses(2, asking, asking.blocks(), real.subList(0, 2), "at least 3 are required");
     refuses(2, asking, asking.blocks(), List.of(real.get(0), real.get(0), real.get(0)), "twice");
     refuses(
         2,

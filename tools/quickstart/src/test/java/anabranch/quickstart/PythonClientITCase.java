@@ -234,7 +234,7 @@ class PythonClientITCase {
         .satisfies(
             ended ->
                 assertThat(ended.output())
-                    .contains("by their published changes", "2 of 2 checked rounds"))
+                    .contains("from their published deltas", "2 of 2 checked rounds"))
         .extracting(Ended::exitCode)
         .isEqualTo(0);
   }
