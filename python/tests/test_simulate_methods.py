@@ -83,7 +83,8 @@ class SimulateMethodsTest(unittest.TestCase):
         for result in results.values():
             np.testing.assert_allclose(result.model["w"], reference(sites, True), atol=1e-5)
 
-    def simulate(self, settings: dict[str, Any], rounds: int = ROUNDS, **options: Any) -> list[anabranch.Result]:
+    def simulate(self, settings: dict[str, Any], rounds: int = ROUNDS, **options: Any
+                 ) -> list[anabranch.Result]:
         """A linear module whose first layer, the identity, is frozen."""
         torch = optional("torch")
         model = torch.nn.Sequential(torch.nn.Linear(3, 3, bias=False), torch.nn.Linear(3, 1, bias=False))
