@@ -42,8 +42,9 @@ class Guard(DispatchMode):  # type: ignore[misc]
         super().__init__()
         # A mode saves process-wide flags on stacks of its own. Simulated sites do not end in the reverse
         # order of their start, so only shared stacks restore the flags.
-        vars(self).update({name: _FLAG_STACKS.setdefault(name, value) for name, value in vars(self).items()
-                           if isinstance(value, collections.deque)})
+        for name, value in list(vars(self).items()):
+            if isinstance(value, collections.deque):
+                setattr(self, name, _FLAG_STACKS.setdefault(name, value))
         self.meter, self.spool = meter, spool
         self._handler: Handler = self.lenient
         self._weights = Weights.TILED
