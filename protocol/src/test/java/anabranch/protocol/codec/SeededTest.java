@@ -52,6 +52,6 @@ class SeededTest extends SegmentCodecContract {
     assertThat(code.encode(new int[] {2, 3, 4, 11}, 4, 16)).isEmpty();
     assertThatThrownBy(() -> code.encode(new int[] {2, 3, 5, 11}, 4, 16))
         .isInstanceOf(IllegalArgumentException.class)
-        .hasMessage("the 4 indices are not those that seed 5 draws");
+        .hasMessage("the 4 indices are not those that seed 5 generates");
   }
 }
