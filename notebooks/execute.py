@@ -7,7 +7,7 @@
 `join.ipynb` is one of its six hospitals, `follow.ipynb` reads what came of it. Module and tables are those of
 docs/your-own-model.md.
 
-`fine-tuning.ipynb` downloads DistilBERT and takes about 12 minutes, so it runs only on request:
+`fine-tuning.ipynb` downloads DistilBERT and takes up to 30 minutes, so it runs only on request:
 
     pip install transformers peft
     BANKING77=FOLDER python notebooks/execute.py --fine-tuning
