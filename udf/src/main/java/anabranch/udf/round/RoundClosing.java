@@ -19,6 +19,7 @@ import anabranch.udf.round.feature.DeferringFeature;
 import anabranch.udf.round.feature.DifferentialPrivacy;
 import anabranch.udf.round.feature.ProtectedRanges;
 import anabranch.udf.round.feature.RoundFeature;
+import anabranch.udf.round.feature.RoundVersions;
 import anabranch.udf.round.ledger.Notes;
 import anabranch.udf.round.lifecycle.OpenRound;
 import anabranch.udf.round.notice.NormNotices;
@@ -69,7 +70,13 @@ final class RoundClosing {
     this.state = state;
     this.admission = admission;
     this.reporter = new RoundReporter(policy, state);
-    this.versions = new RoundVersions(manifest, policy, state, admission);
+    this.versions =
+        new RoundVersions(
+            manifest,
+            policy.downlink(),
+            state.model,
+            state.features,
+            (segments, update) -> admission.fold(segments, update.unchanged(), update, 1));
     this.olderClients =
         new OlderClients(
             manifest,
@@ -233,7 +240,7 @@ final class RoundClosing {
             plan.training().batchSize());
     newestMetrics = contributions.metrics();
     boolean last = state.control.endsWith(policy.round(), state.modelVersion());
-    List<Integer> published = versions.publish(round, mixing, last, now);
+    List<Integer> published = versions.publish(round, mixing, last, state.control.isPaused(), now);
     state.features.onCommit(new RoundFeature.Commit(round, contributions.metrics(), last));
     state.traffic.addAggregated(contributions.payloadBytes(), contributions.denseBytes());
     return published;

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.udf.round.update;
+package anabranch.udf.round.lifecycle;
 
 import anabranch.protocol.message.UploadTerms;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Role;
 import anabranch.protocol.model.TensorIndex;
-import anabranch.udf.round.lifecycle.RoundView;
+import anabranch.udf.round.update.Submission;
 import java.util.BitSet;
 import java.util.Optional;
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.udf.round;
+package anabranch.udf.round.feature;
 
 import anabranch.protocol.message.BlockVersion;
 import anabranch.protocol.message.Mixing;
@@ -10,9 +10,10 @@ import anabranch.protocol.model.Role;
 import anabranch.protocol.model.Segment;
 import anabranch.udf.message.Order;
 import anabranch.udf.message.Untrained;
+import anabranch.udf.round.lifecycle.ModelHead;
 import anabranch.udf.round.lifecycle.OpenRound;
+import anabranch.udf.round.lifecycle.UpdateContents;
 import anabranch.udf.round.update.Submission;
-import anabranch.udf.round.update.UpdateContents;
 import anabranch.udf.version.DownlinkPolicy;
 import anabranch.udf.version.Versions;
 import java.util.BitSet;
@@ -26,27 +27,41 @@ import java.util.function.Function;
  * Orders the steps of a completed round and the versions that follow from them. A tensor that no
  * admitted update has trained keeps its bits, and a block without a trained tensor its version.
  */
-final class RoundVersions {
+public final class RoundVersions {
 
   /** Deltas repeat a block's trained values on the brokers, so they must save at least this. */
   private static final double LEAST_SAVING = 1.0 / 32;
 
   private final ModelManifest manifest;
   private final DownlinkPolicy downlink;
-  private final CoordinatorState state;
-  private final Admission admission;
+  private final ModelHead model;
+  private final RoundFeatures features;
+  private final Fold fold;
   private final UpdateContents contents;
 
-  RoundVersions(
+  /** Adds segments of an update to their sums. */
+  @FunctionalInterface
+  public interface Fold {
+    void add(int[] segments, Submission update);
+  }
+
+  /**
+   * Creates the step for one coordinator.
+   *
+   * @param fold adds the segments that an update has left out as unchanged
+   */
+  public RoundVersions(
       ModelManifest manifest,
-      FederationPolicy policy,
-      CoordinatorState state,
-      Admission admission) {
+      DownlinkPolicy downlink,
+      ModelHead model,
+      RoundFeatures features,
+      Fold fold) {
     this.manifest = manifest;
-    this.downlink = policy.downlink();
-    this.state = state;
-    this.admission = admission;
-    this.contents = state.features.uploads().contents();
+    this.downlink = downlink;
+    this.model = model;
+    this.features = features;
+    this.fold = fold;
+    this.contents = features.uploads().contents();
   }
 
   /**
@@ -54,8 +69,9 @@ final class RoundVersions {
    *
    * @param last whether the round reaches the round limit
    */
-  List<Integer> publish(OpenRound round, Mixing mixing, boolean last, long now) {
-    Function<Segment, Order.Perturbation> noise = state.features.privacy().perturb(round);
+  public List<Integer> publish(
+      OpenRound round, Mixing mixing, boolean last, boolean paused, long now) {
+    Function<Segment, Order.Perturbation> noise = features.privacy().perturb(round);
     BitSet trained = trained(round);
     // The job's memory of innovations changes in every round, whatever was trained.
     BitSet stepped =
@@ -66,40 +82,34 @@ final class RoundVersions {
       List<Segment> segments = manifest.segmentsOf(block);
       Mixing ofBlock = mixing.damped() ? mixing.ofBlock(round.shareOf(segments)) : mixing;
       BlockVersion next =
-          Versions.next(
-              state.model.blocks().get(block),
-              manifest.ring(),
-              downlink,
-              last || state.control.isPaused(),
-              now);
+          Versions.next(model.blocks().get(block), manifest.ring(), downlink, last || paused, now);
       Map<Segment, Untrained> untrained = untrained(segments, trained);
       if (untrained.isEmpty()) {
-        state.model.step(next, ofBlock, noise);
+        model.step(next, ofBlock, noise);
         published.add(block);
         continue;
       }
       for (Segment segment : segments) {
         if (stepped.get(segment.index())) {
-          state.model.orders().step(segment, ofBlock, noise.apply(segment), untrained.get(segment));
+          model.orders().step(segment, ofBlock, noise.apply(segment), untrained.get(segment));
         } else {
-          state.model.orders().discard(segment.index());
+          model.orders().discard(segment.index());
         }
       }
       long kept = untrained.values().stream().mapToLong(Untrained::count).sum();
       long size = segments.stream().mapToLong(Segment::length).sum();
       if (kept < size) {
         boolean deltas = manifest.encryption() == null && kept >= LEAST_SAVING * size;
-        state.model.publishTrained(
-            deltas ? next.withSnapshot(next.newestWhole()) : next, untrained::get);
+        model.publishTrained(deltas ? next.withSnapshot(next.newestWhole()) : next, untrained::get);
         published.add(block);
       }
     }
     if (last) {
       // What was not trained is left whole as well: nobody will be there to do it later.
-      for (BlockVersion block : List.copyOf(state.model.blocks())) {
+      for (BlockVersion block : List.copyOf(model.blocks())) {
         if (!block.isWhole()) {
           published.add(block.block());
-          state.model.publishInFull(block.block(), downlink);
+          model.publishInFull(block.block(), downlink);
         }
       }
     }
@@ -153,7 +163,7 @@ final class RoundVersions {
         BitSet leftOut = manifest.segmentSet(update.tensors().assigned());
         leftOut.andNot(update.segments());
         leftOut.and(stepped);
-        admission.fold(leftOut.stream().toArray(), update.unchanged(), update, 1);
+        fold.add(leftOut.stream().toArray(), update);
       }
     }
   }
