@@ -93,7 +93,7 @@ with Day() as day:
     server.kill()
     server.wait()
     server, _ = day.serve()
-    day.said("serve", r"(?s)round \d+ waits.*round \d+ waits.*version ([2-9]\d|\d{3,}),")
+    day.said("serve", r"(?s)round \d+ is waiting.*round \d+ is waiting.*version ([2-9]\d|\d{3,}),")
     day.type(LOOK + STEER + EVALUATE + FINISH)
     for name, site in sites.items():
         assert site.wait(PATIENCE) == 0
