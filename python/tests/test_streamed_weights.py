@@ -112,7 +112,6 @@ class TorchWeightsTest(unittest.TestCase):
                 (lambda model, ask: {"first": model[0].weight.data.mul_(2)[0, 0]}, {"0.weight"})]:
             site = OfflineSite(self, tuned(), fit)
             site.train(1)
-            self.assertEqual(site.training.trainable_tensors(), {"1.weight", "1.bias"})
             self.assertEqual(site.training.trained_tensors(), expected)
 
     def test_resumed_round_equals_an_uninterrupted_one_and_stores_no_unchanged_frozen_tensor(self):
@@ -148,8 +147,32 @@ class TorchWeightsTest(unittest.TestCase):
         np.testing.assert_equal(trained.new, trained.old)
         self.assertIn("only tensors that this site has frozen", texts[0])
 
+    def test_loop_can_unfreeze_in_a_round_of_frozen_tensors_only(self):
+        publication = published(torch.nn.Sequential(torch.nn.Linear(8, 9000), torch.nn.Linear(9000, 1)),
+                                divided=True)
+        site = OfflineSite(self, tuned(), lambda model, ask: step(model, [model[0].bias.requires_grad_()]),
+                           publication)
+        site.train(1, blocks=[0])
+        self.assertEqual(site.training.trained_tensors(), {"0.bias"})
+
+    def test_other_errors_of_a_round_of_frozen_tensors_only_are_raised(self):
+        publication = published(torch.nn.Sequential(torch.nn.Linear(8, 9000), torch.nn.Linear(9000, 1)),
+                                divided=True)
+        site = OfflineSite(self, tuned(), lambda model, ask: model(torch.ones(2, 5)), publication)
+        with self.assertRaisesRegex(RuntimeError, "shapes"):
+            site.train(1, blocks=[0])
+
 
 class ArrayWeightsTest(unittest.TestCase):
+    def test_array_that_fit_adds_survives_a_restart_before_the_upload(self):
+        folder = folder_of(self)
+        for fit in lambda model, ask: model.update(seen=np.array([4, 2])), None:
+            model = {"w": np.zeros(3, np.float32)}
+            site = OfflineSite(self, model, fit, folder=folder)
+            site.train(1, send=False)
+            site.state.close()
+            self.assertEqual(model["seen"].tolist(), [4, 2])
+
     def test_round_allocates_no_copy_of_the_model(self):
         def fit(model, ask):
             model["w"] += 1

@@ -199,14 +199,20 @@ class Training:
             if isinstance(self._fit, Revertible):
                 self._fit.revert()
 
+        def local_now() -> set[str]:  # a loop can add arrays to a dict
+            return self.model.types().keys() - layout.block.keys() - self.model.external
+
+        def stored() -> set[str]:
+            return local_now() | (trained - frozen) | version.changed(frozen.intersection(sent),
+                                                                      self.model.views())
+
         def fit(checkpoints: pathlib.Path, hook: Adjust | None) -> dict[str, float]:
-            measured = self.fit(plan["round"], encoder.seed, trained, hook, checkpoints,
-                                local=local.keys(), stored=lambda: {*local, *trained - frozen, *version.changed(
-                                    frozen.intersection(sent), self.model.views())})
+            measured = self.fit(plan["round"], encoder.seed, trained, hook, checkpoints, local=local.keys(),
+                                stored=stored)
             views = self.model.views()
             version.require_shapes(views)
             changed = version.changed(sent, views)
-            own = self.model.read(views.keys() - layout.block.keys() - self.model.external)
+            own = self.model.read(local)
             problems = [*(version.value_problem(name, views[name]) for name in sent if name in changed),
                         *(value_problem(name, own[name], local[name], False) for name in local if name in own)]
             if problem := next(filter(None, problems), None):
@@ -226,7 +232,7 @@ class Training:
                 self._changed = method.tensors(version.changed(sent, self.model.views()))
             else:
                 measured = fit(folder, adjust if adjusts else None)
-            own = self.model.read(self.model.types().keys() - layout.block.keys() - self.model.external)
+            own = self.model.read(local_now())
         except SitOut:
             undo()
             raise
@@ -300,18 +306,13 @@ class Training:
         counter = StepCounter(self.model.module, local, resumed=has_checkpoint(folder))
         ask = self._ask(round_, seed, trained, adjust, folder, asked)
         ask = amend(dataclasses.replace(ask, _counter=counter, _unchanged=lambda: self._unchanged(stored)))
-        if round_ and self._trains_only_others(trained):
-            self.warn("a round was assigned only tensors that this site has frozen, so fit was not called and "
-                      "the update has no changes. Use schedule.blocks: whole, or publish with stages=")
-            self._stepped = set()
-            return {}
         start = time.perf_counter()
         with self.model.training(trained, adjust, local), counter.counting(), \
                 recording_steps(self.model) as self._stepped, contextlib.ExitStack() as stack:
             for extension in self.extensions:
                 ask = stack.enter_context(extension.around_fit(ask))
             with secret(self.warn) if ask.noise_multiplier else contextlib.nullcontext():
-                measured = sendable(self._fit(self.model.module, ask), self.warn)
+                measured = self._call_fit(ask)
         metrics = {"seconds": time.perf_counter() - start, **counter.metrics()}
         for extension in self.extensions:
             extension.after_fit(self._stepped)
@@ -324,6 +325,18 @@ class Training:
             fit_result.store(folder, self.model, stored() if stored else self.model.types().keys() - self.model.external,
                              fit_result.FitResult(metrics, self._stepped))
         return metrics
+
+    def _call_fit(self, ask: Ask) -> dict[str, float]:
+        """The loop is called even if all of the round's tensors are frozen, because it may unfreeze some."""
+        try:
+            return sendable(self._fit(self.model.module, ask), self.warn)
+        except RuntimeError as error:
+            if not (ask.round and "does not require grad" in str(error)
+                    and self._trains_only_others(ask.trained)):
+                raise
+        self.warn("a round was assigned only tensors that this site has frozen, so no parameter was trained. "
+                  "Use schedule.blocks: whole, or publish with stages=")
+        return {}
 
     def _trains_only_others(self, trained: Collection[str]) -> bool:
         """Whether the loop's backward pass would fail because no parameter is left that needs a gradient."""
