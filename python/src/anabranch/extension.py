@@ -3,24 +3,13 @@
 from __future__ import annotations
 
 import contextlib
-import dataclasses
-from collections.abc import Collection
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from anabranch.records import Fields
-from anabranch.vectors import Sliced
 
 if TYPE_CHECKING:
     from anabranch.ask import Ask
     from anabranch.model import Model
-
-
-@dataclasses.dataclass(frozen=True)
-class Source:
-    """The received values of one tensor: `vector[place]`."""
-
-    vector: Sliced
-    place: slice
 
 
 class SiteExtension:
@@ -32,10 +21,6 @@ class SiteExtension:
     def narrow(self, plan: Fields, manifest: Fields) -> Fields:
         """Returns the plan as this site will follow it. Called before the download; may raise SitOut."""
         return plan
-
-    def assign(self, name: str, tensor: Any, source: Source) -> bool:
-        """Offers a received PyTorch tensor. Returns True if the extension has given it these values."""
-        return False
 
     def around_scoring(self, assignment: Fields | None) -> contextlib.AbstractContextManager[None]:
         """Surrounds scoring and the user's `evaluate`. assignment: of the round; None for the whole model."""
@@ -52,6 +37,3 @@ class SiteExtension:
     def metrics(self) -> dict[str, float]:
         """What the extension measured in the last `fit`."""
         return {}
-
-    def after_fit(self, stepped: Collection[str]) -> None:
-        """Called before the update is computed. stepped: the tensors that an optimizer has updated."""

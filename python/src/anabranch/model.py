@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import functools
 import pathlib
 import sys
 from typing import Any, Callable, Collection, ContextManager, Iterator, Mapping, Protocol
@@ -169,10 +168,7 @@ class ArrayModel:
 
 
 class TorchModel:
-    """A PyTorch module, on whatever device and of whatever types it is.
-
-    after_read, before_write: let the owner of mapped weights drop pages, and copy a tensor by its name
-    """
+    """A PyTorch module, on whatever device and of whatever types it is."""
 
     def __init__(self, module: Any) -> None:
         self.module = module
@@ -181,8 +177,6 @@ class TorchModel:
         self._opacus = OpacusHooks(self._inner)
         self.external: set[str] = set()
         self.scratch: pathlib.Path | None = None
-        self.after_read: Callable[[], None] = lambda: None
-        self.before_write: Callable[[str], None] = lambda name: None
         self._attached: dict[str, Any] = {}
         self._frozen_copy = Snapshot({})
 
@@ -221,8 +215,7 @@ class TorchModel:
     _tensors = tensors
 
     def views(self) -> dict[str, TensorView]:
-        return {name: TorchView(tensor, self.after_read, functools.partial(self.before_write, name))
-                for name, tensor in self._tensors().items()}
+        return {name: TorchView(tensor) for name, tensor in self._tensors().items()}
 
     def shapes(self) -> dict[str, tuple[int, ...]]:
         return {name: tuple(tensor.shape) for name, tensor in self._tensors().items()}
@@ -255,10 +248,8 @@ class TorchModel:
                 for name, _ in module.named_buffers(prefix, remove_duplicate=False)}
 
     def read(self, names: Collection[str] | None = None) -> dict[str, Array]:
-        arrays = {name: as_array(tensor) for name, tensor in self._tensors().items()
-                  if names is None or name in names}
-        self.after_read()
-        return arrays
+        return {name: as_array(tensor) for name, tensor in self._tensors().items()
+                if names is None or name in names}
 
     def write(self, arrays: Arrays) -> None:
         if isinstance(arrays, Snapshot):
@@ -266,7 +257,6 @@ class TorchModel:
         tensors = self._tensors()
         with self._torch.no_grad():
             for name, array in arrays.items():
-                self.before_write(name)
                 tensors[name].copy_(self._torch.from_numpy(np.ascontiguousarray(array)).reshape(array.shape))
 
     @contextlib.contextmanager

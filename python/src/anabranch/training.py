@@ -119,11 +119,6 @@ class Training:
         """Keeps the local tensors of the last training if its update was written, else restores them."""
         self._local.settle()
 
-    def trainable_tensors(self) -> set[str]:
-        """The manifest's names of the tensors that this site expects to train."""
-        assert self._layout
-        return {self._layout.published[name] for name in self._layout.block.keys() - self.model.frozen()}
-
     def trained_tensors(self) -> set[str]:
         """The manifest's names of the tensors that an optimizer stepped or that changed in the last round."""
         assert self._layout
@@ -140,7 +135,7 @@ class Training:
         assert self._layout
         self.settle()
         version = Version(self.model, self._layout, vectors)
-        version.load(self.extensions)
+        version.load()
         return version
 
     def receive(self, vectors: Vectors) -> dict[str, Array]:
@@ -315,7 +310,6 @@ class Training:
                 measured = self._call_fit(ask)
         metrics = {"seconds": time.perf_counter() - start, **counter.metrics()}
         for extension in self.extensions:
-            extension.after_fit(self._stepped)
             metrics.update(extension.metrics())
         metrics.update(measured)
         if round_ and counter.is_incomplete and STEPS not in metrics:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import math
 import sys
-from collections.abc import Callable
 from typing import Any, Protocol
 
 import numpy as np
@@ -69,9 +68,9 @@ class ArrayView:
 class TorchView:
     """A parameter or buffer of a PyTorch module, on any device and with any memory layout."""
 
-    def __init__(self, tensor: Any, after_read: Callable[[], None], before_write: Callable[[], None]) -> None:
+    def __init__(self, tensor: Any) -> None:
         self._torch: Any = sys.modules["torch"]
-        self._tensor, self._after_read, self._before_write = tensor, after_read, before_write
+        self._tensor = tensor
         self._type = tensor.dtype
         self.shape: tuple[int, ...] = tuple(tensor.shape)
         name = str(tensor.dtype).removeprefix("torch.")
@@ -84,12 +83,9 @@ class TorchView:
     def __getitem__(self, part: slice, /) -> Array:
         begin, end, _ = part.indices(len(self))
         rows, skipped = self._rows(begin, end)
-        values = as_array(rows.reshape(-1)[skipped:skipped + end - begin])
-        self._after_read()
-        return values
+        return as_array(rows.reshape(-1)[skipped:skipped + end - begin])
 
     def write(self, begin: int, values: Array) -> None:
-        self._before_write()
         rows, skipped = self._rows(begin, begin + len(values))
         dense = rows.contiguous()
         dense.view(-1)[skipped:skipped + len(values)].copy_(self._from_numpy(values))

@@ -4,15 +4,14 @@ from __future__ import annotations
 
 import bisect
 import math
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 
 import numpy as np
 
 from anabranch.errors import AnabranchError
-from anabranch.extension import SiteExtension, Source
 from anabranch.finite import value_problem
 from anabranch.layout import Layout
-from anabranch.model import Array, Arrays, Model, TorchModel
+from anabranch.model import Array, Arrays, Model
 from anabranch.topics import Vector
 from anabranch.vectors import Sliced, chunks
 from anabranch.views import ArrayView, TensorView
@@ -31,12 +30,9 @@ class Version:
         self.names = [name for block in vectors for name in layout.places[block]]
         self._views: dict[str, TensorView] = {}
 
-    def load(self, extensions: Collection[SiteExtension] = ()) -> None:
+    def load(self) -> None:
         """Gives the model these values."""
         model, layout = self._model, self._layout
-        tensors = model.tensors() if extensions and isinstance(model, TorchModel) else {}
-        assigned = {name for name in self.names if name in tensors and any(
-            each.assign(name, tensors[name], self._source(name)) for each in extensions)}
         self._views = model.views()
         shapes = {name: layout.shape(name) for name in self.names}
         unfit = {name: self._received(name, slice(0, math.prod(shape))).reshape(shape)
@@ -45,7 +41,7 @@ class Version:
         if unfit:  # a loop may have replaced an array by one with other axes
             model.write(unfit)
             self._views = model.views()
-        for name in (name for name in self.names if name not in assigned):
+        for name in self.names:
             view = self._views[name]
             for part in chunks(len(view)):
                 values = self._received(name, part)
@@ -99,14 +95,10 @@ class Version:
         return {block: BlockVector(self._layout.places[block], views, lambda name, part: views[name][part])
                 for block in blocks}
 
-    def _source(self, name: str) -> Source:
-        block = self._layout.block[name]
-        return Source(self._vectors[block], self._layout.places[block][name])
-
     def _received(self, name: str, part: slice) -> Array:
-        source = self._source(name)
-        width = (source.place.stop - source.place.start) // math.prod(self._layout.shape(name))
-        values = source.vector[source.place.start + width * part.start:source.place.start + width * part.stop]
+        vector, place = self._vectors[self._layout.block[name]], self._layout.place(name)
+        width = (place.stop - place.start) // math.prod(self._layout.shape(name))
+        values = vector[place.start + width * part.start:place.start + width * part.stop]
         return values.astype(np.float32).view(np.complex64) if width == 2 else values
 
 
