@@ -16,12 +16,12 @@ from collections.abc import Collection
 
 import numpy as np
 
+from anabranch import local
 from anabranch.errors import AnabranchError
 from anabranch.model import Model, TorchModel
 from anabranch.records import Fields
 from anabranch.vectors import chunks
 from anabranch.views import TensorView
-from anabranch.wrappers import match_names
 
 SETTING = "anabranch.base"
 ALGORITHM = "sha256"
@@ -79,9 +79,7 @@ def digested(manifest: Fields) -> list[Fields]:
 
 def own_names(manifest: Fields, model: Model) -> dict[str, str]:
     """The model's name for each tensor of the manifest. They differ for wrapped modules and tied weights."""
-    published = [tensor["name"] for tensor in _tensors(manifest)]
-    matched, aliases = match_names(published, model.unwrapped_names()), model.aliases()
-    return {name: aliases.get(own := matched.get(name, name), own) for name in published}
+    return local.own_names([tensor["name"] for tensor in _tensors(manifest)], model)
 
 
 def _replaced_by_peft(model: Model) -> set[str]:

@@ -12,11 +12,12 @@ from typing import Any, Callable, Iterable, Literal, Sequence
 from anabranch import adapter
 from anabranch.alone import Alone
 from anabranch.batches import reusable
-from anabranch.budget import build, is_factory, limit_of, site_budget
+from anabranch.budget import build, limit_of, site_budget
 from anabranch.client import Client
 from anabranch.console import Console
 from anabranch.errors import AnabranchError, Away
 from anabranch.external_base import ExternalBase
+from anabranch.factory import is_factory
 from anabranch.inputs import count_rows, possible_rows
 from anabranch.invitation import Invitation, invitation
 from anabranch.methods import BUILT_IN, ClientMethod, by_name

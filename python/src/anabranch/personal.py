@@ -16,6 +16,7 @@ from anabranch.method_tensors import as_complex
 from anabranch.model import COMPLEX, Array, Model, TorchModel
 from anabranch.records import Fields
 from anabranch.score import Score
+from anabranch.wrappers import copy_model
 
 
 def personal_model(model: Model, methods: Mapping[str, ClientMethod], folder: pathlib.Path,
@@ -69,8 +70,4 @@ def _copy(model: Model, personal: Collection[str]) -> Any:
         copied.update(model.read(personal))
         return copied
     tensors = model.tensors()
-    memo = {id(tensors[name]): tensors[name] for name in model.frozen().difference(personal)}
-    for module in model.module.modules():  # deepcopy refuses the computed weights of weight_norm and the like
-        memo.update({id(value): value.detach().clone() for value in vars(module).values()
-                     if getattr(value, "is_leaf", None) is False})
-    return copy.deepcopy(model.module, memo)
+    return copy_model(model.module, [tensors[name] for name in model.frozen().difference(personal)])

@@ -19,6 +19,7 @@ from anabranch.budget import shared_process
 from anabranch.cluster import Reader
 from anabranch.console import Console, measured
 from anabranch.errors import AnabranchError
+from anabranch.factory import is_factory
 from anabranch.finite import value_problem
 from anabranch.inputs import count_rows, hold_out
 from anabranch.invitation import Invitation
@@ -103,7 +104,7 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
     if limits["memory"] and example is None:
         raise AnabranchError("`memory` needs `example`, a batch from which the memory of training is "
                              "measured")
-    makes = isinstance(model, type) or callable(model) and not hasattr(model, "state_dict")
+    makes = is_factory(model)
     factory = RepeatedFactory(model) if makes else None
     first = factory.first if factory else model
     models = {name: factory if factory and name in limits["max_memory"]

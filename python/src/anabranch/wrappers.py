@@ -62,9 +62,12 @@ def match_names(published: Collection[str], unwrapped: Mapping[str, str]) -> dic
     return max(rules, key=len)
 
 
-def copy_model(model: Any) -> Any:
-    """A deep copy that also handles the computed weights of `weight_norm`, `spectral_norm` and pruning."""
-    memo: dict[int, Any] = {}
+def copy_model(model: Any, shared: Collection[Any] = ()) -> Any:
+    """A deep copy that also handles the computed weights of `weight_norm`, `spectral_norm` and pruning.
+
+    shared: tensors that the copy refers to instead of copying them
+    """
+    memo: dict[int, Any] = {id(tensor): tensor for tensor in shared}
     torch = sys.modules.get("torch")
     if torch and isinstance(model, torch.nn.Module):
         for module in model.modules():

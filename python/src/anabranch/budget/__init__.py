@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any
 
 from anabranch.errors import AnabranchError
+from anabranch.factory import is_factory
 from anabranch.spans import bytes_of
 
 if TYPE_CHECKING:
@@ -61,11 +62,6 @@ def site_budget(max_memory: int | str | None, folder: pathlib.Path, say: Callabl
         budget = Budget(meter, folder, say)
         with budget.guard:
             yield budget
-
-
-def is_factory(model: Any) -> bool:
-    """Whether this is a class or function that builds the model."""
-    return isinstance(model, type) or callable(model) and not hasattr(model, "state_dict")
 
 
 def build(model: Any, budget: Budget | None) -> Any:
