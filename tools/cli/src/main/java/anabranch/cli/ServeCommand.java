@@ -103,7 +103,7 @@ final class ServeCommand implements Callable<Integer> {
           .ifPresent(
               directory ->
                   out.printf(
-                      "warning  serve does not resume from checkpoint.directory (%s) by itself:"
+                      "warning  serve does not resume from checkpoint.dir (%s) by itself:"
                           + " remove the key, or pass --from-checkpoint%n",
                       directory));
       FederationPage page = where.open(config, out);
