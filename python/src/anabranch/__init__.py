@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Federated learning with a model, data and a training loop of one's own.
+"""Federated learning with your own model, data and training loop.
 
     result = anabranch.join("hospital-1.invite", Readmission(), fit, test=(x_test, y_test))
     print(result)
 
-`simulate` runs a whole federation on one computer, `join` takes part in one, `publish` makes its first model.
+`simulate` runs a whole federation on one machine, `join` trains in one, and `publish` sets its initial model.
 """
 from anabranch.ask import Ask
 from anabranch.dp_sgd import dp_sgd

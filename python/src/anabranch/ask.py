@@ -32,31 +32,31 @@ def _private() -> Any:
 
 @dataclasses.dataclass(frozen=True)
 class Ask:
-    """What the federation asks of `fit(model, ask)`.
+    """The round's training settings, passed to `fit(model, ask)`.
 
-    round: its number, from 1; 0 where the loop is only tried, or trains alone to compare
-    epochs: passes over the samples, at least 1; where the federation asks for steps, the last may be in part
-    batch_size: samples a step
-    learning_rate: step size of the optimizer
-    momentum: of the optimizer, 0 to below 1
-    proximal: mu of FedProx's term mu/2 * |w - w_global|^2. For a PyTorch module it is in the gradients
-        when the optimizer takes its step; a model of arrays has it from `adjust`
-    steps: that they take
-    trained: names of the tensors that may change; the others are held, and nothing of them is sent
-    stage: of block-wise training, from 1
-    lambda_, gamma: weights of nHSIC(X; Z) and nHSIC(Y; Z) in the loss, 0 where it is an ordinary one
-    seed: of this client in this round, 0 to 2^63 - 1. It follows from the public plan, except where
-        noise_multiplier is above 0: then it is secret and differs on every call
-    extra: what the federation's configuration says to loops of this kind, as text
-    folder: empty at the beginning of a round's training, kept if the process is killed within it, and
-        deleted at its end: for checkpoints of your own
-    micro_batch_size: the most samples that fit through the model at once; below batch_size, add up the
-        gradients of a batch's parts before each step
-    mask_absent_labels: whether logits of labels that this client does not have are to count 0 in its loss
-    noise_multiplier, noise_clip: above 0 where the loop is to hide single records (DP-SGD): each of `steps`
-        steps draws every sample by the chance batch_size / samples, scales its gradient down to the norm
-        noise_clip, and adds noise of noise_multiplier * noise_clip to their sum. The global random
-        generators are then seeded by the operating system: do not seed them again. The loop returns
+    round: the round number, from 1; 0 in dry runs and for the local-only baseline
+    epochs: passes over the data, at least 1. If the federation sets `training.steps`, the last may be partial
+    batch_size: samples per step
+    learning_rate: the optimizer's learning rate
+    momentum: the optimizer's momentum, from 0 to below 1
+    proximal: mu in FedProx's term mu/2 * |w - w_global|^2. For a PyTorch module the term is added to the
+        gradients automatically before each optimizer step; for a model of arrays, call `adjust`
+    steps: the total number of optimizer steps
+    trained: names of the tensors that may change; the others are frozen and are not uploaded
+    stage: the stage of block-wise training, from 1
+    lambda_, gamma: weights of nHSIC(X; Z) and nHSIC(Y; Z) in the loss; 0 without a curriculum
+    seed: random seed for this client and round, from 0 to 2^63 - 1. It is derived from the public plan,
+        unless noise_multiplier is above 0: then it is secret and differs on every call
+    extra: the strings in the federation's `training.extra`
+    folder: a folder for your own checkpoints. It is empty when a round's training starts, survives a crash,
+        and is deleted when the training ends
+    micro_batch_size: the most samples that fit into memory in one pass. If it is below batch_size,
+        accumulate the gradients of a batch's parts before each step
+    mask_absent_labels: whether to set the logits of labels that this client lacks to 0 in its loss
+    noise_multiplier, noise_clip: above 0 if the loop must use DP-SGD; see `dp_sgd`. Each of `steps` steps
+        samples every row with probability batch_size / samples, clips its gradient to the norm noise_clip,
+        and adds noise with standard deviation noise_multiplier * noise_clip to the sum. The global random
+        generators are then seeded by the operating system: do not reseed them. The loop must return
         {"noisySteps": ask.steps}, or nothing is sent. The local-only baseline gets noise_clip but no noise
     samples: the rows that this site joined with; 0 while they are being counted
     schedule_round: the round for schedules such as gradual unfreezing. It equals `round`, but also counts
@@ -112,16 +112,16 @@ class Ask:
         return micro_batches(batch, size, weights)
 
     def each_epoch(self, *state: Any) -> Iterator[int]:
-        """Counts the epochs from 0, and goes on behind the last whole one if the process was killed.
+        """Yields the epoch numbers from 0. After a crash, it resumes after the last completed epoch.
 
             for epoch in ask.each_epoch(model, optimizer):
 
-        There is always one to train: the last counts as whole when the loop around it has returned, and
-        then that is not called again.
+        It always yields at least one epoch: the last is complete only when `fit` has returned, and `fit` is
+        then not called again for this round.
 
-        state: what changes from epoch to epoch: whatever has state_dict and load_state_dict, a
-            torch.Generator, a numpy.random.Generator, or a dict of arrays. The global random numbers of
-            Python, NumPy and PyTorch are kept too, unless they supply noise.
+        state: the objects to checkpoint: anything with state_dict and load_state_dict, a torch.Generator, a
+            numpy.random.Generator, or a dict of arrays. The global random generators of Python, NumPy and
+            PyTorch are saved too, unless they supply noise.
         """
         kept = self.kept()
         begin = 0
@@ -145,25 +145,25 @@ class Ask:
         self._tell(self.epochs, self.epochs)
 
     def keep(self, state: Any) -> None:
-        """Keeps how far the training has come, in the place of what was kept before.
+        """Saves a checkpoint of this round's training, replacing the previous one.
 
-        state: whatever can be pickled
+        state: any object that can be pickled
         """
         write(self.folder / "kept", self._pack(state) if self._pack else state,
               self._counter.total if self._counter else None)
 
     def kept(self) -> Any:
-        """What was kept last in this round's training, before the process was killed; else None."""
+        """Returns what `keep` last saved in this round before a crash, or None."""
         state, steps, *_ = *read_all(self.folder / "kept"), None, None
         if self._counter and state is not None:
             self._counter.resume_from(steps)
         return state
 
     def adjust(self, gradients: dict[str, Array]) -> dict[str, Array]:
-        """Gradients as the round wants them, for models of arrays: call it before each step.
+        """Applies the round's gradient adjustments. With a model of arrays, call it before each step.
 
-        It adds the proximal term and leaves out what the round's encoding could not say anyway. For
-        PyTorch modules it is done by itself, whatever the optimizer.
+        It adds the proximal term and removes the components that the round's encoding cannot send. For
+        PyTorch modules this happens automatically, with any optimizer.
         """
         return self._adjust(gradients) if self._adjust else gradients
 

@@ -8,9 +8,9 @@ from types import TracebackType
 
 
 class AnabranchError(ValueError):
-    """Something that a person has to mend; the message says what and how.
+    """An error that the user must fix. The message says what failed and what to do.
 
-    It is caught like any exception. A script that does not catch it ends with the message alone.
+    If it is not caught, the script exits with the message and no traceback.
     """
 
 

@@ -25,13 +25,13 @@ SAFE_ENDPOINT = r"https://[^\s,]+|http://(localhost|127\.0\.0\.1|\[::1])(:\d+)?(
 
 @dataclasses.dataclass(frozen=True)
 class Invitation:
-    """Where a federation is, and who somebody is to it.
+    """A federation's address, and the identity and credentials to use there.
 
-    federation: its name, by which its topics begin
-    brokers: each host:port
-    client: the id under which to take part; an operator needs none
-    kafka: how to connect, by the names that docs/invitation.md lists
-    key: the client's private key, PKCS#8 in PEM, where the federation has auth: signed
+    federation: the federation's name, which is the prefix of its topics
+    brokers: bootstrap servers, each as host:port
+    client: the client id; an operator needs none
+    kafka: the connection settings listed in docs/invitation.md
+    key: the client's private key (PKCS#8 PEM), required with auth: signed
     """
 
     federation: str
@@ -67,7 +67,7 @@ class Invitation:
 
     @staticmethod
     def read(file: str | os.PathLike[str]) -> Invitation:
-        """The invitation in a file that ./anabranch invite has written."""
+        """Reads a file written by `anabranch invite`."""
         path = pathlib.Path(file)
         try:
             content: Any = json.loads(read_text(path))

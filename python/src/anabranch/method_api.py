@@ -45,12 +45,12 @@ class Site(Protocol):
 class MethodRound:
     """One round at one site, as a client method sees it.
 
-    number: of the round, from 1
-    model_version: completed rounds behind the received model
-    parameters: of the method, as in `training.method: name(rate=0.1)`
-    learning_rate: that the plan asks for
-    samples: that the site joined with
-    seed: of this site in this round; the same if the round is resumed
+    number: the round number, from 1
+    model_version: the version of the received model
+    parameters: the method's parameters, as in `training.method: name(rate=0.1)`
+    learning_rate: the plan's learning rate
+    samples: the number of rows that the site joined with
+    seed: random seed for this site and round; the same if the round is resumed
     extra: the plan's `training.extra`
     received: the global values of the parameters that this round trains, read-only. Frozen parameters,
         buffers and local tensors are not included. One that `fit` unfreezes is added after training
@@ -147,7 +147,7 @@ class ClientMethod:
         it is cleared after a rollback, and when the site cannot learn whether its update was aggregated
     mirrored: the prefixes of the only entries to clear in the second case, if `mirrors_server` is false
     survives_rollback: whether the state is kept after a rollback, if `mirrors_server` is false
-    counts_steps: whether to warn if `fit` takes another number of steps than `training.steps`
+    counts_steps: whether to warn if `fit` takes a number of steps other than `training.steps`
     assumes_sgd: whether to warn if `fit` uses another learning rate or momentum, and to skip the round if
         it uses another optimizer
     copies: peak number of copies of the trained tensors that a round with this method holds, for

@@ -37,18 +37,18 @@ def publish(model: Any, where: str | os.PathLike[str] | Invitation, *, local: Co
             ring: int = 4, example: Any = None, micro_batches: bool = False,
             base: Literal["kafka", "external"] = "kafka", stages: int | None = None,
             blocks: Iterable[Any] | None = None) -> None:
-    """Makes a model the first version of a federation's: for its operator, once, before the job begins.
+    """Publishes a federation's initial model. The operator calls it once, before the job starts.
 
         anabranch.publish(Readmission(), anabranch.Invitation("readmission", ["localhost:9092"]))
 
     model: a torch.nn.Module, a dict of NumPy arrays, or a function that builds one; its weights are version 0
-    where: the federation, with the rights of an operator. Its topics have to be there
-    local: names of tensors that stay with each client, such as ["head.*"]; these may have other shapes there
-    ring: versions that stay on the model topic: model.ring of the configuration
-    example: a batch of a module's inputs, two samples or more, or a Dataset or DataLoader. With it the
-        memory of training is measured, and clients that say how much they have train all that fits; none of
-        its values is published
-    micro_batches: whether the clients' loops take no more than Ask.micro_batch_size samples at once
+    where: the federation, with an operator's permissions. Its topics must exist
+    local: names of tensors that stay with each client, such as ["head.*"]; their shapes may differ by client
+    ring: the number of versions that the model topic keeps, as in `model.ring`
+    example: a batch of at least two of the module's inputs, or a Dataset or DataLoader. It is used to measure
+        training memory, so that clients with a memory limit can train the blocks that fit. Its values are
+        not published
+    micro_batches: whether the clients' loops process at most Ask.micro_batch_size samples at once
     base: where sites get the parameters that do not require gradients. With "kafka" they download them once.
         With "external" only digests are published: every site loads the same base itself and keeps it frozen
     stages: the number of stages for block-wise training (SCALEFL); requires `example`. See docs/scalefl.md

@@ -23,17 +23,18 @@ BASES = {  # what an ε rests on, by who adds the noise
 
 @dataclasses.dataclass(frozen=True)
 class PrivacyFloor:
-    """Rounds that protect less are sat out. Keys that come over Kafka alone protect from nobody who can
-    write there: have them from those who made them.
+    """A site's minimum privacy policy. The site skips rounds that offer less protection.
 
-    protection: "plain", "sealed", "masked" or "encrypted"; each hides what the one before it shows
-    job_key: public, in hexadecimal, the only one that updates are sealed to
-    openers: fingerprint of the only ones that updates are masked for
-    model_key: file with the key of an encrypted federation
-    noise: who has to add noise: "job", "clients" or "training"
-    epsilon, delta: that this client spends at most, by the count in the folder of its state; 0 is no limit.
+    Anyone who can write to Kafka can replace the keys in a plan, so obtain the keys below from their owners.
+
+    protection: "plain", "sealed", "masked" or "encrypted", in order of increasing protection
+    job_key: the job's public key in hexadecimal; updates are encrypted to no other
+    openers: fingerprint of the unmasking servers; updates are masked for no others
+    model_key: the key file of an encrypted federation
+    noise: who must add noise: "job", "clients" or "training"
+    epsilon, delta: this client's privacy budget, tracked in its state folder; 0 means no limit.
         With noise by "clients" or "training" the ε is self-declared; see caveats().
-    allow_signs: whether a masked floor accepts SAFER's coding, whose sum shows single signs
+    allow_signs: whether "masked" also accepts the top-binary encoding, whose sum shows single signs
     """
 
     protection: str = "plain"
@@ -61,7 +62,7 @@ class PrivacyFloor:
         return [f"ε = {self.epsilon} is {BASES[str(self.noise)]}"] if self.epsilon else []
 
     def require(self, plan: Fields) -> None:
-        """SitOut if the plan protects less."""
+        """Raises SitOut if the plan offers less protection."""
         kind, asked, noise = kind_of(plan), plan["protection"], plan["training"]["noise"]
         if kind not in KINDS[KINDS.index(self.protection):]:
             raise SitOut(f"the plan asks for {kind} updates, but this client requires at least "
