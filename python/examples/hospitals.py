@@ -92,14 +92,15 @@ def pooled(epochs=40):
 
 
 def main():
-    parser = argparse.ArgumentParser(description="Six hospitals, one model.")
+    parser = argparse.ArgumentParser(description="Train one model across six sites.")
     parser.add_argument("what", choices=["publish", "site", "pooled"])
     parser.add_argument("site", type=int, nargs="?", help="1 to 6")
-    parser.add_argument("--invitation", help="of this site; without it, brokers and federation say enough")
+    parser.add_argument("--invitation",
+                        help="this site's invitation file (default: connect with --brokers and --federation)")
     parser.add_argument("--brokers", default="localhost:9092", help="host:port, or several separated by commas")
-    parser.add_argument("--federation", default="hospitals", help="its name")
+    parser.add_argument("--federation", default="hospitals", help="name of the federation")
     parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--state", help="folder of what survives a crash")
+    parser.add_argument("--state", help="state folder, for resuming after a crash")
     args = parser.parse_args()
     torch.manual_seed(args.seed)
     if args.what == "pooled":

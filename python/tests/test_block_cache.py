@@ -188,16 +188,16 @@ class BlockCacheTest(CacheTest):
         path = self.fetch(self.topics.named(0, 2, snapshot=1))[0].path
         self.assertEqual({topic for topic, _, _ in self.topics.delivered}, {"deltas"})
         path.write_bytes(bytes(768))
-        self.assertRaisesRegex(Away, "another digest", self.fetch, self.topics.named(0, 3, snapshot=1))
+        self.assertRaisesRegex(Away, "does not match", self.fetch, self.topics.named(0, 3, snapshot=1))
         self.fetch(self.topics.named(0, 3, snapshot=1))
 
     def test_a_complete_block_survives_an_outage_and_a_wrong_digest_of_another(self) -> None:
         named = self.topics.named(0), self.topics.named(1, 2)
         self.topics.tamper = lambda records: itertools.islice(records, 1 if self.topics.delivered else 3)
-        self.assertRaisesRegex(Away, "not there yet", self.fetch, *named)
+        self.assertRaisesRegex(Away, "not available yet", self.fetch, *named)
         self.topics.tamper = lambda records: records
         wrong = {**named[1], "digest": bytes(32)}
-        self.assertRaisesRegex(Away, "another digest", self.fetch, named[0], wrong)
+        self.assertRaisesRegex(Away, "does not match", self.fetch, named[0], wrong)
         self.assertEqual(self.files(), ["block-0-1-1001"])
         self.fetch(*named)
         self.assertEqual(self.topics.delivered, [("model", 1, 2)] * 2)
@@ -206,7 +206,7 @@ class BlockCacheTest(CacheTest):
         for topics in self.topics, Encrypted(self.topics.model):
             self.topics, named = topics, topics.named(0)
             with mock.patch.object(self.topics, "stored", return_value=b"\1\2\3\4"):
-                self.assertRaisesRegex(Away, "another digest", self.fetch, named)
+                self.assertRaisesRegex(Away, "does not match", self.fetch, named)
             self.assertEqual(self.files(), [])
 
     def test_a_crash_at_any_step_leaves_a_usable_folder(self) -> None:
@@ -231,7 +231,7 @@ class BlockCacheTest(CacheTest):
             return open(path, mode)
 
         with mock.patch("anabranch.vector_file.open", full, create=True):
-            self.assertRaisesRegex(AnabranchError, r"written \(No space left on device\): make room",
+            self.assertRaisesRegex(AnabranchError, r"written \(No space left on device\): free some space",
                                    self.fetch, self.topics.named(0, 2))
         self.assertEqual(self.files(), ["block-0-1-1001"])
 

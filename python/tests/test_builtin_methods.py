@@ -125,7 +125,7 @@ class ArraysTest(Case):
 
         with warned() as texts:
             self.rounds(MethodSite(self, arrays(), fit), "scaffold", 1)
-        self.assertRegex(texts.pop(), "another update rule")
+        self.assertRegex(texts.pop(), "an update rule other than")
 
     def test_a_loop_that_cannot_be_adjusted(self) -> None:
         """A Flower app is such a loop, because it trains a model of its own."""
@@ -344,7 +344,7 @@ class ModuleTest(Case):
         site = MethodSite(self, network(), loop(lambda model, _: torch.optim.SGD(model.parameters(), 0.1), 4))
         with warned() as texts:
             self.assert_same(self.rounds(site, "scaffold", steps=20, learningRate=0.003), expected, 1e-6)
-        self.assertRegex(texts[0], "4 steps instead of ask.steps = 20 and another learning rate")
+        self.assertRegex(texts[0], "4 steps instead of ask.steps = 20 and a learning rate other")
 
     def test_momentum_is_reported_and_its_longer_steps_are_measured(self) -> None:
         for options in {"dampening": 0.3}, {"nesterov": True}:

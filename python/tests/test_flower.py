@@ -123,7 +123,7 @@ class SiteTest(unittest.TestCase):
 
     def test_what_is_wrong_is_said(self):
         received = ArrayRecord(list(MODEL.values()))
-        with self.assertRaisesRegex(AnabranchError, r"'1' of the shape \(2,\) and returned it .*\(3,\)"):
+        with self.assertRaisesRegex(AnabranchError, r"'1' with shape \(2,\) and returned it .*\(3,\)"):
             as_received(ArrayRecord([MODEL["w"], np.zeros(3)]), received)
         with self.assertRaisesRegex(AnabranchError, "cannot train"):
             self.site(ClientApp()).fit(dict(MODEL), self.ask(1, "1"))

@@ -202,7 +202,7 @@ class OutboxTest(unittest.TestCase):
             for encoding in FEEDBACK, DENSE:
                 self.start(manifest_of(2, length=640))
                 with mock.patch.object(owner, name, side_effect=full):
-                    self.assertRaisesRegex(AnabranchError, r"\(No space left on device\): make room",
+                    self.assertRaisesRegex(AnabranchError, r"\(No space left on device\): free some space",
                                            self.prepare, 1, encoding=encoding)
                 self.assertEqual((self.files(), self.state.pending), (set(), None))
                 self.assertEqual(self.streamed(1, encoding=encoding), self.whole(1, encoding=encoding))

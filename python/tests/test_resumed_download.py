@@ -115,7 +115,7 @@ class ResumedDownloadTest(unittest.TestCase):
     def test_wrong_records_with_a_valid_checksum_fail_once(self) -> None:
         zeros = self.model.records.encode("ModelSegment", {
             "block": 0, "segment": 0, "version": 1, "values": bytes(256)})
-        for offset, message in (0, "another digest"), (99, "not there yet"):
+        for offset, message in (0, "does not match"), (99, "not available yet"):
             with self.subTest(message):
                 self.setUp()
                 named, record = self.publish(), Record("model", 0, offset, b"key", zeros)

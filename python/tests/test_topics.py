@@ -78,7 +78,7 @@ class ChangesTest(unittest.TestCase):
         self.assertEqual(self.topics.found(7, held), self.topics.vectors[7].tolist())
 
     def test_missing_change_and_other_digest_are_refused(self):
-        with self.assertRaisesRegex(Away, "another digest"):
+        with self.assertRaisesRegex(Away, "does not match"):
             self.topics.blocks([{**self.topics.named(8), "digest": bytes(32)}], MODEL, {})
         del self.topics.kept["deltas"][3]
         with self.assertRaisesRegex(Away, "no deltas lead"):

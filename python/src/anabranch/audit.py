@@ -220,7 +220,7 @@ class Auditor:
         if "segments stay as they were" in (report["note"] or ""):
             return "the job reports that it left segments unchanged, after a wrong mask or a lost record"
         if not report["contributions"]:
-            return "its report had no room for the list of updates"
+            return "its report omits the list of updates to limit its size"
         if missing := self.missing(report):
             if self._sealed and missing.startswith("the update") and kind_of(plan) != "plain":
                 return "updates are sealed: pass the job's private key with --key"
@@ -250,7 +250,7 @@ class Auditor:
                 for each in contributions)):
             return "the report of an earlier release does not state how updates were selected or clipped"
         if "BUFFER" in roles and stated and stated["unselected"] is None:
-            return "its report had no room for the unselected updates, whose buffers count"
+            return "its report is too large to list the unselected updates, whose buffers count"
         stateful = ARRAYS[self._candidates(report)[0].optimizer.name] or report["mixing"]["recalled"]
         if roles != {"BUFFER"} and stateful and self._history.doubt:
             return f"the server optimizer's state is unknown, because {self._history.doubt}"

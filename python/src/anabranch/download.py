@@ -189,7 +189,7 @@ class Download(Generic[Target]):
                     yield segment, content["values"], not left[segment["block"]]
             if not missing:
                 return
-        raise Away("a version of the model is announced and not there yet")
+        raise Away("the announced model version is not available yet")
 
     def replayed(self, held: Mapping[int, Fields], wanted: Mapping[int, Fields],
                  targets: Mapping[int, Target], optional: bool = False) -> Iterator[tuple[int, Target]]:
@@ -335,4 +335,4 @@ def delta_chain(deltas: Mapping[tuple[int, int], Fields], segment: int, start: i
 
 def other_digest(block: int, version: Fields) -> WrongVersion:
     """Returns the error for a version whose content is not the announced one."""
-    return WrongVersion(f"version {version['version']} of block {block} has another digest than announced")
+    return WrongVersion(f"version {version['version']} of block {block} does not match the announced digest")

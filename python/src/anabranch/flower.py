@@ -292,8 +292,8 @@ def announced_model(invited: Invitation, in_order: bool, console: Console) -> di
                or tensor["role"] != "PARAMETER" and in_order]
     if unknown:
         raise AnabranchError(
-            f"the federation does not know all that the app needs of {some(unknown)}: also pass the model, as in "
-            "anabranch.flower.join(invite, app, Net())")
+            f"the federation lacks information that the app needs about {some(unknown)}: also pass the "
+            "model, as in anabranch.flower.join(invite, app, Net())")
     return {tensor["name"]: np.zeros(tensor["shape"], np.int64 if tensor["role"] == "LOCAL" else np.float32)
             for tensor in tensors}
 
@@ -323,9 +323,9 @@ def as_received(returned: ArrayRecord, received: ArrayRecord) -> dict[str, Array
     found = dict(zip(names, arrays))
     for name, before in received.items():
         if name not in found or found[name].shape != tuple(before.shape):
-            what = f"of the shape {found[name].shape}" if name in found else f"not at all, but {some(names)}"
-            raise AnabranchError(f"the app has received '{name}' of the shape {tuple(before.shape)} and "
-                                 f"returned it {what}: it must return the whole model that it received")
+            what = f"it with shape {found[name].shape}" if name in found else f"only {some(names)}"
+            raise AnabranchError(f"the app received '{name}' with shape {tuple(before.shape)} and "
+                                 f"returned {what}: it must return the whole model that it received")
     return {name: found[name].astype(before.dtype) for name, before in received.items()}
 
 

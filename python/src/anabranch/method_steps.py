@@ -119,7 +119,7 @@ class StepWatch:
         """How the steps differed from plain SGD at this learning rate."""
         found = []
         if any(not math.isclose(rate, asked_rate, rel_tol=1e-6) for rate in self.rates):
-            found.append("another learning rate than ask.learning_rate")
+            found.append("a learning rate other than ask.learning_rate")
         if not self.is_plain:
-            found.append("momentum or another update rule than w -= learning_rate * gradient")
+            found.append("momentum or an update rule other than w -= learning_rate * gradient")
         return found

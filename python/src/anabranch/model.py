@@ -163,7 +163,7 @@ class ArrayModel:
 
     def predicting(self) -> ContextManager[Callable[[Any], Array]]:
         raise AnabranchError(
-            "a model of arrays cannot be called: give `test` as a function that takes the model and "
+            "a model of arrays cannot be called: pass `test` as a function that takes the model and "
             "returns its score")
 
 

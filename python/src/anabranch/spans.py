@@ -27,7 +27,7 @@ def bytes_of(memory: int | str | None) -> int:
     size = re.fullmatch(r"(\d+) *([kmgt]?b)?", str(memory).strip().lower())
     found = int(size[1]) << UNITS[size[2] or "b"] if size else 0
     if not 0 < found < 2**63:
-        raise AnabranchError(f"memory is {memory!r}: give a size above 0, such as '200mb' or '2gb'")
+        raise AnabranchError(f"memory is {memory!r}: pass a size above 0, such as '200mb' or '2gb'")
     return found
 
 

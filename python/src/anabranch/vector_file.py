@@ -32,7 +32,8 @@ def writing_to(folder: pathlib.Path) -> Iterator[None]:
         yield
     except OSError as problem:
         raise AnabranchError(f"the client's state in {folder} cannot be written "
-                             f"({problem.strerror}): make room, or choose another with state=") from None
+                             f"({problem.strerror}): free some space, or choose another folder "
+                             "with state=") from None
 
 
 def checksum_of(path: pathlib.Path, size: int) -> int:

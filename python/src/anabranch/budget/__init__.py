@@ -32,7 +32,7 @@ def limit_of(max_memory: int | str | None) -> int:
     try:
         return bytes_of(max_memory)
     except AnabranchError:
-        raise AnabranchError(f"max_memory is {max_memory!r}: give a size above 0, such as '256mb' or '2gb'"
+        raise AnabranchError(f"max_memory is {max_memory!r}: pass a size above 0, such as '256mb' or '2gb'"
                              ) from None
 
 

@@ -41,7 +41,7 @@ def require_floor(limit: int) -> None:
     if limit < floor:
         raise AnabranchError(
             f'max_memory ({mib(limit)}) is too small for any model: with '
-            f'max_memory="{math.ceil(floor / MIB)}mb" or more, the site can work out what this one needs'
+            f'max_memory="{math.ceil(floor / MIB)}mb" or more, the site can determine what this one needs'
             f"{advice}")
 
 

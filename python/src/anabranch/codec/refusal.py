@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Why an update is refused: the reasons of docs/protocol.md, What is refused."""
+"""Why an update is refused: the reasons of docs/protocol.md, Rejection reasons."""
 
 
 class Refused(ValueError):

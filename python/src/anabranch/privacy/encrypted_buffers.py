@@ -52,7 +52,7 @@ class EncryptedBuffers:
     def encode(self, trained: Floats, received: Floats, weight: int) -> Numbers:
         """Returns the numbers that a site encrypts; raises OutOfRange if a changed value does not fit."""
         if weight > 2**WEIGHT_BITS:
-            raise SitOut(f"an encrypted update with buffers can weigh at most 2^{WEIGHT_BITS} samples: "
+            raise SitOut(f"an encrypted update with buffers can count at most 2^{WEIGHT_BITS} samples: "
                          "lower round.max-samples")
         numbers = []
         for i, (new, old) in enumerate(zip(trained.tolist(), received.tolist(), strict=True)):

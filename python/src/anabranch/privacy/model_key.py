@@ -27,10 +27,12 @@ class ModelKey:
         """AnabranchError unless it is the model's."""
         encryption = manifest["encryption"]
         if encryption and not self.secret:
-            raise AnabranchError("the federation's model is encrypted: ask its dealer for the key, and join "
-                                 "with floor=anabranch.PrivacyFloor('encrypted', model_key=FILE)")
+            raise AnabranchError("the federation's model is encrypted: ask the key dealer for the model "
+                                 "key, and join with "
+                                 "floor=anabranch.PrivacyFloor('encrypted', model_key=FILE)")
         if self.secret and (not encryption or bare_key(encryption) != self.secret.public):
-            raise AnabranchError(f"the federation's model is not encrypted with {self._file}: ask its dealer")
+            raise AnabranchError(f"the federation's model is not encrypted with {self._file}: "
+                                 "ask the key dealer for the right one")
 
     def load(self, manifest: Fields, segment: Fields, stored: bytes) -> Floats:
         """The values of an encrypted segment of the model topic. AnabranchError if no model has such."""

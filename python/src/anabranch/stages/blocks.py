@@ -61,7 +61,8 @@ class BlockFinder:
             return "returns neither a floating-point tensor nor a tuple that starts with one"
         if source.shape[0] != target.shape[0] or len(target.shape) not in (len(source.shape), 2) \
                 or len(target.shape) > 5:
-            return f"turns the shape {source.shape} into {target.shape}, for which there is no stand-in"
+            return (f"turns the shape {source.shape} into {target.shape}, which cannot be emulated when the "
+                    "block is skipped")
         return None
 
     def unskippable(self) -> nn.Module | None:

@@ -97,7 +97,7 @@ def _count_of(stages: object, paths: Sequence[str] | None) -> int:
             raise AnabranchError("`blocks` must contain at least two submodules")
         return len(paths)
     if not isinstance(stages, numbers.Integral) or int(stages) < 2:
-        raise AnabranchError(f"`stages` is {stages!r}: give an integer of at least 2, or leave it out")
+        raise AnabranchError(f"`stages` is {stages!r}: pass an integer of at least 2, or omit it")
     return int(stages)
 
 
