@@ -68,7 +68,8 @@ final class Journal {
           ? List.of()
           : Files.readAllLines(file, StandardCharsets.ISO_8859_1);
     } catch (IOException e) {
-      throw new UncheckedIOException(file + " cannot be read, and nothing is sent without it", e);
+      throw new UncheckedIOException(
+          file + " cannot be read, so nothing is sent. Check its permissions and the disk", e);
     }
   }
 
@@ -88,7 +89,7 @@ final class Journal {
       }
     } catch (IOException e) {
       throw new UncheckedIOException(
-          file + " cannot be written, and nothing is sent without it", e);
+          file + " cannot be written, so nothing is sent. Check its permissions and free space", e);
     }
   }
 }

@@ -134,7 +134,7 @@ public final class Opener {
         least);
     Refused.unless(
         tickets.stream().map(Ticket::clientId).distinct().count() == tickets.size(),
-        "a client is in the sum twice");
+        "the sum lists a client twice");
     Map<String, String> known = members == null ? null : members.get();
     for (Ticket ticket : tickets) {
       Refused.unless(

@@ -57,7 +57,7 @@ public record OpenerService(
           if (refusal.isPresent() && outage.isEmpty()) {
             throw refusal.get();
           }
-          log.accept("trying again: " + outage.map(Throwable::getMessage).orElse(e.getMessage()));
+          log.accept("retrying: " + outage.map(Throwable::getMessage).orElse(e.getMessage()));
           Thread.sleep(PAUSE.toMillis());
         }
       }

@@ -238,7 +238,8 @@ public final class ProtectedUpdate {
     }
     Refused.unless(
         weight() <= 1L << EncryptedBuffers.WEIGHT_BITS,
-        "an encrypted update with buffers can weigh at most 2^%d samples: lower round.max-samples",
+        "an encrypted update with buffers can count at most 2^%d samples: lower"
+            + " round.max-samples",
         EncryptedBuffers.WEIGHT_BITS);
     return modelKey.encrypt(wide.get().encode(values, received, weight()));
   }

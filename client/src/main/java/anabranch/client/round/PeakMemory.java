@@ -58,7 +58,7 @@ public final class PeakMemory {
           .mapToLong(line -> KIBIBYTE * Long.parseLong(line.replaceAll("\\D", "")))
           .findFirst();
     } catch (IOException e) {
-      LOG.debug("the memory of this process cannot be read here", e);
+      LOG.debug("this system does not report the memory use of a process", e);
       return OptionalLong.empty();
     }
   }

@@ -261,7 +261,7 @@ final class Uplink implements UpdateSender, AutoCloseable {
                     handOver(topics.clients(), Records.encode(checkIn)),
                     PATIENCE_AT_CLOSE.toNanos());
               } catch (KafkaException | InterruptedException e) {
-                LOG.debug("could not report leaving", e);
+                LOG.debug("cannot tell the job that this client is leaving", e);
               }
             },
             Thread.currentThread().getName() + "-farewell");

@@ -95,7 +95,7 @@ final class StateDirectory implements VectorStore, AutoCloseable {
       return new StateDirectory(directory, lock);
     } catch (IOException e) {
       throw new StateException(
-          "the directory %s for the client's state cannot be used (%s): choose one that can be written"
+          "the directory %s for the client's state cannot be used (%s): choose a writable one"
               .formatted(directory, e),
           e);
     }

@@ -78,7 +78,8 @@ final class BlockReader {
       }
     }
     throw new ModelIncompleteException(
-        "%s has no manifest with the announced digest %s; is it the topic of this federation?"
+        ("%s has no manifest with the announced digest %s: check that the topic"
+                + " belongs to this federation")
             .formatted(topic, expected));
   }
 

@@ -204,8 +204,8 @@ public final class ModelCache implements ModelSource, AutoCloseable {
           lacking.stream()
               .map(
                   version ->
-                      ("block '%s' version %d: the deltas since version %d are missing or"
-                              + " give another digest")
+                      ("block '%s' version %d: the deltas since version %d are missing or do not"
+                              + " match the announced digest")
                           .formatted(
                               model.blocks().get(version.block()).name(),
                               version.version(),

@@ -68,7 +68,7 @@ public final class RosterTopic {
     try (KafkaProducer<byte[], byte[]> producer = connection.openProducer()) {
       producer.send(new ProducerRecord<>(topic, key, JsonRecords.encode(enrolment))).get();
     } catch (ExecutionException e) {
-      throw new KafkaException("%s did not accept it".formatted(topic), e.getCause());
+      throw new KafkaException("cannot write the enrollment to %s".formatted(topic), e.getCause());
     } catch (InterruptedException e) {
       throw new InterruptException(e);
     }

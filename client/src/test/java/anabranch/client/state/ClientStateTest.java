@@ -193,7 +193,7 @@ class ClientStateTest {
     assertThatExceptionOfType(StateException.class)
         .isThrownBy(() -> ClientState.open(file, "demo", "ann"))
         .withMessageContaining(file.toString())
-        .withMessageContaining("choose one that can be written");
+        .withMessageContaining("choose a writable one");
   }
 
   private ClientState open() {

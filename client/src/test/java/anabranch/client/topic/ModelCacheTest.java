@@ -242,8 +242,8 @@ class ModelCacheTest {
         assertThatExceptionOfType(ModelIncompleteException.class)
             .isThrownBy(() -> each.bringUpToDate(forged, BLOCK))
             .withMessage(
-                "block 'hidden' version 1: the deltas since version 0 are missing or give"
-                    + " another digest");
+                "block 'hidden' version 1: the deltas since version 0 are missing or do "
+                    + "not match the announced digest");
       }
       assertThat(cache.bringUpToDate(first, BLOCK).get(0)).as("what was here").isSameAs(held);
     }

@@ -122,13 +122,13 @@ final class ConfigValidation {
         errors.add(
             KAFKA_PROPERTIES.path() + "." + property,
             values.origin(KAFKA_PROPERTIES.path() + "." + property),
-            "is set by Anabranch itself; leave it out");
+            "is set by Anabranch; remove it");
       }
     }
     checks.refuse(
         ClientKeys.TRAINING_EXTRA,
         () -> checks.get(ClientKeys.TRAINING_EXTRA).containsKey(MethodTerms.KEY),
-        "has the name of the key " + MethodTerms.KEY);
+        "cannot contain the reserved key " + MethodTerms.KEY);
   }
 
   private void customMethod() {
@@ -156,7 +156,7 @@ final class ConfigValidation {
         () ->
             values.isGiven(COHORT_MIN_AVAILABLE)
                 && checks.get(COHORT_MIN_AVAILABLE) < checks.quorum(),
-        "is less than round.quorum, %s: rounds would open that cannot succeed"
+        "is less than round.quorum, %s: rounds could open with too few clients to succeed"
             .formatted(values.text(ROUND_QUORUM)));
     checks.refuse(
         ROUND_TRIGGER,
@@ -201,7 +201,8 @@ final class ConfigValidation {
     checks.refuse(
         AGGREGATION_SELECTION,
         () -> checks.get(AGGREGATION_SELECTION).isOn() && checks.get(COHORT_SIZE) > MOST_COMPARED,
-        "compares at most %d updates, and cohort.size is %s: the products of more do not fit into"
+        ("compares at most %d updates, and cohort.size is %s. Lower it: the inner"
+                    + " products of more updates do not fit into")
                 .formatted(MOST_COMPARED, values.text(COHORT_SIZE))
             + " a record");
   }
@@ -253,8 +254,8 @@ final class ConfigValidation {
             checks.get(CURRICULUM_KIND) == CurriculumKind.ADAPTIVE
                 && checks.get(CURRICULUM_LAMBDA_FROM) == 0
                 && checks.get(CURRICULUM_GAMMA_FROM) == 0,
-        "needs curriculum.lambda.from or curriculum.gamma.from above 0: with both at 0 clients"
-            + " measure nothing");
+        "needs curriculum.lambda.from or curriculum.gamma.from above 0: otherwise"
+            + " clients do not measure nHSIC");
     checks.refuse(
         CURRICULUM_ROUNDS,
         () -> checks.get(CURRICULUM_TIME_WEIGHT) > 0 && checks.get(CURRICULUM_ROUNDS) == 0,
@@ -269,7 +270,7 @@ final class ConfigValidation {
                 && OF_THE_WEIGHTS.stream()
                     .anyMatch(weight -> values.has(weight) && values.get(weight) > 0),
         "is too large for a curriculum: nHSIC takes memory that grows with the square of the"
-            + " batch, so clients leave its terms out for more than %,d samples"
+            + " batch, so clients omit its terms in batches of more than %,d samples"
                 .formatted(TrainingSettings.MOST_SAMPLES_OF_NHSIC));
   }
 }

@@ -44,7 +44,7 @@ public final class ConfigWarnings {
                   + " rounds%s. Use 'probabilistic(2, rotated)', which is stateless",
               clients,
               interval,
-              turns == 0 ? "" : ", some %d in all".formatted(Math.round(turns))));
+              turns == 0 ? "" : ", about %d times in total".formatted(Math.round(turns))));
     }
     if (whole && config.memory() == MemoryUse.AUTO) {
       config

@@ -55,7 +55,7 @@ final class EncodingValidation {
       checks.refuse(
           axis,
           () -> checks.isGiven(axis) && checks.impliedBy(axis).isEmpty(),
-          "cannot be combined with %s, which sets every axis. Remove one of the two"
+          "cannot be combined with %s, which sets all encoding keys. Remove one of the two"
               .formatted(checks.named(ENCODING_PRESET)));
     }
     AXES.stream()

@@ -30,7 +30,7 @@ final class PrivacyKeys {
           "privacy.preset",
           new OrWord<>("none", new Choice<>(ImpliedKeys.Preset.class)),
           "none",
-          "Defaults that follow a [published system](privacy.md#published-systems).");
+          "Defaults that follow a [published system](presets.md#published-systems).");
   static final ConfigKey<Protection.Kind> KIND =
       TABLE.key(
           "protection.kind",
@@ -70,8 +70,9 @@ final class PrivacyKeys {
           new WholeNumber(1, 64),
           "1",
           "slices",
-          "For `encrypted`: a round uploads and downloads one of so many"
-              + " [slices](secure-aggregation.md#slices-of-an-encrypted-model) of the parameters.");
+          "For `encrypted`: a round uploads and downloads one of this many"
+              + " [slices](secure-aggregation.md#slices-of-an-encrypted-model) of the"
+              + " parameters.");
   static final ConfigKey<Duration> OPENING_DEADLINE =
       TABLE.key(
           "protection.opening-deadline",

@@ -118,7 +118,7 @@ final class PrivacyValidation {
             checks.get(PrivacyKeys.SLICES) > 1
                 && checks.errorFeedback()
                 && checks.get(RoundKeys.AGGREGATION_CLIPPING).isOn(),
-        "a slice holds the changes of several rounds. Set aggregation.clipping to none");
+        "a slice holds the deltas of several rounds. Set aggregation.clipping to none");
   }
 
   private void noiseParameters() {

@@ -42,7 +42,8 @@ final class PrivacyWarnings {
         "clients send no metrics with noise.by=" + noise.by().name().toLowerCase(Locale.ROOT);
     if (policy.round().stop().metric() != null) {
       warnings.add(
-          "stop.metric: it has no effect, and neither have stop.target and stop.patience, because %s. End the run with round.limit or noise.epsilon"
+          ("stop.metric: this key, stop.target and stop.patience have no effect, because"
+                  + " %s. End the run with round.limit or noise.epsilon")
               .formatted(unmeasured));
     }
     if (policy.curriculum() instanceof AdaptiveCurriculum) {

@@ -74,7 +74,7 @@ final class RoundKeys {
           "round.max-deadline",
           new OrWord<>("none", new DurationRange(Duration.ofSeconds(1), Duration.ofDays(30))),
           "none",
-          "Downloads and uploads that advance [extend the deadline](triggers.md#deadline) up to this."
+          "Transfers that make progress [extend the deadline](triggers.md#deadline) up to this."
               + " `1h` in a new `serve` federation without `round.deadline`.");
   static final ConfigKey<Long> COHORT_SIZE =
       TABLE.key(

@@ -122,7 +122,7 @@ public final class GroupLease implements FederationLease {
       boolean taken = member.isPresent();
       if (taken) {
         LOG.info(
-            "federation '{}' is run by {}: waiting up to {} s for its end",
+            "federation '{}' is run by {}: waiting up to {} s for it to stop",
             federation,
             JobGroup.describe(member.get()),
             PATIENCE.toSeconds());
@@ -161,8 +161,8 @@ public final class GroupLease implements FederationLease {
       try {
         if (!successor.awaitLease(patience)) {
           throw new FederationTakenException(
-              ("%s has not handed over federation '%s' within %s. If it hangs, end its TaskManagers"
-                      + " and submit this job again")
+              ("%s has not handed over federation '%s' within %s. If it hangs, stop its"
+                      + " TaskManagers and submit this job again")
                   .formatted(running, federation, patience));
         }
       } finally {

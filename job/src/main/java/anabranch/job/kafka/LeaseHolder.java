@@ -145,7 +145,7 @@ final class LeaseHolder implements ConsumerRebalanceListener {
   }
 
   private synchronized void fail(Throwable e) {
-    LOG.warn("the lease of the federation cannot be kept", e);
+    LOG.warn("cannot renew the federation's lease", e);
     failure = e;
     state = State.FAILED;
     notifyAll();
@@ -222,7 +222,7 @@ final class LeaseHolder implements ConsumerRebalanceListener {
 
   private void requireNoFailure() {
     if (state == State.FAILED) {
-      throw new KafkaException("the lease of the federation cannot be kept", failure);
+      throw new KafkaException("cannot renew the federation's lease", failure);
     }
   }
 

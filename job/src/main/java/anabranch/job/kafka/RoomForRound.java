@@ -92,7 +92,8 @@ public final class RoomForRound {
     String needed = "the updates of one round take up to %,.0f MB".formatted(bytes / MEGABYTE);
     if (all < bytes) {
       throw new SubmissionException(
-          "the brokers' disks have %,.0f MB in all and %s: give them more, or lower cohort.size"
+          ("the brokers' disks have %,.0f MB in total and %s: add disk space, or lower"
+                  + " cohort.size")
               .formatted(all / MEGABYTE, needed));
     }
     if (free < bytes) {

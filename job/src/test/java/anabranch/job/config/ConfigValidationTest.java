@@ -52,16 +52,16 @@ class ConfigValidationTest {
     assertThat(Configurations.error("curriculum.kind=adaptive", "curriculum.gamma.to=1"))
         .isEqualTo(
             "--set: curriculum.kind: adaptive needs curriculum.lambda.from or"
-                + " curriculum.gamma.from above 0: with both at 0 clients measure nothing");
+                + " curriculum.gamma.from above 0: otherwise clients do not measure nHSIC");
   }
 
   @Test
   void curriculumNeedsBatchesThatClientsCanMeasure() throws ConfigException {
     assertThat(Configurations.error("curriculum.gamma.to=1", "training.batch-size=1025"))
         .isEqualTo(
-            "--set: training.batch-size: 1025 is too large for a curriculum: nHSIC takes memory"
-                + " that grows with the square of the batch, so clients leave its terms out for"
-                + " more than 1,024 samples");
+            "--set: training.batch-size: 1025 is too large for a curriculum: nHSIC "
+                + "takes memory that grows with the square of the batch, so clients omit "
+                + "its terms in batches of more than 1,024 samples");
     Configurations.with("curriculum.gamma.to=1", "training.batch-size=1024");
     Configurations.with("training.batch-size=1025");
   }
@@ -114,8 +114,7 @@ class ConfigValidationTest {
   void propertiesThatAnabranchSetsAreRefused(String property) {
     assertThat(Configurations.error("kafka.properties.%s=x".formatted(property)))
         .isEqualTo(
-            "--set: kafka.properties.%s: is set by Anabranch itself; leave it out"
-                .formatted(property));
+            "--set: kafka.properties.%s: is set by Anabranch; remove it".formatted(property));
   }
 
   @Test

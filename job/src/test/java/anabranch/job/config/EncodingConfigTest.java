@@ -81,8 +81,8 @@ class EncodingConfigTest {
   void presetAndAxesExcludeEachOther() {
     assertThat(Configurations.error("encoding.preset=dense-f32", "encoding.value=f16"))
         .isEqualTo(
-            "--set: encoding.value: f16 cannot be combined with encoding.preset dense-f32, which"
-                + " sets every axis. Remove one of the two");
+            "--set: encoding.value: f16 cannot be combined with encoding.preset "
+                + "dense-f32, which sets all encoding keys. Remove one of the two");
   }
 
   @ParameterizedTest

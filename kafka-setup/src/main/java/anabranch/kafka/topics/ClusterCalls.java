@@ -65,7 +65,7 @@ record ClusterCalls(String servers) {
 
   private String explain(Throwable cause) {
     if (cause instanceof TimeoutException) {
-      return "no broker answered at %s: check the address and that the broker runs"
+      return "no broker answered at %s: check the address and that the broker is running"
           .formatted(servers);
     }
     if (cause instanceof AuthenticationException) {
@@ -78,12 +78,13 @@ record ClusterCalls(String servers) {
           .formatted(servers);
     }
     if (cause instanceof ClusterAuthorizationException) {
-      return ("the cluster at %s does not allow it (%s): listing ACLs requires DESCRIBE on"
+      return ("the cluster at %s denies permission (%s): listing ACLs requires DESCRIBE on"
               + " the cluster, and changing them requires ALTER")
           .formatted(servers, cause.getMessage());
     }
     if (cause instanceof AuthorizationException) {
-      return "the broker at %s does not allow it (%s): this user needs CREATE, DESCRIBE, DELETE, "
+      return ("the broker at %s denies permission (%s): this user needs CREATE, DESCRIBE,"
+                  + " DELETE, ")
               .formatted(servers, cause.getMessage())
           + "DESCRIBE_CONFIGS and ALTER_CONFIGS on the federation's topics";
     }
@@ -92,8 +93,9 @@ record ClusterCalls(String servers) {
           .formatted(servers, cause.getMessage());
     }
     if (cause instanceof PolicyViolationException) {
-      return ("the policy of the cluster at %s refuses it (%s): choose other values with kafka.retention.*,"
-              + " kafka.partitions.*, kafka.replication-factor or kafka.topics, see docs/topics.md")
+      return ("the policy of the cluster at %s rejects the request (%s): choose other"
+              + " values with kafka.retention.*, kafka.partitions.*, kafka.replication-factor"
+              + " or kafka.topics, see docs/topics.md")
           .formatted(servers, cause.getMessage());
     }
     if (cause instanceof TopicDeletionDisabledException) {

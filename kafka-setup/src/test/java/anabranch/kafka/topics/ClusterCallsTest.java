@@ -30,7 +30,7 @@ class ClusterCallsTest {
       assertThatThrownBy(() -> setup.describe(TABLE))
           .isInstanceOf(TopicSetupException.class)
           .hasMessage(
-              "no broker answered at localhost:1: check the address and that the broker runs,"
+              "no broker answered at localhost:1: check the address and that the broker is running,"
                   + " while reading the topics");
     }
   }
@@ -45,7 +45,7 @@ class ClusterCallsTest {
   @Test
   void missingRightsAreListed() {
     assertThat(messageFor(new TopicAuthorizationException("Topic authorization failed.")))
-        .contains("broker:9092 does not allow it", "CREATE", "ALTER_CONFIGS", "creating topics");
+        .contains("broker:9092 denies permission", "CREATE", "ALTER_CONFIGS", "creating topics");
   }
 
   @Test

@@ -166,11 +166,13 @@ public final class ModelKey {
     Encryption encryption = manifest.encryption();
     if (encryption != null && this == NONE) {
       throw new IllegalStateException(
-          "the federation's model is encrypted: ask its dealer for the key, and pass it with --model-key");
+          "the federation's model is encrypted: ask the key dealer for the model key,"
+              + " and pass it with --model-key");
     }
     if (this != NONE && (encryption == null || !encryption.bareKey().equals(secret.publicKey()))) {
       throw new IllegalStateException(
-          "the federation's model is not encrypted with the key %s: ask its dealer"
+          ("the federation's model is not encrypted with the key %s: ask the key dealer"
+                  + " for the right one")
               .formatted(fingerprint()));
     }
   }

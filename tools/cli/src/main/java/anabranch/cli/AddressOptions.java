@@ -68,8 +68,8 @@ final class AddressOptions {
     }
     if (local.port() == localPort || advertised.port() == localPort) {
       throw usage(
-          ("port %d is the operator's (kafka.bootstrap-servers): choose another for sites, or"
-                  + " change that key")
+          ("port %d is the operator's local port (kafka.bootstrap-servers): choose"
+                  + " another for sites, or change that key")
               .formatted(localPort));
     }
     return Optional.of(new Listener(advertised, local));

@@ -78,7 +78,7 @@ final class ClientsEnrolCommand implements Callable<Integer> {
       out.printf("At most %d of its samples count%n", enrolment.maxSamples());
     } else if (before != null && before.maxSamples() != null) {
       out.printf(
-          "Its bound of %d samples is removed; pass --max-samples to keep one%n",
+          "Its limit of %d samples is removed; pass --max-samples to keep one%n",
           before.maxSamples());
     }
   }

@@ -192,7 +192,8 @@ public final class FederationOptions {
       problems.add(problem);
     }
     throw new IllegalStateException(
-        "no broker answers at %s (%s): check kafka.bootstrap-servers, and that the broker runs"
+        ("no broker answers at %s (%s): check kafka.bootstrap-servers, and that the"
+                + " broker is running")
             .formatted(servers, String.join(", ", new LinkedHashSet<>(problems))));
   }
 

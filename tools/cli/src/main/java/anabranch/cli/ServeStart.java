@@ -45,8 +45,8 @@ final class ServeStart {
   @Option(
       names = "--take-over",
       description =
-          "Ask another job that runs this federation to end with its round, and continue without"
-              + " state.")
+          "Ask another job that runs this federation to stop after its round, and"
+              + " continue without state.")
   private boolean takeOver;
 
   @Option(

@@ -89,6 +89,6 @@ class ConfigCommandTest {
         .contains("is valid")
         .doesNotContain("warning");
     assertThat(CommandRun.of((check + 30).split(" ")).out())
-        .contains("once in 10 rounds, some 3 in all", "probabilistic(2, rotated)");
+        .contains("once in 10 rounds, about 3 times in total", "probabilistic(2, rotated)");
   }
 }

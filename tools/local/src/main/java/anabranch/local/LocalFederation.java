@@ -478,7 +478,7 @@ public final class LocalFederation implements AutoCloseable {
         opener.join(TimeUnit.SECONDS.toMillis(5));
       }
     } catch (ExecutionException | TimeoutException e) {
-      LOG.debug("the job did not stop; it ends with its cluster", e);
+      LOG.debug("the job did not stop; it will stop with its cluster", e);
     } catch (InterruptedException e) {
       interrupted = true;
     }

@@ -200,7 +200,7 @@ public final class LocalFlink implements AutoCloseable {
     try {
       cluster.closeAsync().get(STOP_SECONDS, TimeUnit.SECONDS);
     } catch (ExecutionException | TimeoutException e) {
-      LOG.debug("the cluster did not stop; it ends with this JVM", e);
+      LOG.debug("the cluster did not stop; it will stop when this JVM exits", e);
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
     }

@@ -99,7 +99,7 @@ public final class Quickstart {
               .forEach(display::line);
         }
         if (settings.asynchronous()) {
-          display.line("devices  the slowest tenth take about 20 times as long as the median");
+          display.line("devices  the slowest 10% take about 20 times as long as the median");
           display.line(
               "columns  staleness, oldest: mean and maximum age of the updates, in"
                   + " versions; at work: clients still training");

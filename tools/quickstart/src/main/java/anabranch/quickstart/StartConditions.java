@@ -79,8 +79,8 @@ final class StartConditions {
   static void requireMemory(long bytes, long neededMib) {
     if (bytes < neededMib * MIB) {
       throw new IllegalStateException(
-          ("this machine or container has %d MB of memory, these clients and this model need %d MB:"
-                  + " give it more, or simulate fewer --clients")
+          ("this machine or container has %d MB of memory, these clients and this model"
+                  + " need %d MB: add memory, or simulate fewer --clients")
               .formatted(bytes / MIB, neededMib));
     }
   }
@@ -96,7 +96,7 @@ final class StartConditions {
     long needed = updateBytes + DISK_MIB * MIB;
     if (free < needed) {
       throw new IllegalStateException(
-          ("%s has %d MB of free space, these rounds need up to %d MB: free some, run"
+          ("%s has %d MB of free space, these rounds need up to %d MB: free some space, run"
                   + " fewer --rounds, or choose another directory with"
                   + " ANABRANCH_JAVA_OPTS=-Djava.io.tmpdir=FOLDER")
               .formatted(directory.getParent(), free / MIB, needed / MIB));

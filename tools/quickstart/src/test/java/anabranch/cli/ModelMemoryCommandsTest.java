@@ -127,7 +127,7 @@ class ModelMemoryCommandsTest {
 
     assertThat(run.exitCode()).isEqualTo(1);
     assertThat(run.out())
-        .contains("no cuts of resnet-34 fit into 90")
+        .contains("no split of resnet-34 fits into 90")
         .containsPattern("the minimum is \\d+\\.\\d MiB");
   }
 
@@ -166,7 +166,7 @@ class ModelMemoryCommandsTest {
     };
 
     assertThat(CommandRun.of(and(profile, "--model=mlp")).out())
-        .containsPattern("at once.*\n *2 +[\\d.]+ +[\\d.]+\n *1 +[\\d.]+ +[\\d.]+\n");
+        .containsPattern("micro-batch.*\n *2 +[\\d.]+ +[\\d.]+\n *1 +[\\d.]+ +[\\d.]+\n");
     assertThat(CommandRun.of(and(profile, "--model=resnet-18")).err()).contains("norm=group");
   }
 }

@@ -73,7 +73,7 @@ class WrongArgumentsTest {
         arguments("--model alexnet", "'alexnet' is unknown, choose one of conv-small, "),
         arguments("--dataset cats", "dataset 'cats' is unknown, choose one of fashion-mnist, "),
         arguments("--partition natural", "has no natural groups: use iid"),
-        arguments("--partition shard(9999)", "cannot be cut into 199980 shards"),
+        arguments("--partition shard(9999)", "cannot be split into 199980 shards"),
         arguments("--dataset hospital --clients 7", "6 natural groups cannot be divided among 7"),
         arguments(
             "--dataset hospital --clients 5 --cohort 6", "--cohort 6 is more than --clients 5"),

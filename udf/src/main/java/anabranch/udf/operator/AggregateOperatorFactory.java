@@ -238,7 +238,7 @@ public final class AggregateOperatorFactory extends AbstractStreamOperatorFactor
               readAhead.release(size);
               if (failure != null) {
                 throw new IllegalStateException(
-                    "payloads that are to be aggregated cannot be read", failure);
+                    "cannot read the update payloads for aggregation", failure);
               }
               receive(id, segment, payload);
             },

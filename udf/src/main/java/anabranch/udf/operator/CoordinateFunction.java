@@ -196,8 +196,8 @@ public final class CoordinateFunction extends KeyedProcessFunction<Integer, Reco
                       policy.federation(),
                       Instant.ofEpochMilli(held.runStart().at()),
                       unused
-                          ? ", or with --rewind if the topics were lost and the earlier federation is to"
-                              + " continue on these"
+                          ? ", or with --rewind to resume the earlier federation on these topics if its"
+                              + " own were lost"
                           : "")));
     }
   }

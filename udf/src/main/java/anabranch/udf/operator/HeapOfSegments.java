@@ -43,10 +43,10 @@ final class HeapOfSegments implements AutoCloseable {
       ALL.addAndGet(-bytes);
       long parameters = manifest.segments().stream().mapToLong(Segment::length).sum();
       throw new IllegalStateException(
-          ("the model and its sums take at least %.0f MiB of this TaskManager's heap, which has %.0f."
-                  + " Give taskmanager.memory.task.heap.size %.0f MiB or more, or spread the job over"
-                  + " more TaskManagers (%.0f MiB over all of them), or set state.backend.type:"
-                  + " rocksdb, which keeps them on disk")
+          ("the model and its sums take at least %.0f MiB of this TaskManager's heap,"
+                  + " which has %.0f. Set taskmanager.memory.task.heap.size to %.0f MiB or more,"
+                  + " or spread the job over more TaskManagers (%.0f MiB in total), or set"
+                  + " state.backend.type: rocksdb, which keeps them on disk")
               .formatted(
                   all / MEBIBYTE,
                   heap / MEBIBYTE,

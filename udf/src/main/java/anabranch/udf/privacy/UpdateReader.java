@@ -90,7 +90,8 @@ public final class UpdateReader {
     }
     if (!key.publicKey().toHex().equals(privacy.protection().jobKey())) {
       throw new IllegalStateException(
-          "protection.key-file %s belongs to the public key %s, and protection.job-key is another"
+          ("protection.key-file %s belongs to the public key %s, which differs from"
+                  + " protection.job-key")
               .formatted(privacy.keyFile(), key.publicKey().toHex()));
     }
     return key;
@@ -194,7 +195,7 @@ public final class UpdateReader {
         || part.index().length() > 0) {
       throw new MalformedUpdateException(
           Reason.WRONG_POSITIONS,
-          "segment %d: all send the %d values of %s"
+          "segment %d: every client must send the %d values of %s"
               .formatted(segment.index(), positions.count(), positions.code()));
     }
     if (hides() && !(part.valueCode() instanceof Hidden && canBeAdded(part, segment))) {

@@ -151,7 +151,7 @@ public final class Roster {
           clientId,
           Refusal.REPLAYED,
           member.number(),
-          "number %d, its newest has %d".formatted(signed.number(), member.number()));
+          "sequence number %d, but its latest is %d".formatted(signed.number(), member.number()));
     }
     if (header instanceof CheckIn) {
       members.put(clientId, new Member(member.key(), false, signed.number(), member.maxSamples()));

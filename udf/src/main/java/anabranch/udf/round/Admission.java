@@ -132,7 +132,10 @@ final class Admission {
       refusals.reject(
           update, Rejection.UNKNOWN_CLIENT, "'%s' has not checked in", update.clientId());
     } else if (client.session() != update.session()) {
-      refusals.reject(update, Rejection.UNKNOWN_SESSION, "not the session of the newest check-in");
+      refusals.reject(
+          update,
+          Rejection.UNKNOWN_SESSION,
+          "the session differs from that of the latest check-in");
     } else if (state.rounds.phase() == Phase.OPEN
         && state.rounds.open().plan().planId() == update.planId()) {
       state.rounds.open().updateCame(now);
@@ -208,7 +211,7 @@ final class Admission {
       refusals.reject(
           update,
           Rejection.UNKNOWN_PLAN,
-          "plan %x is not that of round %d",
+          "plan %x does not belong to round %d",
           update.planId(),
           update.round());
     } else if (policy.privacy().kind() == Protection.Kind.MASKED && update.ticket() == null) {
@@ -223,7 +226,8 @@ final class Admission {
       refusals.reject(
           update,
           Rejection.TOO_MANY_SAMPLES,
-          "%s allows %d samples, and a protected update cannot be reweighted: declare no more, or raise that limit",
+          "%s allows %d samples, and a protected update cannot be reweighted: declare"
+              + " at most that many, or raise that limit",
           most.cappedBy(),
           most.value());
     } else if (update.parts() > manifest.segments().size()) {

@@ -445,7 +445,7 @@ public final class Coordinator {
    */
   private void reckonWithLoss(MissingRecord record, long now) {
     String what =
-        "record %d of partition %d is gone from the updates topic"
+        "record %d of partition %d is missing from the updates topic"
             .formatted(record.offset(), record.partition());
     boolean open =
         state.rounds.open() != null

@@ -142,7 +142,7 @@ final class Eligibility {
     long least = cohort.leastRequiredMemoryBytes();
     if (least > 0 && available() < policy.leastClients() && available() < state.registry.size()) {
       return ("%d of %d clients have the samples and the %d bytes of memory that training"
-              + " needs at least, and %d are required")
+              + " needs, and %d are required")
           .formatted(available(), state.registry.size(), least, policy.leastClients());
     }
     if (available() < policy.leastClients() && available() < state.registry.size()) {

@@ -231,8 +231,9 @@ public record FederationPolicy(
     TrainingMethods.of(training).requireFits(manifest.size(), training);
     if ((manifest.encryption() != null) != (privacy.kind() == Protection.Kind.ENCRYPTED)) {
       throw new IllegalArgumentException(
-          ("protection.kind is %s and the model is %s: that is settled by 'anabranch model init',"
-                  + " with or without --model-key")
+          ("protection.kind is %s and the model is %s: change protection.kind, or start"
+                  + " a new federation. 'anabranch model init' encrypts the model only with"
+                  + " --model-key")
               .formatted(
                   privacy.kind().keyword(),
                   manifest.encryption() == null ? "not encrypted" : "encrypted"));
@@ -248,8 +249,8 @@ public record FederationPolicy(
     int sizes = cohort.requiredMemoryBytes().size();
     if (sizes != 1 && sizes != stages) {
       throw new IllegalArgumentException(
-          ("cohort.required-memory has %d sizes, and with schedule.blocks '%s' the model '%s' has %d"
-                  + " stages: give one size for all or one for each stage")
+          ("cohort.required-memory has %d sizes, and with schedule.blocks '%s' the model"
+                  + " '%s' has %d stages: specify one size for all or one for each stage")
               .formatted(sizes, schedule.order().keyword(), manifest.architecture(), stages));
     }
   }

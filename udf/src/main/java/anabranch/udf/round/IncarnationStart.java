@@ -80,7 +80,8 @@ record IncarnationStart(
     ModelLoad.Choice choice = state.model.load().best();
     if (choice == null) {
       throw new ModelMissingException(
-          "the model topic has no whole version of every block: %s. Restore the topic, or initialize"
+          ("the model topic lacks a complete version of some blocks: %s. Restore the"
+                      + " topic, or initialize")
                   .formatted(state.model.load().describe())
               + " a model under a new federation name with 'anabranch model init'");
     }

@@ -255,8 +255,8 @@ final class RoundOpening {
     int comparable = CohortLimits.comparable(manifest, policy.aggregation());
     if (comparable < policy.round().quorum()) {
       throw new IllegalArgumentException(
-          ("aggregation holds one segment of every update at a time, and this TaskManager's"
-                  + " heap has room for %d; round.quorum is %d: give it more heap"
+          ("aggregation holds one segment of every update at a time, and this"
+                  + " TaskManager's heap has room for %d; round.quorum is %d: increase the heap"
                   + " (taskmanager.memory.process.size), or lower the quorum")
               .formatted(comparable, policy.round().quorum()));
     }

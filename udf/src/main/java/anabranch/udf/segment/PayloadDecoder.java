@@ -71,7 +71,9 @@ final class PayloadDecoder {
       return coefficients;
     } catch (MalformedUpdateException e) {
       throw new IllegalStateException(
-          "record %s decoded when it was admitted and does not now".formatted(payload.id()), e);
+          "record %s was valid when it was admitted but can no longer be decoded"
+              .formatted(payload.id()),
+          e);
     }
   }
 

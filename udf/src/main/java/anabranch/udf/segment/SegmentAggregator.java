@@ -379,7 +379,8 @@ public final class SegmentAggregator {
       gathering.lost = true;
     } else if (!(gathering.order instanceof Order.Compare)) {
       throw new IllegalStateException(
-          "record %s of the model, which segment %d is to load, is gone from its topic: start the job without its state"
+          ("record %s, which segment %d needs, is missing from the model topic: start"
+                  + " the job without its state")
               .formatted(id, gathering.order.segment()));
     }
     // A comparison cannot do without; the round will be discarded.

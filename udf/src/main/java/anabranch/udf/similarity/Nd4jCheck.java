@@ -17,11 +17,12 @@ public final class Nd4jCheck {
       Class.forName(PROBE, false, Nd4jCheck.class.getClassLoader());
     } catch (ClassNotFoundException e) {
       throw new IllegalStateException(
-          ("%s needs ND4J, which is not on Flink's class path. In a source checkout, 'mvn -pl deploy"
-                  + " package' downloads it to deploy/target/nd4j. For serve and simulate, set"
-                  + " ANABRANCH_CLASSPATH='CHECKOUT/deploy/target/nd4j/*'. On a cluster, put those"
-                  + " jars into Flink's lib/ on every machine (never into the job's jar, where each"
-                  + " submission would load its native code again). Or do without %s")
+          ("%s needs ND4J, which is not on Flink's class path. In a source checkout,"
+                  + " 'mvn -pl deploy package' downloads it to deploy/target/nd4j. For serve and"
+                  + " simulate, set ANABRANCH_CLASSPATH='CHECKOUT/deploy/target/nd4j/*'. On a"
+                  + " cluster, put those jars into Flink's lib/ on every machine (never into the"
+                  + " job's jar, where each submission would load its native code again). Or turn"
+                  + " off %s")
               .formatted(key, key),
           e);
     }

@@ -97,7 +97,7 @@ public final class StageProgress {
     position = StagePosition.FIRST;
     expectNoDecision(modelVersion);
     tell(
-        "schedule.blocks is %s and was %s: stage 1 begins"
+        "schedule.blocks is now %s instead of %s: restarting at stage 1"
             .formatted(order.keyword(), before.keyword()));
     return true;
   }

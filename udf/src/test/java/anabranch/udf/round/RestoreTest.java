@@ -120,7 +120,7 @@ class RestoreTest {
     plane.receive(missing);
 
     assertThat(plane.lastReport().outcome()).isEqualTo(RoundOutcome.ABANDONED);
-    assertThat(plane.lastReport().note()).contains("is gone from the updates topic");
+    assertThat(plane.lastReport().note()).contains("is missing from the updates topic");
     assertThat(plane.output.orders(Order.Discard.class)).hasSize(5);
     assertThat(plane.plan().previousPlanId()).isEqualTo(plan.planId());
 

@@ -162,7 +162,7 @@ class StagesTest {
         .isInstanceOf(IllegalArgumentException.class)
         .hasMessage(
             "cohort.required-memory has 2 sizes, and with schedule.blocks 'round-robin' the model"
-                + " 'tiny' has 3 stages: give one size for all or one for each stage");
+                + " 'tiny' has 3 stages: specify one size for all or one for each stage");
     assertThatThrownBy(
             () -> ControlPlane.loaded(STAGED, policy().requiredMemory(3L, 2L, 1L).build()))
         .hasMessageContaining("with schedule.blocks 'whole' the model 'tiny' has 1 stages");
@@ -196,7 +196,10 @@ class StagesTest {
         .containsExactly(1, 1, 2, 2, 3, 3);
     assertThat(after.reports())
         .extracting(RoundReport::note)
-        .startsWith("", "schedule.blocks is sequential and was " + was + ": stage 1 begins", "");
+        .startsWith(
+            "",
+            "schedule.blocks is now sequential instead of " + was + ": restarting at stage 1",
+            "");
   }
 
   @Test

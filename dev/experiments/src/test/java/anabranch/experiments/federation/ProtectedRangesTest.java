@@ -177,7 +177,7 @@ class ProtectedRangesTest {
     Round round = start(kind, sites).next();
 
     assertMean(kind, sites, initial, round);
-    assertThat(round.report().note().contains("weigh 19 instead of the planned 30019"))
+    assertThat(round.report().note().contains("total weight of 19 instead of the planned 30019"))
         .isEqualTo(kind == Kind.ENCRYPTED);
   }
 

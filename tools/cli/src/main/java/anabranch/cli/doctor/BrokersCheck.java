@@ -31,8 +31,9 @@ final class BrokersCheck implements Check {
       return Finding.failed(
           name(),
           e.getMessage(),
-          "check kafka.bootstrap-servers, that the broker runs, and the security settings in"
-              + " kafka.properties; default.api.timeout.ms there gives a busy broker more time");
+          "check kafka.bootstrap-servers, that the broker is running, and the security"
+              + " settings in kafka.properties; default.api.timeout.ms there gives a busy"
+              + " broker more time");
     }
     Problems problems = new Problems();
     found.unreachable().forEach(broker -> problems.failed(broker.complaint(), ADVICE));

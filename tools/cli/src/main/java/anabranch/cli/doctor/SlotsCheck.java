@@ -36,8 +36,8 @@ final class SlotsCheck implements Check {
     return Finding.failed(
         name(),
         found,
-        "start more TaskManagers, raise taskmanager.numberOfTaskSlots, end a job, or submit with a"
-            + " lower --parallelism");
+        "start more TaskManagers, raise taskmanager.numberOfTaskSlots, stop a job, or"
+            + " submit with a lower --parallelism");
   }
 
   private static boolean runs(FlinkProbe flink, String job) throws NotCheckedException {

@@ -71,7 +71,7 @@ final class ModelPlanCommand implements Callable<Integer> {
     Partition partition = found.orElseGet(planner::smallest);
     if (found.isEmpty()) {
       out.printf(
-          "no cuts of %s fit into %s at batch %d: the minimum is %s MiB, with these"
+          "no split of %s fits into %s at batch %d: the minimum is %s MiB, with these"
               + " cuts; a smaller --batch needs less%n%n",
           partition.model().architecture(),
           memory.toHumanReadableString(),

@@ -184,7 +184,7 @@ final class ModelProfileCommand implements Callable<Integer> {
             ? List.of()
             : StepClock.medians(
                 training.workload(model, List.of(MemoryEstimate.whole(model))), steps, memories);
-    TextTable table = new TextTable("at once", "MiB to give", "s/step");
+    TextTable table = new TextTable("micro-batch", "MiB required", "s/step");
     for (int i = 0; i < sizes.size(); i++) {
       table.row(
           sizes.get(i),

@@ -28,7 +28,7 @@ public record ShardPartition(int shards) implements Partition {
     long wanted = (long) clients * shards;
     if (wanted > data.size()) {
       throw new IllegalArgumentException(
-          "%d samples cannot be cut into %d shards (%d clients × %d): choose fewer"
+          "%d samples cannot be split into %d shards (%d clients × %d): choose fewer"
               .formatted(data.size(), wanted, clients, shards));
     }
     int[] byLabel =

@@ -44,7 +44,7 @@ public record Exit(List<Integer> path, int output) {
   public static List<Exit> ofAll(List<Stage> stages) {
     if (stages.isEmpty()) {
       throw new IllegalArgumentException(
-          "a model without stages has one exit: cut it, one stage an exit");
+          "a model without stages has one exit: set cuts to get one exit per stage");
     }
     List<Exit> exits = new ArrayList<>();
     List<Integer> way = List.of();

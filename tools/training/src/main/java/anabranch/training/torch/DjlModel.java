@@ -139,7 +139,7 @@ public record DjlModel(ModelDefinition definition) {
       Shape logits = shapes.get(shapes.size() - 1);
       if (!logits.equals(new Shape(1, classes))) {
         throw new IllegalArgumentException(
-            "%s ends in %s for one sample, it must end in one logit for each of %d classes"
+            "%s outputs %s for one sample, but must output one logit for each of %d classes"
                 .formatted(name, logits, classes));
       }
       StagedBlocks blocks = blocks(layers, shapes);
@@ -161,7 +161,8 @@ public record DjlModel(ModelDefinition definition) {
       for (int cut : cuts) {
         if (cut - before <= tail || cut >= output) {
           throw new IllegalArgumentException(
-              "%s cannot be cut at %s: cuts rise by more than the tail's %d children, below %d"
+              ("%s cannot be cut at %s: each cut must exceed the previous one by more than"
+                      + " the tail's %d children, and be below %d")
                   .formatted(name, cuts, tail, output));
         }
         before = cut;

@@ -92,7 +92,7 @@ final class GradientProjection {
   private static void requireWhole(RowSpace space, Tensor tensor) {
     if (space.rows() * space.columns() != tensor.size()) {
       throw new IllegalArgumentException(
-          ("tensor %s is cut into segments within rows: its training cannot be restricted to a row"
+          ("tensor %s has rows that span segments, so its training cannot be restricted to a row"
                   + " space")
               .formatted(tensor.name()));
     }

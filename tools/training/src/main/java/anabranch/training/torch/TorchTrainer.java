@@ -139,7 +139,7 @@ public final class TorchTrainer {
       throws InterruptedException {
     if (task.lambda() != 0 || task.gamma() != 0) {
       throw new IllegalArgumentException(
-          "the terms of λ and γ are those of one stage, not of several exits: leave them 0");
+          "λ and γ apply to a single stage: set them to 0 when training several exits");
     }
     List<Exit> exits = Exit.ofAll(task.manifest().stages());
     return train(task, exits, new MutualDistillation(distillation), data);

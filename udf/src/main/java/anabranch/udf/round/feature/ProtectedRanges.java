@@ -94,8 +94,8 @@ public final class ProtectedRanges {
         ? ""
         : String.format(
             Locale.ROOT,
-            "the updates weigh %d instead of the planned %d, so the encrypted parameters moved by"
-                + " %.3g times their mean change",
+            "the updates have a total weight of %d instead of the planned %d, so the"
+                + " encrypted parameters moved by %.3g times their mean change",
             weight,
             planned,
             (double) weight / planned);

@@ -54,8 +54,9 @@ public record Magnusson(
             && contraction + step * smoothness * (1 + rate) * error / (rate - error) <= rate;
     if (convexity > 0 && !guaranteed) {
       throw new IllegalArgumentException(
-          ("training.method: gradient descent contracts by %.5f, and %d bits for %d parameters do not"
-                  + " guarantee the rate %s: give more bits, a rate nearer to 1, or no convexity")
+          ("training.method: gradient descent contracts by %.5f, and %d bits for %d"
+                  + " parameters do not guarantee the rate %s: use more bits or a rate closer to"
+                  + " 1, or omit convexity")
               .formatted(contraction, bits, parameters, rate));
     }
   }

@@ -14,8 +14,9 @@ import java.util.List;
 @Choice(
     name = "personal-residual",
     purpose =
-        "Plain top-k with this `fraction` of the deltas. Each client's personal model is the global"
-            + " model plus `scale` · `fraction` times the changes that it has not sent yet.")
+        "Plain top-k with this `fraction` of the deltas. Each client's personal model"
+            + " is the global model plus `scale` · `fraction` times the deltas that it has"
+            + " not sent yet.")
 public record PersonalResidualTopK(
     @Parameter(fallback = 0.1, above = true, to = 0.5) double fraction,
     @Parameter(fallback = 10, above = true, to = 100) double scale)
