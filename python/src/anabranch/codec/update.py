@@ -145,7 +145,7 @@ class UpdateEncoder:
                     values - self.sparse.sent(segment, limited) if fed_back else None)
         if self.slices and not self.slices.includes(segment):
             return ({"segment": index, "reference": "DELTA", "transform": transform.code,
-                     **encode_segment(np.zeros_like(values), OF_BUFFERS, 0).fields},
+                     **encode_segment(values[:0], OF_BUFFERS, 0).fields},
                     values if fed_back else None)
         encoded = encode_segment(transform.forward(values), encoding, self.seed_of(segment))
         coded = {"segment": index, "reference": encoding["reference"], "transform": transform.code,

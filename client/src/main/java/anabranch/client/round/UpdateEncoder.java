@@ -9,6 +9,7 @@ import anabranch.protocol.codec.Affine;
 import anabranch.protocol.codec.DecodedSegment;
 import anabranch.protocol.codec.Dense;
 import anabranch.protocol.codec.EncodingSettings;
+import anabranch.protocol.codec.F32;
 import anabranch.protocol.codec.MalformedUpdateException;
 import anabranch.protocol.codec.Quantization.Value;
 import anabranch.protocol.codec.Reference;
@@ -149,7 +150,11 @@ public final class UpdateEncoder {
       RoundMethods methods,
       EncodingScratch scratch) {
     return segment.role() == Role.BUFFER
-        ? encodeBuffer(segment, SendableValues.ofBuffer(manifest, segment, before, after), scratch)
+        ? dense(
+            segment,
+            SendableValues.ofBuffer(manifest, segment, before, after),
+            Reference.WEIGHTS,
+            scratch)
         : encode(
             segment,
             plan.encoding().ofBlock(manifest, segment.block()),
@@ -176,19 +181,6 @@ public final class UpdateEncoder {
         .of(transform);
   }
 
-  private SegmentUpdate encodeBuffer(Segment segment, float[] values, EncodingScratch scratch) {
-    return scratch
-        .encoder()
-        .encode(
-            segment.index(),
-            values,
-            0,
-            segment.length(),
-            Reference.WEIGHTS,
-            EncodingSettings.DENSE_F32,
-            elementSeed(segment));
-  }
-
   private SegmentUpdate encode(
       Segment segment,
       EncodingSettings encoding,
@@ -207,11 +199,13 @@ public final class UpdateEncoder {
     if (sparse != null) {
       float[] limited = sparse.withinRange(segment, values, before, after);
       methods.afterEncoding(segment, values, sparse.sent(segment, limited));
-      return dense(segment, limited, scratch);
+      // The protection chooses the elements when it masks the segment.
+      return dense(segment, limited, Reference.DELTA, scratch);
     }
     if (slices != null && !slices.includes(segment)) {
       methods.afterEncoding(segment, values, new double[length]);
-      return dense(segment, new float[length], scratch);
+      return new SegmentUpdate(
+          segment.index(), Reference.DELTA, 0, new Dense(), Bytes.EMPTY, new F32(), Bytes.EMPTY);
     }
     SegmentTransform map = SegmentTransform.of(transform, manifest, segment, scratch.factors());
     float[] coefficients = values;
@@ -247,18 +241,12 @@ public final class UpdateEncoder {
     return update;
   }
 
-  /** A segment from which the protection chooses what is sent. */
-  private static SegmentUpdate dense(Segment segment, float[] values, EncodingScratch scratch) {
+  private static SegmentUpdate dense(
+      Segment segment, float[] values, Reference reference, EncodingScratch scratch) {
     return scratch
         .encoder()
         .encode(
-            segment.index(),
-            values,
-            0,
-            segment.length(),
-            Reference.DELTA,
-            EncodingSettings.DENSE_F32,
-            0);
+            segment.index(), values, 0, segment.length(), reference, EncodingSettings.DENSE_F32, 0);
   }
 
   /** Of what this client draws for a segment: the elements of a seeded index, and rounding. */
