@@ -46,6 +46,7 @@ class CompatibilityPageTest {
           "protection.kind=sealed",
           "protection.kind=masked",
           "protection.kind=encrypted",
+          "protection.slices=4",
           "noise.by=job",
           "noise.by=clients",
           "noise.by=training");
