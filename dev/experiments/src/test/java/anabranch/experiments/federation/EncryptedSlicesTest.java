@@ -30,7 +30,9 @@ import java.util.stream.IntStream;
 import java.util.stream.LongStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -46,18 +48,19 @@ class EncryptedSlicesTest {
   /** Four sites round to 2^-21 each; a site's change is about 1e-2. */
   private static final double TOLERANCE = 2e-6;
 
-  private static LocalKeys keys;
+  private static LocalKeys lwe;
 
+  private LocalKeys keys = lwe;
   private final float[] initial = new float[SIZE];
   private final double[][] changes = new double[SAMPLES.length][];
   private boolean dropsOut;
 
   @BeforeAll
   static void generateKey(@TempDir Path folder) throws IOException {
-    keys = LocalKeys.generate(Kind.ENCRYPTED, Ciphers.LWE, folder);
+    lwe = LocalKeys.generate(Kind.ENCRYPTED, Ciphers.LWE, folder);
   }
 
-  private static FederationConfig config(String... more) throws ConfigException {
+  private FederationConfig config(String... more) throws ConfigException {
     return SteppedFederation.config(
         keys,
         SAMPLES.length,
@@ -129,6 +132,16 @@ class EncryptedSlicesTest {
       assertThat(published).containsExactly(expected, within(TOLERANCE));
       System.arraycopy(published, 0, expected, 0, SIZE);
     }
+  }
+
+  /** Takes minutes without the optimizing compiler. */
+  @Test
+  @Tag("endurance")
+  @EnabledIfSystemProperty(named = "endurance", matches = "true")
+  void paillierGivesTheSameSums(@TempDir Path folder) throws Exception {
+    keys = LocalKeys.generate(Kind.ENCRYPTED, Ciphers.PAILLIER, folder);
+
+    sumIsThePlainSumOfTheSliceAlsoWithADropout("round.limit=9", true, true);
   }
 
   @Test
