@@ -59,7 +59,7 @@ def observe(model: Any, fit: Any, rounds: int, settings: dict[str, object]) -> O
     def run_and_audit(sites: Any, running: jvm.Jvm, *arguments: Any) -> Any:
         with counting_downloads() as sizes:
             results = run(sites, running, *arguments)
-        key = next((ExchangeKey.read(str(file)) for file in running._folder.rglob("job.key")), None)
+        key = next((ExchangeKey.read(str(file)) for file in running.folder.rglob("job.key")), None)
         auditor = Auditor(Topics(anabranch.Invitation(SIMULATE.NAME, [running.brokers])), key=key)
         with contextlib.redirect_stdout(io.StringIO()):
             found.append(Observed(results, auditor.reports, auditor.check_all(), sum(sizes)))

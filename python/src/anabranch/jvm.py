@@ -2,7 +2,6 @@
 """A Kafka broker and the Flink job in a JVM that this process starts and ends."""
 from __future__ import annotations
 
-import collections
 import importlib.util
 import os
 import pathlib
@@ -10,16 +9,18 @@ import re
 import shlex
 import shutil
 import subprocess
-import tempfile
 from types import TracebackType
 from typing import Any, Iterable, Iterator, Mapping, NamedTuple
 
 from anabranch.errors import AnabranchError
+from anabranch.jvm_process import JvmProcess, Launch
+from anabranch.kept_jvm import KEPT, keep_seconds
 from anabranch.privacy.floor import PrivacyFloor
 
 RELEASES = 17, 21
 MAIN = "anabranch.local.LocalFederationMain"
 SECONDS = 20  # for an orderly end
+LARGE_MODEL_BYTES = 20_000_000  # for smaller models, compiling costs more than it saves
 JOB_JAR = "job/anabranch-job.jar"  # in the wheel
 INSTALL_JARS = ("run 'pip install ./python/simulate' in a clone of the repository, or install the "
                 "anabranch_simulate wheel built from it")
@@ -36,90 +37,88 @@ class Jvm:
     """A federation's broker, topics and job; data vanish with it. It ends when this process does.
 
     brokers: where the broker answers; the model has to be published there before `submit`
+    federation: its name
     publish_to: the federation to publish it to. The JVM copies an encrypted federation's model from there
     ring: the `ring` to publish it with
     floor: the PrivacyFloor with the federation's keys
+    folder: a temporary folder that is deleted with the JVM, even if this process is killed
     """
 
     def __init__(self, settings: Mapping[str, object],
                  plugins: Iterable[str | os.PathLike[str]] = (), *,
-                 keys: str | os.PathLike[str] | None = None, sites: int | None = None) -> None:
+                 keys: str | os.PathLike[str] | None = None, sites: int | None = None,
+                 model_bytes: int = 0, reuse: bool = False) -> None:
         """Starts the broker and creates the topics of a federation with these settings and plug-in jars.
 
         Keys that the protection needs are taken from the folder `keys`, or else created. Unmasking servers
         run in the JVM. With `sites`, a protection that needs more sites is refused.
+
+        model_bytes: the size of the model, by which the JVM's flags are chosen
+        reuse: whether to take over the JVM of an earlier `with` block, and to keep this one for a later
+            block unless an exception ends it. The name of each further federation gets a number
         """
         options = [f"--plugin={pathlib.Path(jar).expanduser()}" for jar in plugins]
+        # A JVM cannot unload plug-ins, and their static state would reach the next federation.
+        self._keep_seconds = keep_seconds() if reuse and not options else 0
         options += [] if keys is None else [f"--keys={pathlib.Path(keys).expanduser()}"]
         if sites is not None and {"protection.kind", "privacy.preset"} & set(settings):
             options.append(f"--sites={sites}")
-        self._told: dict[str, list[str]] = collections.defaultdict(list)
-        java, build = find_java(), find_build()
-        self._folder = pathlib.Path(tempfile.mkdtemp(prefix="anabranch-"))
-        self._log = self._folder / "log"
-        with open(self._log, "w") as log:
-            self._process = subprocess.Popen(
-                [java, f"@{build.options}", f"-Djava.io.tmpdir={self._folder}",
-                 *java_arguments(build), MAIN, *options,
-                 *(f"{key}={str(value).lower() if isinstance(value, bool) else value}"
-                   for key, value in settings.items())],
-                stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, encoding="utf-8",
-                start_new_session=True)  # Ctrl-C is for the clients, which leave first
+        build = find_build()
+        launch = Launch.here([f"@{build.options}", *compiler_flags(model_bytes)], java_arguments(build))
+        kept = KEPT.take(launch) if self._keep_seconds else None
+        if kept:
+            settings = {**settings, "federation": f"{settings['federation']}-{kept.federations + 1}"}
+        arguments = [*options, *(f"{key}={str(value).lower() if isinstance(value, bool) else value}"
+                                 for key, value in settings.items())]
+        self._process = process = kept or JvmProcess(find_java(), launch, MAIN, arguments)
+        self._is_open, self._has_job = True, False
         try:
-            self.brokers = self._answer("broker")
-            floor: dict[str, Any] = dict(line.split(" ", 1) for line in self._told["floor"])
+            if kept:
+                kept.begin(arguments)
+            self.brokers, self.folder = process.answer("broker"), process.folder
+            self.federation = str(settings["federation"])
+            floor: dict[str, Any] = dict(line.split(" ", 1) for line in process.told["floor"])
             self.floor = PrivacyFloor(allow_signs=floor.pop("allow_signs", "") == "true", **floor)
-            self.publish_to = (self._told["publish"] or [str(settings["federation"])])[-1]
-            self.warnings = self._told["warning"]
-            self.ring = int((self._told["ring"] or ["4"])[-1])
+            self.publish_to = (process.told["publish"] or [self.federation])[-1]
+            self.warnings = process.told["warning"]
+            self.ring = int((process.told["ring"] or ["4"])[-1])
         except BaseException:
             self.close()
             raise
 
     def submit(self) -> str:
         """Starts the job; returns the address of Flink's web UI."""
-        assert self._process.stdin
-        self._process.stdin.write("\n")
-        self._process.stdin.flush()
-        return self._answer("job")
+        self._process.tell("")
+        self._has_job = True
+        return self._process.answer("job")
 
     def require_health(self) -> None:
         """AnabranchError if the job has failed."""
-        if self._process.poll() is not None:
-            self._answer("no more")
-
-    def _answer(self, expected: str) -> str:
-        assert self._process.stdout
-        said = ""
-        for said in self._process.stdout:
-            word, _, rest = said.strip().partition(" ")
-            if word == expected:
-                return rest
-            if word == "failed":
-                raise AnabranchError(rest)
-            self._told[word].append(rest)
-        code, log = self._process.wait(), self._log.read_text(encoding="utf-8", errors="replace")
-        raise AnabranchError(f"the JVM with the broker and the job has ended with code {code}:\n"
-                             + "\n".join((log.strip() or said).splitlines()[-15:]))
+        if not self._process.is_running:
+            self._process.answer("no more")
 
     def __enter__(self) -> Jvm:
         return self
 
     def __exit__(self, kind: type[BaseException] | None, value: BaseException | None,
                  trace: TracebackType | None) -> None:
-        self.close()
+        try:
+            if not kind and self._is_open and self._has_job and self._keep_seconds and self._process.end():
+                KEPT.keep(self._process, self._keep_seconds)
+                self._is_open = False
+        finally:
+            self.close()
 
     def close(self) -> None:
         """Ends everything and deletes its data."""
-        assert self._process.stdin and self._process.stdout
-        try:
-            self._process.stdin.close()
-            self._process.wait(SECONDS)
-        except (BrokenPipeError, subprocess.TimeoutExpired):
-            self._process.kill()
-            self._process.wait()
-        self._process.stdout.close()
-        shutil.rmtree(self._folder, ignore_errors=True)
+        if self._is_open:
+            self._is_open = False
+            self._process.close(SECONDS)
+
+
+def compiler_flags(model_bytes: int) -> list[str]:
+    """Turns the optimizing compiler on for a large model. Without it, SHA-256 is 13 times slower."""
+    return ["-XX:TieredStopAtLevel=4"] if model_bytes >= LARGE_MODEL_BYTES else []
 
 
 def find_java() -> str:

@@ -6,10 +6,23 @@ import anabranch.job.config.ConvergenceCheck;
 import anabranch.job.config.FederationConfig;
 import anabranch.protocol.Topics;
 import anabranch.udf.choice.Plugins;
+import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStream;
+import java.io.InputStreamReader;
+import java.net.URLDecoder;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import java.util.concurrent.locks.LockSupport;
 import java.util.stream.Stream;
+import org.apache.flink.util.FileUtils;
+import org.apache.kafka.common.utils.Exit;
 
 /**
  * A local federation as a program, for clients in other languages: {@code anabranch.simulate} of
@@ -21,12 +34,18 @@ import java.util.stream.Stream;
  * floor NAME VALUE           an argument of the sites' PrivacyFloor
  * ring VERSIONS              model.ring
  * publish FEDERATION         where the plain model goes; it is encrypted from there if necessary
+ * reusable                   this release understands the line "end"
  * broker localhost:PORT      the topics are there: now the model is published, then a line comes in
  * job http://localhost:PORT  the job runs, and this is Flink's web UI
+ * ended                      the job, topics and keys are gone, after the line "end" came in
  * failed REASON              the end
  * </pre>
  *
  * <p>{@code --keys=FOLDER} names the user's key files, and {@code --sites=N} the number of sites.
+ * {@code --folder=FOLDER} is deleted when the JVM exits.
+ *
+ * <p>After {@code ended}, a line with URL-encoded arguments, separated by spaces, starts another
+ * federation on the same broker and Flink cluster. It needs a new name, and cannot load plug-ins.
  *
  * <p>It stops at a termination signal or at the end of its standard input, so it never outlives the
  * process that started it.
@@ -36,6 +55,9 @@ final class LocalFederationMain {
   private static final long LOOK_MILLIS = 500;
   private static final String KEYS = "--keys=";
   private static final String SITES = "--sites=";
+  private static final String FOLDER = "--folder=";
+  private static final String END = "end";
+  private static final int DELETE_ATTEMPTS = 5;
   private static final int MANY = Integer.MAX_VALUE;
 
   private static final DiskSpace DISK =
@@ -45,32 +67,96 @@ final class LocalFederationMain {
 
   private LocalFederationMain() {}
 
-  public static void main(String[] settings) {
-    try (SimulationKeys keys = keys(loadPlugins(settings));
-        LocalFederation federation = prepare(keys)) {
+  public static void main(String[] arguments) {
+    values(arguments, FOLDER)
+        .findFirst()
+        .map(Path::of)
+        .ifPresent(LocalFederationMain::deleteAtExit);
+    Input input = new Input(System.in);
+    try (SimulationCluster cluster = new SimulationCluster()) {
+      serve(cluster, loadPlugins(arguments), input);
+    } catch (IOException | RuntimeException e) {
+      fail(e);
+    }
+    // Threads of Flink and Kafka would keep this JVM.
+    System.exit(0);
+  }
+
+  /** Runs federations until one fails or the input ends. */
+  private static void serve(SimulationCluster cluster, String[] first, Input input) {
+    try {
+      String[] arguments = first;
+      while (run(cluster, arguments, input)) {
+        cluster.clear();
+        say("ended");
+        Optional<String> next = input.next();
+        if (next.isEmpty()) {
+          return;
+        }
+        arguments =
+            Stream.of(next.get().split(" "))
+                .map(each -> URLDecoder.decode(each, StandardCharsets.UTF_8))
+                .toArray(String[]::new);
+      }
+    } catch (Exception e) {
+      fail(e);
+    }
+  }
+
+  /** Returns whether the federation was ended by {@link #END}, so that another may follow. */
+  private static boolean run(SimulationCluster cluster, String[] arguments, Input input)
+      throws Exception {
+    try (SimulationKeys keys = keys(arguments);
+        LocalFederation federation = prepare(cluster, keys)) {
       FederationConfig config = federation.config();
       ConvergenceCheck.requireTrainable(config, "settings");
       ConvergenceCheck.warnings(config).forEach(warning -> say("warning " + warning));
       keys.floor(config).forEach((name, value) -> say("floor " + name + " " + value));
       say("ring " + config.modelRing());
       Topics topics = keys.encrypts() ? federation.createPlainTopics() : config.topics();
+      cluster.awaitLeaders(config, topics);
       say("publish " + topics.federation());
+      say("reusable");
       say("broker " + federation.connection().bootstrapServers());
-      if (hasLine(System.in)) {
-        if (keys.encrypts()) {
-          federation.publishEncrypted(topics, keys.local().modelKey());
-        }
-        federation.submit(JobStart.PLAIN);
-        say("job " + federation.webUi());
-        follow(federation);
+      if (input.next().isEmpty()) {
+        return false;
       }
-    } catch (Exception e) {
-      // Whatever it is, somebody waits to hear of it.
-      String reason = e.getMessage() == null ? e.toString() : e.getMessage();
-      say("failed " + reason.replace('\n', ' '));
+      if (keys.encrypts()) {
+        federation.publishEncrypted(topics, keys.local().modelKey());
+      }
+      try (LocalFederation job = cluster.submit(config)) {
+        say("job " + job.webUi());
+        if (!follow(job, input)) {
+          return false;
+        }
+        // Unlike closing, this fails if the job does not stop. It must not outlive its simulation.
+        job.cancel();
+        return true;
+      }
     }
-    // Threads of Flink and Kafka would keep this JVM.
-    System.exit(0);
+  }
+
+  private static void fail(Exception e) {
+    String reason = e.getMessage() == null ? e.toString() : e.getMessage();
+    say("failed " + reason.replace('\n', ' '));
+  }
+
+  /** A parent that was killed cannot delete the folder. */
+  private static void deleteAtExit(Path folder) {
+    Runnable delete =
+        () -> {
+          // A running broker halts the JVM when its files vanish, which would stop the deletion.
+          Exit.setHaltProcedure(
+              (code, message) -> {
+                while (true) {
+                  LockSupport.park();
+                }
+              });
+          for (int attempt = 0; attempt < DELETE_ATTEMPTS && Files.exists(folder); attempt++) {
+            FileUtils.deleteDirectoryQuietly(folder.toFile());
+          }
+        };
+    Runtime.getRuntime().addShutdownHook(new Thread(delete, "delete-folder"));
   }
 
   private static SimulationKeys keys(String[] arguments) throws IOException {
@@ -86,16 +172,14 @@ final class LocalFederationMain {
         .map(argument -> argument.substring(option.length()));
   }
 
-  private static LocalFederation prepare(SimulationKeys keys) throws ConfigException {
+  private static LocalFederation prepare(SimulationCluster cluster, SimulationKeys keys)
+      throws ConfigException {
     DISK.require();
     DISK.reportBeforeHalt(reason -> say("failed " + reason));
     // The last setting of a key counts, so the user's own wins.
     Stream<String> settings =
         Stream.concat(Stream.of("kafka.keep-updates=false"), keys.local().settings().stream());
-    return LocalFederation.of(settings.toArray(String[]::new))
-        .keys(keys.local())
-        .withoutModel()
-        .prepare();
+    return cluster.prepare(LocalFederation.of(settings.toArray(String[]::new)).keys(keys.local()));
   }
 
   /** Loads the jar of each {@code --plugin=JAR} and returns the other arguments. */
@@ -114,36 +198,63 @@ final class LocalFederationMain {
     System.out.flush();
   }
 
-  /** Looks after the job until the end of the input. */
-  private static void follow(LocalFederation federation) throws Exception {
-    Thread input = new Thread(LocalFederationMain::awaitEnd, "await-end-of-input");
-    input.setDaemon(true);
-    input.start();
+  /** Looks after the job. Returns true at {@link #END}, and false at the end of the input. */
+  private static boolean follow(LocalFederation federation, Input input) throws Exception {
     RestartWatch restarts = new RestartWatch(federation);
-    while (input.isAlive()) {
+    while (true) {
       DISK.reserveCheckpoint(federation.checkpointBytes());
       DISK.require();
       federation.requireHealth();
       restarts.requireProgress();
-      input.join(LOOK_MILLIS);
-    }
-  }
-
-  private static void awaitEnd() {
-    try {
-      while (hasLine(System.in)) {
-        // What comes behind the first line means nothing.
+      if (input.await(LOOK_MILLIS)) {
+        Optional<String> line = input.next();
+        if (line.isEmpty() || line.get().equals(END)) {
+          return line.isPresent();
+        }
       }
-    } catch (IOException e) {
-      // So this is the end.
     }
   }
 
-  private static boolean hasLine(InputStream input) throws IOException {
-    int next = input.read();
-    while (next != '\n' && next >= 0) {
-      next = input.read();
+  /** Lines for which one can wait with a timeout. */
+  private static final class Input {
+
+    private final BufferedReader reader;
+    private CompletableFuture<Optional<String>> line;
+
+    Input(InputStream stream) {
+      reader = new BufferedReader(new InputStreamReader(stream, StandardCharsets.UTF_8));
+      readAhead();
     }
-    return next >= 0;
+
+    /** Returns whether {@link #next} would return at once. */
+    boolean await(long millis) throws InterruptedException, ExecutionException {
+      try {
+        line.get(millis, TimeUnit.MILLISECONDS);
+        return true;
+      } catch (TimeoutException e) {
+        return false;
+      }
+    }
+
+    /** Waits for a line; empty at the end of the input. */
+    Optional<String> next() {
+      Optional<String> next = line.join();
+      if (next.isPresent()) {
+        readAhead();
+      }
+      return next;
+    }
+
+    private void readAhead() {
+      line = CompletableFuture.supplyAsync(this::read, task -> new Thread(task, "input").start());
+    }
+
+    private Optional<String> read() {
+      try {
+        return Optional.ofNullable(reader.readLine());
+      } catch (IOException e) {
+        return Optional.empty();
+      }
+    }
   }
 }
