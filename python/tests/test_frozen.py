@@ -60,7 +60,7 @@ def observe(model: Any, fit: Any, rounds: int, settings: dict[str, object]) -> O
         with counting_downloads() as sizes:
             results = run(sites, running, *arguments)
         key = next((ExchangeKey.read(str(file)) for file in running.folder.rglob("job.key")), None)
-        auditor = Auditor(Topics(anabranch.Invitation(SIMULATE.NAME, [running.brokers])), key=key)
+        auditor = Auditor(Topics(anabranch.Invitation(running.federation, [running.brokers])), key=key)
         with contextlib.redirect_stdout(io.StringIO()):
             found.append(Observed(results, auditor.reports, auditor.check_all(), sum(sizes)))
         return results

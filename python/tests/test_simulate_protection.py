@@ -15,6 +15,7 @@ from test_simulate import built
 import anabranch
 from anabranch import AnabranchError, Ask
 from anabranch.jvm import Jvm
+from anabranch.kept_jvm import KEPT
 from anabranch.model import Array
 
 ROUNDS = 2
@@ -49,6 +50,8 @@ class SimulateProtectionTest(unittest.TestCase):
         self.addCleanup(patch.stop)
 
     def tearDown(self) -> None:
+        self.assertEqual([], list(self.temporary.glob("*/keys-*")))
+        KEPT.close()
         self.assertEqual([], os.listdir(self.temporary))
 
     def test_sites_of_a_safer_simulation_allow_its_signs(self) -> None:

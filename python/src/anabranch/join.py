@@ -32,6 +32,7 @@ from anabranch.readings import Readings
 from anabranch.records import Fields
 from anabranch.schedule import Backoff
 from anabranch.score import Metric, Score, require_metric, verdict
+from anabranch.simulation.site import SimulatedClient, SimulatedState, simulated_link
 from anabranch.spans import bytes_of
 from anabranch.stages.extension import Stages
 from anabranch.state import State, default_folder
@@ -163,15 +164,17 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
         raise AnabranchError('alone="live" needs `test`, and the memory for the whole model')
     folder = pathlib.Path(state) if state else default_folder(invited.federation, invited.client)
     with contextlib.ExitStack() as stack:
-        kept = stack.enter_context(contextlib.closing(State(folder, invited.federation, invited.client)))
+        link = simulated_link.get()
+        kept = stack.enter_context(contextlib.closing(
+            (SimulatedState if link else State)(folder, invited.federation, invited.client)))
         stack.callback(console.now, "")
         budget = stack.enter_context(site_budget(max_memory, folder, console.say))
         model = build(model, budget)
         ours = model_of(model)
         training = Training(ours, fit, test, kept, invited.federation, console, evaluate, metric,
                             invited.client)
-        base, topics = ExternalBase(), Topics(invited, ModelKey(floor.model_key))
-        if not budget:  # whose plans leave no room for a consumer during training
+        base, topics = ExternalBase(), link or Topics(invited, ModelKey(floor.model_key))
+        if not budget and not link:  # a budget's plans leave no room for a consumer during training
             topics.idle_readers = stack.enter_context(contextlib.closing(IdleReaders(topics.cluster)))
         training.extensions += [base, Stages(training.warn)]
         if manifest := early_manifest(topics, ours) if callable(test) or not samples else None:
@@ -190,7 +193,8 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
         kept.samples = samples or count_samples(
             training, ours.snapshot(ours.types().keys() - ours.external - replaced), kept, readings)
         kept.save()
-        client = Client(invited, topics, kept, training, console, limit, floor, methods)
+        client = (SimulatedClient if link else Client)(invited, topics, kept, training, console, limit, floor,
+                                                       methods)
         client.on_notice = on_notice
         if budget:
             budget.declare = functools.partial(declare_memory, client)

@@ -9,6 +9,7 @@ import numbers
 import os
 import pathlib
 import pickle
+import queue
 import tempfile
 import threading
 import warnings
@@ -29,6 +30,7 @@ from anabranch.jvm import Jvm
 from anabranch.methods import ClientMethod, by_name
 from anabranch.model import model_of
 from anabranch.notices import Notice
+from anabranch.privacy.model_key import ModelKey
 from anabranch.privacy.update import CLIPPED_AT_SITE
 from anabranch.progress import Watchdog
 from anabranch.publish import describe, write
@@ -36,7 +38,9 @@ from anabranch.randomness import exclusive, secret, seeded
 from anabranch.records import Fields
 from anabranch.score import Metric, require_metric, verdict
 from anabranch.simulated_sites import Budgets, RepeatedFactory, budgets
-from anabranch.topics import Announcements, Topics
+from anabranch.simulation.transport import Transport
+from anabranch.topics import Announcements
+from anabranch.vector_file import FLOAT_BYTES
 from anabranch.wrappers import copy_model
 
 NAME = "simulation"
@@ -82,7 +86,8 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
 
     Returns what `join` returns, by the sites' names, and prints for each whether it was worth it. The sites
     train one after the other, with all processors, and with random numbers of their own: the same first
-    weights lead to the same model, unless the federation adds noise.
+    weights lead to the same model, unless the federation adds noise. The JVM is kept for five minutes, so
+    that another call starts sooner; see docs/simulation.md.
 
     AnabranchError says what somebody has to mend, or install.
     """
@@ -119,16 +124,17 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
     config = {"cohort.size": len(data), "round.limit": rounds, "round.deadline": "30d", **retry,
               **(settings or {}), "federation": NAME, "auth": "open"}
     jars = [plugins] if isinstance(plugins, (str, os.PathLike)) else plugins
-    with Jvm(config, jars, keys=keys, sites=len(data)) as jvm, \
-            tempfile.TemporaryDirectory(prefix="anabranch-") as folder:
+    size = FLOAT_BYTES * sum(segment["length"] for segment in manifest["segments"])
+    with Jvm(config, jars, keys=keys, sites=len(data), model_bytes=size, reuse=True) as jvm, \
+            tempfile.TemporaryDirectory(prefix="sites-", dir=jvm.folder, ignore_cleanup_errors=True) as folder:
         for warning in jvm.warnings:
             warnings.warn(warning, AnabranchWarning, stacklevel=2)
         write(published, {**manifest, "ring": jvm.ring}, Invitation(jvm.publish_to, [jvm.brokers]))
         console.now("starting the job")
         console.say(f"{len(data)} sites, {rounds} rounds; Flink's web UI: {jvm.submit()}")
         turn = threading.Lock()
-        sites = {name: Site(Invitation(NAME, [jvm.brokers], name), models[name], in_turn(turn, fit),
-                            own, tests[name], pathlib.Path(folder, name), metric, counts.get(name),
+        sites = {name: Site(Invitation(jvm.federation, [jvm.brokers], name), models[name],
+                            in_turn(turn, fit), own, tests[name], pathlib.Path(folder, name), metric, counts.get(name),
                             lambda notice: say_if_local(notice, console), methods, floor=jvm.floor,
                             **{kind: sizes[name] for kind, sizes in limits.items() if name in sizes})
                  for name, own in data.items()}
@@ -211,27 +217,42 @@ class Site:
 def run(sites: Mapping[str, Site], jvm: Jvm, rounds: int, console: Console,
         methods: Iterable[ClientMethod] = ()) -> dict[str, Result]:
     """Has all sites take part, and tells of the rounds."""
-    topics = Topics(Invitation(NAME, [jvm.brokers]))
-    with concurrent.futures.ThreadPoolExecutor(len(sites), "site") as pool, \
-            topics.cluster.reader(topics.name("rounds"), follows=True) as reports, \
-            topics.announcements() as plans:
-        reports.begin()
-        plans.poll(0)
-        commentary = Commentary(sites, rounds, console, methods)
-        under_way = {name: pool.submit(site.take_part) for name, site in sites.items()}
+    def take_part(name: str) -> Result:
+        with transport.site(name):
+            result = sites[name].take_part()
+        if not result.finished:  # its fit has raised this, and the others would wait for the site
+            raise KeyboardInterrupt
+        return result
+
+    with Transport(Invitation(jvm.federation, [jvm.brokers]), ModelKey(jvm.floor.model_key), jvm.folder,
+                   len(sites)) as transport, \
+            transport.topics.cluster.reader(transport.topics.name("rounds"), follows=True) as reports, \
+            concurrent.futures.ThreadPoolExecutor(len(sites), "site") as pool:
+        plans, commentary = transport.announcements(), Commentary(sites, rounds, console, methods)
+        ended: queue.SimpleQueue[concurrent.futures.Future[Result]] = queue.SimpleQueue()
+        under_way, running = {}, len(sites)
         try:
-            while not all(each.done() for each in under_way.values()):
-                for each in under_way.values():
-                    if each.done():
-                        each.result()  # raises what has gone wrong there
+            reports.begin()
+            plans.poll(0)
+            for name in sites:
+                under_way[name] = pool.submit(take_part, name)
+                under_way[name].add_done_callback(ended.put)
+            while running:
                 jvm.require_health()
+                transport.require_health()
                 commentary.follow(plans, reports, 0.2)
+                while not ended.empty():
+                    ended.get().result()  # raises what has gone wrong there
+                    running -= 1
             # Sites can end before the last round's report and notices have been read here.
             commentary.follow(plans, reports, 0.2)
         except BaseException:
+            try:
+                for site in sites.values():
+                    site.leave()
+            finally:
+                transport.stop()
             console.now("ending")
-            for site in sites.values():
-                site.leave()
             raise
     return {name: each.result() for name, each in under_way.items()}
 

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import sys
 
+from anabranch.budget import shared_process
+
 MIB = 1 << 20
 TRANSPORT_BYTES = 40 * MIB  # segments in use, the Kafka client's queues and threads, and allocator slack
 MODEL_KEY_BYTES = 24 * MIB  # an LWE secret and the rows that are multiplied at a time
@@ -21,9 +23,10 @@ def transport_bytes(encrypted: bool = False) -> int:
 def release_buffers() -> None:
     """Returns freed transfer buffers to the system.
 
-    glibc keeps them in the heaps of the Kafka client's threads, where training cannot reuse them.
+    glibc keeps them in the heaps of the Kafka client's threads, where training cannot reuse them. Simulated
+    sites skip this, because each would walk the heap of all.
     """
-    if sys.platform == "linux":
+    if sys.platform == "linux" and not shared_process.get():
         from anabranch.budget.allocator import trim
 
         trim()
