@@ -12,6 +12,7 @@ import pickle
 import queue
 import tempfile
 import threading
+import time
 import warnings
 from typing import Any, Callable, Collection, Iterable, Literal, Mapping, Sequence
 
@@ -19,7 +20,7 @@ from anabranch.ask import Ask
 from anabranch.batches import reusable
 from anabranch.budget import shared_process
 from anabranch.cluster import Reader
-from anabranch.console import Console, measured
+from anabranch.console import Console, amount, measured
 from anabranch.errors import AnabranchError, AnabranchWarning
 from anabranch.factory import is_factory
 from anabranch.finite import value_problem
@@ -47,6 +48,8 @@ NAME = "simulation"
 HELD_OUT = 5  # every so manieth sample, where no test samples are given
 # No site of a simulation needs time to come back.
 QUICK_RETRY = {"round.retry.backoff": "100ms", "round.retry.max-backoff": "500ms"}
+ALL_ROUNDS_DONE = "the configured number of rounds is done"  # the job's reason for the regular end
+LAST_REPORT_SECONDS = 5
 Sites = Mapping[str, Any]
 
 
@@ -245,7 +248,10 @@ def run(sites: Mapping[str, Site], jvm: Jvm, rounds: int, console: Console,
                     ended.get().result()  # raises what has gone wrong there
                     running -= 1
             # Sites can end before the last round's report and notices have been read here.
+            deadline = time.monotonic() + LAST_REPORT_SECONDS
             commentary.follow(plans, reports, 0.2)
+            while commentary.lacks_reports and time.monotonic() < deadline:
+                commentary.follow(plans, reports, 0.2)
         except BaseException:
             try:
                 for site in sites.values():
@@ -254,6 +260,7 @@ def run(sites: Mapping[str, Site], jvm: Jvm, rounds: int, console: Console,
                 transport.stop()
             console.now("ending")
             raise
+    commentary.conclude()
     return {name: each.result() for name, each in under_way.items()}
 
 
@@ -266,12 +273,34 @@ class Commentary:
         self._watchdog = Watchdog(len(sites), methods)
         self._outliers: set[str] = set()
         self._note = ""
+        self._end: Fields | None = None  # the announcement that the federation is finished
+        self._reported = self._uploaded = self._dense = 0  # the newest version, and bytes of all rounds
+
+    @property
+    def lacks_reports(self) -> bool:
+        """Whether the federation has ended with a version whose report has not been read."""
+        return bool(self._end and self._reported < self._end["modelVersion"])
+
+    def conclude(self) -> None:
+        """Prints the upload of all rounds, and the reason for an early end."""
+        if self._dense:
+            self._console.say(f"uploaded {amount(self._uploaded)} in all, {self._uploaded / self._dense:.1%} of "
+                              f"the dense {amount(self._dense)}")
+        if not self._end or self._end["stateReason"] == ALL_ROUNDS_DONE:
+            return
+        done, reason = self._end["modelVersion"], self._end["stateReason"]
+        text = f"the simulation ended after {done} of {self._rounds} rounds: {reason}"
+        self._console.say(text)
+        if "privacy budget" in reason and done < self._rounds:
+            warnings.warn(f"{text}. For more rounds, raise noise.multiplier or noise.epsilon", AnabranchWarning,
+                          stacklevel=4)
 
     def follow(self, plans: Announcements, reports: Reader, seconds: float) -> None:
         """Takes what has arrived since the last call."""
         records = reports.poll(seconds)
         for announcement in plans.poll(0):
             self._watchdog.announcement(announcement)
+            self._end = announcement if announcement["state"] == "FINISHED" else None
         for notice in plans.notices.take():
             if notice.kind != "OUTLIER" or notice.site not in self._outliers:
                 self._console.say(str(notice))
@@ -290,6 +319,13 @@ class Commentary:
                      *measured(report["metrics"])]
         else:
             parts = [report["outcome"]]
+        status = (report.get("privacy") or {}).get("status")
+        if report.get("epsilon") is not None:
+            parts.append(f"ε {report['epsilon']:.2f}" + (f" ({status})" if status else ""))
+        traffic = report.get("traffic") or {}
+        self._uploaded += traffic.get("payloadBytes", 0)
+        self._dense += traffic.get("denseBytes", 0)
+        self._reported = report["modelVersion"]
         # Notices about single sites start with the site's name, and have been printed.
         sites = tuple(f"{site}: " for site in self._sites if not with_notices)
         note = "; ".join(part for part in (report["note"] or "").split("; ") if not part.startswith(sites))

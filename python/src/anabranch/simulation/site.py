@@ -74,6 +74,11 @@ class SimulatedClient(Client):
 
     topics: Link
 
+    def take_part(self, rounds: int | None = None) -> Fields:
+        # Privacy caveats concern the whole federation, so one site logs each.
+        self._protector._warned = self.topics.transport.caveats
+        return super().take_part(rounds)
+
     def download(self, announcement: Fields, blocks: list[int]) -> dict[int, VectorFile]:
         named = [announcement["blocks"][block] for block in blocks]
         self.topics.transport.scheduler.require_running()

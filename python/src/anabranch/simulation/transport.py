@@ -33,6 +33,7 @@ class Transport:
         """folder: in which the downloads get a temporary folder"""
         self.topics, self.sites = Topics(invitation, model_key), sites
         self.scheduler, self.feed = Scheduler(), Feed()
+        self.caveats: set[str] = set()  # that a site has logged
         self._lock = threading.Lock()
         self._manifests: dict[bytes, Record] = {}
         self._failure: Exception | None = None
