@@ -46,22 +46,22 @@ TRIAL = {"epochs": 1, "batchSize": 32, "learningRate": 0.01, "momentum": 0.0, "p
 
 @dataclasses.dataclass(frozen=True)
 class Result:
-    """What came of taking part. Printed, it says whether it was worth it.
+    """The outcome of `join`. Printing it compares the federated model with local-only training.
 
-    model: the one that was given, with the federation's newest weights
-    counted: rounds that this client was part of
-    together: its score on the test samples, None without any
-    alone: the best score after any round of training alone, as often and from the weights that the model
-        had in the beginning; None without test samples or where nothing was trained
-    rounds: of each receipt, what became of the round's update, what was measured in it, and its size as
-        "bytes" (None if an earlier process sent it)
-    finished: whether the federation has ended, and not only this client's part
+    model: the model that was passed in, with the federation's latest weights
+    counted: the number of rounds in which this client's update was aggregated
+    together: the model's score on the test data; None without test data
+    alone: the local-only baseline: the best score in as many rounds of training on this site's data only,
+        from the model's initial weights. None without test data, or if nothing was trained
+    rounds: for each receipt, the outcome of the update, its metrics, and its size as "bytes" (None if an
+        earlier process sent it)
+    finished: whether the federation has ended, as opposed to this client having left
     notices: each round that this client skipped, and each of its updates that was rejected, clipped or capped
     base: the tensors of a PEFT model that no round has changed, which `save_adapter` leaves out
-    plan: how the site last fitted its training into `max_memory`
+    plan: the last memory plan that the site chose for `max_memory`
     personal: the site's own model under a client method that keeps one, else None. It is a copy of `model`
         that shares its frozen tensors
-    personal_score: its score on the test samples
+    personal_score: the personal model's score on the test data
     """
 
     model: Any
@@ -101,42 +101,43 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
          memory: int | str | None = None, floor: PrivacyFloor = PrivacyFloor(), metric: Metric = None,
          on_notice: Callable[[Notice], None] | None = None, methods: Iterable[ClientMethod] = (),
          max_memory: int | str | None = None) -> Result:
-    """Takes part in a federation until it is finished.
+    """Trains in a federation until it finishes.
 
         result = anabranch.join("hospital-1.invite", Readmission(), fit, test=(x_test, y_test))
 
-    invite: the file that the federation's operator has sent
-    model: a torch.nn.Module, or a dict of NumPy arrays, built as the operator has built it, or a function
-        that returns one. It gets the federation's weights before each round, and in the end
-    fit: fit(model, ask) trains the model, as long as it likes; `ask` says how (see Ask). It may return a
-        dict of metrics, which the federation's reports have as means over the clients
-    data: what fit takes behind `ask`: with data=(x, y) it is called as fit(model, ask, x, y)
-    test: data that fit does not train on, as (x, y), a Dataset, a DataLoader or a dict with "labels"; or a
-        function that takes the model and returns its score, higher is better
+    invite: the invitation file from the federation's operator
+    model: a torch.nn.Module or a dict of NumPy arrays with the operator's architecture, or a function that
+        returns one. It receives the federation's weights before each round and at the end
+    fit: fit(model, ask) trains the model with the settings in `ask` (see Ask). It may return a dict of
+        metrics, which round reports average over the clients
+    data: further arguments of fit: with data=(x, y) it is called as fit(model, ask, x, y)
+    test: held-out data, as (x, y), a Dataset, a DataLoader or a dict with "labels"; or a function that takes
+        the model and returns its score, higher is better
     metric: for test data: "auc", "accuracy", "dice", "r2", or a function of (y_true, y_pred) for which higher
         is better. By default it is inferred from the model's output and the targets
-    samples: that fit trains on: how much this client counts. Without it, the rows of `data`; if these are
-        unclear, fit is called beforehand, for one epoch, and what it feeds to the model is counted
-    alone: whether to train alone in the end, as often as together, to compare. With "live" that is done
-        round by round, which takes twice as long, and the federation is told the score: its page shows both
-    evaluate: evaluate(model, ask) returns further metrics for evaluation rounds, beside those of `test`;
-        "heldOutSamples" among them is how much they count
-    rounds: leave after so many receipts
-    state: folder of what is to survive a crash. Whoever calls `join` again with it goes on where it stood,
-        inside a round too if fit uses Ask.each_epoch
+    samples: the number of training rows, which is this client's weight. The default is the rows of `data`;
+        if these are unclear, fit is first called for one epoch, and the rows that reach the model are counted
+    alone: whether to train a local-only baseline at the end, for the same number of rounds. With "live" it is
+        trained round by round, which doubles the time, and its score is reported to the dashboard
+    evaluate: evaluate(model, ask) returns metrics for evaluation rounds, in addition to those of `test`;
+        the metric "heldOutSamples" is their weight
+    rounds: leave after this many receipts
+    state: the state folder. Calling `join` again with it resumes after a crash, even in the middle of a round
+        if fit uses Ask.each_epoch
     quiet: prints nothing
-    memory: what training may take beside the copies of the weights that are sent and received, such as
-        "200mb": only the blocks that fit get gradients, see `example` of publish. Nothing is trained alone
-        then, since that would be the whole model
+    memory: the memory available for training, such as "200mb", in addition to the copies of the weights that
+        are sent and received. Only the blocks that fit get gradients; see `example` of publish. There is no
+        local-only baseline then, because it would train the whole model
     max_memory: an upper bound on how much this process's resident memory grows during the call, such as
         "256mb"; see docs/memory.md. Pass a function as `model`, so that the weights are never all in memory.
         To plan, fit is first called with ask.round == 0 in dry runs whose results are discarded
-    floor: the least protection that this client accepts; without one it does what the federation asks
+    floor: this client's minimum privacy policy; without one it accepts any plan
     on_notice: called with each entry of `Result.notices` when it arises
     methods: client methods that the federation may ask for with `training.method`, in addition to the
         built-in ones. The site skips rounds that ask for any other
 
-    Ctrl-C leaves the federation in order, and returns. AnabranchError says what somebody has to mend.
+    On Ctrl-C the client leaves the federation cleanly and `join` returns. Problems that you must fix raise
+    AnabranchError.
     """
     invited = invitation(invite)
     if not invited.client:
@@ -159,7 +160,7 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
         readings = None if samples else possible_rows(given)
         fit = behind_ask(fit, given)
     if limit and not samples and not readings:
-        raise AnabranchError("with `memory`, give `data` or `samples`: counting would train the whole model")
+        raise AnabranchError("with `memory`, pass `data` or `samples`: counting would train the whole model")
     if alone == "live" and (limit or bound or test is None):
         raise AnabranchError('alone="live" needs `test`, and the memory for the whole model')
     folder = pathlib.Path(state) if state else default_folder(invited.federation, invited.client)
