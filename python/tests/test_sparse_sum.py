@@ -11,7 +11,7 @@ import numpy as np
 from anabranch import PrivacyFloor
 from anabranch.codec.sparse_sum import POSITIONS, VOTED, Lanes, SparseSum
 from anabranch.errors import SitOut
-from anabranch.lookahead import starting_point
+from anabranch.lookahead import looks_ahead, starting_point
 from anabranch.privacy import masks
 from anabranch.records import Fields
 
@@ -60,6 +60,14 @@ class SparseSumTest(unittest.TestCase):
         start = starting_point({0: weights}, segments, residual)[0]
         self.assertEqual([5, 3, 4, 5, 0, 1], start[2:8].tolist())
         self.assertEqual(list(range(9)), weights.tolist())
+
+    def test_a_plain_plan_looks_ahead_if_it_asks_to_and_has_error_feedback(self) -> None:
+        def plan(asked: str, feedback: bool) -> Fields:
+            return {"training": {"extra": {"anabranch.lookahead": asked}},
+                    "encoding": {"errorFeedback": feedback}}
+
+        self.assertEqual([True, False, False],
+                         [looks_ahead(plan(*each)) for each in [("true", True), ("true", False), ("", True)]])
 
     def test_masked_floor_accepts_signs_only_if_the_site_allows_them(self) -> None:
         def plan(preset: str, value: str) -> Fields:

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Where training starts with common sparse positions: the published weights plus most of the residual.
+"""Where training starts with lookahead: the published weights plus most of the residual.
 
-With common positions an element waits many rounds. A site that started from the published weights would add
-the same step to its residual in each of them, and the model would overshoot and diverge.
+With a small share or common positions, an element waits many rounds. A site that started from the published
+weights would add the same step to its residual in each of them, and the model would overshoot and diverge.
 """
 from __future__ import annotations
 
@@ -17,11 +17,13 @@ from anabranch.codec.values import Floats
 from anabranch.records import Fields
 from anabranch.vectors import Sliced
 
+LOOKAHEAD = "anabranch.lookahead"  # the key in training.extra
 SHARE = np.float32(0.75)  # a residual then settles at 4/3 of the wanted step; below twice that it is stable
 
 
 def looks_ahead(plan: Fields) -> bool:
-    return bool((mode_of(plan) == VOTED or Slices.of(plan)) and plan["encoding"]["errorFeedback"])
+    asked = plan["training"]["extra"].get(LOOKAHEAD) == "true"
+    return bool((asked or mode_of(plan) == VOTED or Slices.of(plan)) and plan["encoding"]["errorFeedback"])
 
 
 def starting_point(received: Mapping[int, Sliced], segments: list[Fields], residual: Mapping[int, Floats]

@@ -6,15 +6,17 @@ import anabranch.client.train.LocalTrainer;
 import anabranch.client.train.TrainingResult;
 import anabranch.client.train.TrainingTask;
 import anabranch.protocol.message.Plan;
+import anabranch.protocol.message.PlanExtras;
 import anabranch.protocol.privacy.EncryptedSlices;
 import anabranch.protocol.privacy.SparseSum;
 import java.util.HashMap;
 import java.util.Map;
 
 /**
- * Starts training from the published weights plus most of the client's residual. With common
- * positions an element waits many rounds. A client that started from the published weights would
- * add the same step to its residual in each of them, and the model would overshoot and diverge.
+ * Starts training from the published weights plus most of the client's residual. With a small share
+ * or common positions, an element waits many rounds. A client that started from the published
+ * weights would add the same step to its residual in each of them, and the model would overshoot
+ * and diverge.
  */
 public final class ResidualLookahead implements ClientMethod {
 
@@ -24,7 +26,8 @@ public final class ResidualLookahead implements ClientMethod {
   @Override
   public boolean isAskedForBy(Plan plan) {
     return plan.encoding().errorFeedback()
-        && (SparseSum.modeOf(plan).orElse(null) == SparseSum.Mode.VOTED
+        && (PlanExtras.hasLookahead(plan.training())
+            || SparseSum.modeOf(plan).orElse(null) == SparseSum.Mode.VOTED
             || EncryptedSlices.of(plan).isPresent());
   }
 

@@ -18,6 +18,8 @@ public final class PlanExtras {
 
   private static final String MAX_DEADLINE = PREFIX + "max-deadline";
 
+  private static final String LOOKAHEAD = PREFIX + "lookahead";
+
   private static final Pattern MILLIS = Pattern.compile("[0-9]{1,18}");
 
   private PlanExtras() {}
@@ -39,6 +41,16 @@ public final class PlanExtras {
   /** Declares an adaptive grid, which an auditor needs to know to recompute the round. */
   public static TrainingSettings withAdaptiveGrid(TrainingSettings training, int productBits) {
     return training.withExtra(BANDS, Integer.toString(productBits));
+  }
+
+  /** Whether clients are asked to train from the published weights plus most of their residual. */
+  public static boolean hasLookahead(TrainingSettings training) {
+    return "true".equals(training.extra().get(LOOKAHEAD));
+  }
+
+  /** Adds that request if {@code asked}. */
+  public static TrainingSettings withLookahead(TrainingSettings training, boolean asked) {
+    return asked ? training.withExtra(LOOKAHEAD, "true") : training;
   }
 
   /** The number of rollbacks and rewinds before this plan. */
