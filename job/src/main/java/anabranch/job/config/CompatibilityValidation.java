@@ -3,6 +3,7 @@ package anabranch.job.config;
 
 import static anabranch.job.config.ClientKeys.TRAINING_METHOD;
 
+import anabranch.protocol.message.Protection;
 import anabranch.udf.choice.Capability;
 import anabranch.udf.round.method.TrainingMethod;
 import java.util.HashSet;
@@ -62,7 +63,7 @@ final class CompatibilityValidation {
     String first = remedy(here, other);
     checks.report(
         here.key(),
-        "cannot be combined with %s%s: %s%s requires %s. %s, or %s"
+        "cannot be combined with %s%s: %s%s requires %s. %s, or %s%s"
             .formatted(
                 checks.named(other.key()),
                 checks.impliedBy(other.key()).map(by -> " (set by " + by.path() + ")").orElse(""),
@@ -70,7 +71,20 @@ final class CompatibilityValidation {
                 needing.condition().isEmpty() ? "" : " with " + needing.condition(),
                 capability.description(),
                 Character.toUpperCase(first.charAt(0)) + first.substring(1),
-                remedy(other, here)));
+                remedy(other, here),
+                sparseAlternative(conflict)));
+  }
+
+  /** A user who asked for a sparse preset wants less traffic, which the remedies would give up. */
+  private String sparseAlternative(Conflict conflict) {
+    if (conflict.first().key() != EncodingKeys.ENCODING_PRESET
+        || conflict.second().key() != PrivacyKeys.KIND
+        || checks.get(EncodingKeys.ENCODING_PRESET).sparsification().fraction() == 1) {
+      return "";
+    }
+    return checks.get(PrivacyKeys.KIND) == Protection.Kind.MASKED
+        ? ". For sparse updates, replace the preset with privacy.preset masked-top-k"
+        : ". For sparse updates, replace the preset with protection.slices";
   }
 
   private String remedy(DeclaredSetting setting, DeclaredSetting other) {

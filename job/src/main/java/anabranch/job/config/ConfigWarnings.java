@@ -68,6 +68,7 @@ public final class ConfigWarnings {
               bound,
               bound / numbers));
     }
+    warnings.addAll(PresetWarnings.of(config));
     warnings.addAll(ConvergenceCheck.warnings(config));
     TopicKeys.warning(config).ifPresent(warnings::add);
     warnings.addAll(PrivacyWarnings.of(config.policy()));
