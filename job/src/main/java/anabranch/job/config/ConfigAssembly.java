@@ -2,6 +2,7 @@
 package anabranch.job.config;
 
 import anabranch.protocol.Topic.Party;
+import anabranch.protocol.message.PlanExtras;
 import anabranch.protocol.message.TrainingSettings;
 import anabranch.protocol.privacy.EncryptedSlices;
 import anabranch.udf.aggregation.MagnitudeBounds;
@@ -174,6 +175,7 @@ final class ConfigAssembly {
             whole(ClientKeys.TRAINING_STEPS),
             values.get(ClientKeys.TRAINING_MASK_ABSENT_LABELS),
             PrivacyKeys.noise(values));
+    training = PlanExtras.withLookahead(training, values.get(EncodingKeys.ENCODING_LOOKAHEAD));
     return TrainingMethods.ask(
         values.get(ClientKeys.TRAINING_METHOD),
         EncryptedSlices.withCount(training, whole(PrivacyKeys.SLICES)));

@@ -4,6 +4,9 @@ package anabranch.job.config;
 import anabranch.protocol.codec.EncodingSettings;
 import anabranch.protocol.codec.Sparsification;
 import anabranch.protocol.codec.Transformation;
+import anabranch.protocol.message.PlanExtras;
+import anabranch.protocol.message.Protection;
+import anabranch.protocol.privacy.SparseSum;
 import anabranch.udf.aggregation.optimizer.Adam;
 import anabranch.udf.aggregation.optimizer.ControlVariate;
 import anabranch.udf.aggregation.optimizer.Momentum;
@@ -12,6 +15,7 @@ import anabranch.udf.aggregation.optimizer.Sgd;
 import anabranch.udf.aggregation.optimizer.Yogi;
 import anabranch.udf.message.PluginOrigin;
 import anabranch.udf.round.method.Custom;
+import anabranch.udf.round.method.FedAvg;
 import anabranch.udf.round.method.FedComGate;
 import anabranch.udf.round.method.Lag;
 import anabranch.udf.round.method.Laq;
@@ -35,6 +39,9 @@ public final class ConvergenceCheck {
    */
   private record Finding(ConfigError error, boolean fatal) {}
 
+  /** A tenth converges on the convex test problems without lookahead, and a 25th does not. */
+  private static final double SMALLEST_STABLE_SHARE = 0.1;
+
   private final FederationConfig config;
   private final TrainingMethod method;
   private final ServerOptimizer optimizer;
@@ -50,6 +57,7 @@ public final class ConvergenceCheck {
     voteWithoutRate();
     driftCorrection();
     errorFeedbackWithoutZeroFill();
+    smallShare();
     subsampling();
     reusedUpdates();
     momentum();
@@ -139,6 +147,26 @@ public final class ConvergenceCheck {
           "dividing by the clients that sent an element counts their accumulated error feedback"
               + " too often, so training can diverge. Use weighted-mean, or set"
               + " encoding.error-feedback to false");
+    }
+  }
+
+  /** A client asks for the same step in every round that an element waits, so it overshoots. */
+  private void smallShare() {
+    double share = encoding.sparsification().fraction();
+    boolean voted =
+        config.privacy().kind() == Protection.Kind.MASKED
+            && SparseSum.modeOf(encoding, "").orElse(null) == SparseSum.Mode.VOTED;
+    if (encoding.errorFeedback()
+        && share < SMALLEST_STABLE_SHARE
+        && !voted
+        && !PlanExtras.hasLookahead(config.training())) {
+      add(
+          "encoding.preset",
+          false,
+          "error feedback delays an element by about %.0f rounds, so training can diverge. %s a share of at least %s",
+          1 / share,
+          method instanceof FedAvg ? "Set encoding.lookahead to true, or send" : "Send",
+          SMALLEST_STABLE_SHARE);
     }
   }
 

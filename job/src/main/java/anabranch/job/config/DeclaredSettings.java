@@ -150,6 +150,7 @@ final class DeclaredSettings {
                 ? NONE.needing(Capability.DELTAS).rulingOut(Capability.INDEPENDENT_UPDATES)
                 : NONE,
         other -> Optional.of(set(ENCODING_ERROR_FEEDBACK, "false")));
+    add(EncodingKeys.ENCODING_LOOKAHEAD, on -> NONE.needingIf(on, Capability.PLAIN_TRAINING));
     conditionalEncoding();
   }
 

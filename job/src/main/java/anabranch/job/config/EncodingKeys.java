@@ -35,6 +35,12 @@ final class EncodingKeys {
           "auto",
           "Add each update's compression error to the next. `auto` follows the preset, and"
               + " is off without one.");
+  static final ConfigKey<Boolean> ENCODING_LOOKAHEAD =
+      TABLE.key(
+          "encoding.lookahead",
+          new Toggle(),
+          "false",
+          "Clients [train ahead](presets.md#lookahead) by most of their residual, which keeps small shares stable.");
   static final ConfigKey<Reference> ENCODING_REFERENCE =
       TABLE.key(
           "encoding.reference",

@@ -65,8 +65,12 @@ final class EncodingValidation {
             cause ->
                 checks.report(
                     ENCODING_PRESET,
-                    "cannot be combined with %s, which sets the encoding. Remove encoding.preset"
-                        .formatted(checks.named(cause))));
+                    "cannot be combined with %s, which sets the encoding. Remove encoding.preset%s"
+                        .formatted(
+                            checks.named(cause),
+                            cause == PrivacyKeys.PRESET
+                                ? ", and set the share with encoding.fraction"
+                                : "")));
   }
 
   private void indexAxes() {
@@ -151,6 +155,10 @@ final class EncodingValidation {
 
   private void errorFeedback() {
     ConfigKey<?> key = checks.sourceOf(ENCODING_ERROR_FEEDBACK);
+    checks.refuse(
+        EncodingKeys.ENCODING_LOOKAHEAD,
+        () -> checks.get(EncodingKeys.ENCODING_LOOKAHEAD) && !checks.errorFeedback(),
+        "has no effect without error feedback. Remove it, or choose a preset such as 'top-k(0.01)'");
     checks.refuse(
         key,
         () -> checks.errorFeedback() && checks.axis(ENCODING_UNBIASED),

@@ -32,6 +32,7 @@ class CompatibilityPageTest {
   private static final List<String> FEATURES =
       List.of(
           "encoding.error-feedback=true",
+          "encoding.lookahead=true",
           "encoding.reference=weights",
           "downlink.preset=stc(0.05)",
           "schedule.blocks=round-robin",

@@ -48,6 +48,8 @@ class ConvergenceCheckTest {
           aggregation.optimizer=momentum; round.trigger=fedbuff(3) | stale updates
           training.method=lag; downlink.preset=top-k(0.2, f16)     | Use dense-f16
           training.method=laq; downlink.preset=random-k(0.1)       | laq keeps reusing
+          encoding.preset=group-stc(1/25)                          | Set encoding.lookahead to true
+          encoding.preset=top-k(0.02); training.method=ditto       | 50 rounds, so training can diverge. Send
           aggregation.rule=coordinate-count-mean; encoding.preset=stc(0.1) | Use weighted-mean
           """)
   void whatMayWorkGetsAWarningWithItsRemedy(String settings, String remedy) throws ConfigException {
@@ -67,10 +69,22 @@ class ConvergenceCheckTest {
         "aggregation.rule=majority-vote; aggregation.optimizer=sgd(0.01)",
         "encoding.preset=subsample(0.2); cohort.size=4",
         "encoding.preset=subsample(0.5); noise.by=job",
+        "encoding.preset=stc(1/100); encoding.lookahead=true",
+        "encoding.preset=top-k(0.1, f16)",
         "aggregation.optimizer=momentum"
       })
   void remediesGetNoWarning(String settings) throws ConfigException {
     assertThat(ConvergenceCheck.warnings(load(settings))).isEmpty();
+  }
+
+  @ParameterizedTest
+  @CsvSource({
+    "encoding.preset=dense-f16, no effect without error feedback",
+    "training.method=personal-residual, requires plain local training"
+  })
+  void lookaheadNeedsAResidualAndPlainTraining(String setting, String message) {
+    assertThatThrownBy(() -> load("encoding.lookahead=true; " + setting))
+        .hasMessageContaining(message);
   }
 
   @Test
