@@ -28,6 +28,7 @@ final class SweepCases {
               "lotteryfl",
               "admm(0.5)",
               "personal-top-k",
+              "personal-residual",
               "ditto",
               "local-head"),
           axis(
@@ -40,6 +41,7 @@ final class SweepCases {
               "probabilistic(2, rotated)",
               "random-k(0.1)",
               "top-k(0.1, f16)",
+              "top-k(0.02);encoding.lookahead=true",
               "sca(0.1)",
               "qsgd(4)",
               "stc(0.1)",
@@ -71,7 +73,7 @@ final class SweepCases {
               "qsgd(8)",
               "group-stc(0.1)"),
           axis("aggregation.selection", "multi-krum(1, 3)", "geometric-median"),
-          axis("protection.kind", "masked", "encrypted"),
+          axis("protection.kind", "masked", "encrypted", "encrypted;protection.slices=4"),
           axis(
               "noise.by",
               "job" + LITTLE_NOISE,
@@ -95,7 +97,6 @@ final class SweepCases {
           "privacy.preset=safer",
           "privacy.preset=safer-top-binary",
           "privacy.preset=masked-top-k",
-          "protection.kind=encrypted;protection.slices=4",
           "privacy.preset=aono",
           "privacy.preset=esmfl");
 
