@@ -38,6 +38,8 @@ public final class Survey extends Experiment<SurveySettings> {
   static final String ESMFL = "esmfl";
   static final String SAFER = "safer-top-binary";
   static final String STC = "stc";
+  static final String GROUP_STC = "group-stc";
+  static final String GROUP_STC_AHEAD = "group-stc-lookahead";
   static final String MASKED_TOP_K = "masked-top-k";
   static final String MASKED_ONE_PERCENT = "masked-one-percent";
   static final String ONE_PERCENT = "one-percent";
@@ -48,6 +50,8 @@ public final class Survey extends Experiment<SurveySettings> {
   private static final String FEDOPT_AT_3 = "fedopt-3";
   private static final String PRESET = "privacy.preset=";
   private static final String FEDOPT_PRESET = PRESET + "fedopt-encrypted";
+  private static final String GROUP_STC_UP = "encoding.preset=group-stc(1/25)";
+  private static final String GROUP_STC_DOWN = "downlink.preset=group-stc(1/25)";
   private static final String TOP_ONE_PERCENT = "encoding.preset=top-k(0.01)";
 
   static final ConfiguredMethods METHODS =
@@ -66,6 +70,8 @@ public final class Survey extends Experiment<SurveySettings> {
           .with(ESMFL, PRESET + ESMFL)
           .with(SAFER, PRESET + SAFER)
           .with(STC, "encoding.preset=stc(1/100)", "downlink.preset=stc(1/100)")
+          .with(GROUP_STC, GROUP_STC_UP, GROUP_STC_DOWN)
+          .with(GROUP_STC_AHEAD, GROUP_STC_UP, GROUP_STC_DOWN, "encoding.lookahead=true")
           .with(FEDOPT_AT_1, FEDOPT_PRESET, "noise.epsilon=1")
           .with(FEDOPT_AT_3, FEDOPT_PRESET, "noise.epsilon=3")
           .with(FEDOPT, FEDOPT_PRESET);

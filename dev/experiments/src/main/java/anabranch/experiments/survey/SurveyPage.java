@@ -25,6 +25,7 @@ record SurveyPage(Page page, Runs<SurveySettings> runs) {
     systems();
     maskedTopK();
     fedOpt();
+    lookahead();
     setup();
   }
 
@@ -135,6 +136,27 @@ record SurveyPage(Page page, Runs<SurveySettings> runs) {
       Survey.BUDGETS.forEach(method -> cells.add(accuracy(method, scenario)));
       cells.add(accuracy(Survey.FEDAVG, scenario));
       page.row(cells);
+    }
+    page.space();
+  }
+
+  private void lookahead() {
+    page.line(
+        """
+        ## Lookahead
+
+        What [lookahead](../presets.md#lookahead) does to `group-stc(1/25)` in both directions, against FedAvg.
+        """);
+    page.header("`encoding.lookahead`", "Seeds", "Difference", "Upload (MB)", "Download (MB)");
+    for (String method : List.of(Survey.GROUP_STC, Survey.GROUP_STC_AHEAD)) {
+      PairedRuns paired = new PairedRuns(runs, Survey.MAIN, method, Survey.FEDAVG, Run::accuracy);
+      page.row(
+          List.of(
+              String.valueOf(method.equals(Survey.GROUP_STC_AHEAD)),
+              String.valueOf(paired.seeds().size()),
+              Page.bounded(paired.differences()),
+              paired.traffic(Run::uplinkBytes),
+              paired.traffic(Run::downlinkBytes)));
     }
     page.space();
   }
