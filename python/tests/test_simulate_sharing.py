@@ -109,8 +109,8 @@ class SharedDownloadsTest(unittest.TestCase):
 
 class KeptJvmTest(unittest.TestCase):
     def test_a_jvm_is_reused_only_if_it_would_be_started_alike(self) -> None:
-        def launch(model_bytes: int = 0) -> Launch:
-            return Launch.here(jvm.compiler_flags(model_bytes), ["-cp", os.path.join(folder, "*")])
+        def launch(run_bytes: int = 0) -> Launch:
+            return Launch.here(jvm.compiler_flags(run_bytes), ["-cp", os.path.join(folder, "*")])
 
         def reused(first: Launch, second: Launch, is_running: bool = True) -> bool:
             kept, process = KeptJvm(), mock.Mock(launch=first, is_running=is_running)
@@ -123,8 +123,8 @@ class KeptJvmTest(unittest.TestCase):
             jar = pathlib.Path(folder, "job.jar")
             jar.touch()
             first = launch()
-            self.assertTrue(reused(first, launch(jvm.LARGE_MODEL_BYTES - 1)))
-            self.assertFalse(reused(first, launch(jvm.LARGE_MODEL_BYTES)))
+            self.assertTrue(reused(first, launch(jvm.LARGE_RUN_BYTES - 1)))
+            self.assertFalse(reused(first, launch(jvm.LARGE_RUN_BYTES)))
             self.assertFalse(reused(first, launch(), is_running=False))
             with mock.patch.dict(os.environ, JAVA_HOME=folder):
                 self.assertFalse(reused(first, launch()))

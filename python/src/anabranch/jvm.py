@@ -20,7 +20,8 @@ from anabranch.privacy.floor import PrivacyFloor
 RELEASES = 17, 21
 MAIN = "anabranch.local.LocalFederationMain"
 SECONDS = 20  # for an orderly end
-LARGE_MODEL_BYTES = 20_000_000  # for smaller models, compiling costs more than it saves
+# The optimizing compiler costs at least 15 CPU seconds, and saves about 16 on each GB that the job hashes.
+LARGE_RUN_BYTES = 2_000_000_000
 JOB_JAR = "job/anabranch-job.jar"  # in the wheel
 INSTALL_JARS = ("run 'pip install ./python/simulate' in a clone of the repository, or install the "
                 "anabranch_simulate wheel built from it")
@@ -47,13 +48,13 @@ class Jvm:
     def __init__(self, settings: Mapping[str, object],
                  plugins: Iterable[str | os.PathLike[str]] = (), *,
                  keys: str | os.PathLike[str] | None = None, sites: int | None = None,
-                 model_bytes: int = 0, reuse: bool = False) -> None:
+                 run_bytes: int = 0, reuse: bool = False) -> None:
         """Starts the broker and creates the topics of a federation with these settings and plug-in jars.
 
         Keys that the protection needs are taken from the folder `keys`, or else created. Unmasking servers
         run in the JVM. With `sites`, a protection that needs more sites is refused.
 
-        model_bytes: the size of the model, by which the JVM's flags are chosen
+        run_bytes: the model's size times the rounds, by which the JVM's flags are chosen
         reuse: whether to take over the JVM of an earlier `with` block, and to keep this one for a later
             block unless an exception ends it. The name of each further federation gets a number
         """
@@ -64,7 +65,7 @@ class Jvm:
         if sites is not None and {"protection.kind", "privacy.preset"} & set(settings):
             options.append(f"--sites={sites}")
         build = find_build()
-        launch = Launch.here([f"@{build.options}", *compiler_flags(model_bytes)], java_arguments(build))
+        launch = Launch.here([f"@{build.options}", *compiler_flags(run_bytes)], java_arguments(build))
         kept = KEPT.take(launch) if self._keep_seconds else None
         if kept:
             settings = {**settings, "federation": f"{settings['federation']}-{kept.federations + 1}"}
@@ -116,9 +117,9 @@ class Jvm:
             self._process.close(SECONDS)
 
 
-def compiler_flags(model_bytes: int) -> list[str]:
-    """Turns the optimizing compiler on for a large model. Without it, SHA-256 is 13 times slower."""
-    return ["-XX:TieredStopAtLevel=4"] if model_bytes >= LARGE_MODEL_BYTES else []
+def compiler_flags(run_bytes: int) -> list[str]:
+    """Turns the optimizing compiler on for a large run. Without it, SHA-256 is 13 times slower."""
+    return ["-XX:TieredStopAtLevel=4"] if run_bytes >= LARGE_RUN_BYTES else []
 
 
 def find_java() -> str:

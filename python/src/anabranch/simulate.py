@@ -128,7 +128,7 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
               **(settings or {}), "federation": NAME, "auth": "open"}
     jars = [plugins] if isinstance(plugins, (str, os.PathLike)) else plugins
     size = FLOAT_BYTES * sum(segment["length"] for segment in manifest["segments"])
-    with Jvm(config, jars, keys=keys, sites=len(data), model_bytes=size, reuse=True) as jvm, \
+    with Jvm(config, jars, keys=keys, sites=len(data), run_bytes=size * rounds, reuse=True) as jvm, \
             tempfile.TemporaryDirectory(prefix="sites-", dir=jvm.folder, ignore_cleanup_errors=True) as folder:
         for warning in jvm.warnings:
             warnings.warn(warning, AnabranchWarning, stacklevel=2)
