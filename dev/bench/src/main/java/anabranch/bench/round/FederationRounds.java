@@ -7,6 +7,7 @@ import anabranch.bench.testbed.ProcessorTime;
 import anabranch.bench.testbed.RunningJob;
 import anabranch.bench.testbed.SyntheticModel;
 import anabranch.bench.testbed.Testbed;
+import anabranch.client.topic.KafkaConnection;
 import anabranch.client.topic.RoundReportReader;
 import anabranch.protocol.avro.UpdateParts;
 import anabranch.protocol.codec.SegmentUpdate;
@@ -19,6 +20,7 @@ import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Queue;
+import java.util.function.BiConsumer;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
@@ -43,6 +45,13 @@ public final class FederationRounds {
 
   /** Plays all rounds of a federation in a fresh TaskManager. */
   public CaseFigures play(RoundCase wanted, RoundSettings settings) throws Exception {
+    return play(wanted, settings, (seconds, cpu) -> {});
+  }
+
+  /** The same, and passes the first round's seconds and CPU time to {@code firstRound}. */
+  public CaseFigures play(
+      RoundCase wanted, RoundSettings settings, BiConsumer<Double, ProcessorTime> firstRound)
+      throws Exception {
     testbed.freshTaskManager();
     BenchFederation federation =
         testbed.federation(
@@ -54,7 +63,12 @@ public final class FederationRounds {
     List<LeanClient> clients =
         IntStream.range(0, wanted.clients())
             .mapToObj(
-                number -> new LeanClient(federation, testbed.clientConnection(), number, update))
+                number ->
+                    new LeanClient(
+                        federation,
+                        new KafkaConnection(testbed.clientAddress(number)),
+                        number,
+                        update))
             .toList();
     try (RunningJob job =
             testbed.submit(federation, settings.parallelism(), settings.stateBackend());
@@ -64,7 +78,7 @@ public final class FederationRounds {
       federation.checkIn(wanted.clients());
       Plan first = plans.awaitPlan(1, PATIENCE).plan();
       List<Double> checkpoints = new ArrayList<>();
-      List<Played> timed = play(plans, reports, settings, checkpoints);
+      List<Played> timed = play(plans, reports, settings, checkpoints, firstRound);
       return new CaseFigures(
           timed.stream().map(Played::seconds).toList(),
           List.copyOf(checkpoints),
@@ -82,7 +96,8 @@ public final class FederationRounds {
       AnnouncementTail plans,
       RoundReportReader reports,
       RoundSettings settings,
-      List<Double> checkpoints) {
+      List<Double> checkpoints,
+      BiConsumer<Double, ProcessorTime> firstRound) {
     List<Played> timed = new ArrayList<>();
     Queue<Played> untold = new ArrayDeque<>();
     Queue<RoundReport> come = new ArrayDeque<>();
@@ -95,6 +110,9 @@ public final class FederationRounds {
       ProcessorTime after = testbed.processorTime();
       boolean isTimed = round > 1 && begun >= warm;
       Played played = new Played(next - 1, begun, now, after.since(before), isTimed);
+      if (round == 1) {
+        firstRound.accept(played.seconds(), played.cpu());
+      }
       if (isTimed) {
         timed.add(played);
       }

@@ -72,7 +72,7 @@ public final class RunningJob implements AutoCloseable {
   /**
    * @throws IllegalStateException if the job or a process of its cluster has ended
    */
-  void requireRunning() {
+  public void requireRunning() {
     cluster.requireAlive();
     JobStatus status = job.getJobStatus().join();
     if (status.isGloballyTerminalState()) {

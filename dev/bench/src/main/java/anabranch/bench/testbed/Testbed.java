@@ -4,17 +4,24 @@ package anabranch.bench.testbed;
 import anabranch.client.link.Bandwidth;
 import anabranch.client.topic.KafkaConnection;
 import anabranch.job.config.ConfigException;
+import anabranch.job.config.FederationConfig;
 import anabranch.kafka.broker.FreePort;
 import anabranch.kafka.broker.LocalBrokerProcess;
 import anabranch.kafka.broker.LocalBrokerSettings;
+import anabranch.local.LocalFederation;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.EnumMap;
+import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.OptionalLong;
+import java.util.Set;
 import java.util.concurrent.Callable;
+import java.util.stream.Stream;
 import org.apache.flink.util.FileUtils;
 
 /**
@@ -27,11 +34,17 @@ public final class Testbed implements AutoCloseable {
   private final LocalBrokerProcess broker;
   private final NarrowLine line;
   private final FlinkCluster cluster;
+  private final List<Integer> clientPorts;
   private int federations;
   private boolean used;
 
   private Testbed(
-      Path directory, LocalBrokerProcess broker, NarrowLine line, FlinkCluster cluster) {
+      Path directory,
+      LocalBrokerProcess broker,
+      NarrowLine line,
+      FlinkCluster cluster,
+      List<Integer> clientPorts) {
+    this.clientPorts = clientPorts;
     this.directory = directory;
     this.broker = broker;
     this.line = line;
@@ -50,6 +63,18 @@ public final class Testbed implements AutoCloseable {
    */
   public static Testbed start(ClusterSettings settings, Bandwidth link)
       throws IOException, InterruptedException {
+    return start(settings, link, new SiteLinks(SiteLinks.LOOPBACK), 0);
+  }
+
+  /** Starts the processes, and opens one of {@code links} for each client. */
+  public static Testbed start(ClusterSettings settings, SiteLinks links, int clients)
+      throws IOException, InterruptedException {
+    return start(settings, Bandwidth.UNLIMITED, links, clients);
+  }
+
+  private static Testbed start(
+      ClusterSettings settings, Bandwidth link, SiteLinks links, int clients)
+      throws IOException, InterruptedException {
     Path directory = Files.createTempDirectory("anabranch-bench");
     FlinkCluster cluster = null;
     LocalBrokerProcess broker = null;
@@ -58,47 +83,76 @@ public final class Testbed implements AutoCloseable {
       // All three start at the same time.
       cluster = FlinkCluster.launch(directory, settings);
       LocalBrokerSettings brokerSettings = LocalBrokerSettings.keptIn(directory.resolve("broker"));
+      Set<Integer> taken = new HashSet<>();
+      List<Listener> listeners = new ArrayList<>();
       if (!link.isUnlimited()) {
-        int behindTheLine = FreePort.find();
+        int behindTheLine = freePort(taken);
         line = NarrowLine.to(behindTheLine, link);
-        brokerSettings = withClientListener(brokerSettings, behindTheLine, line.port());
+        listeners.add(new Listener(behindTheLine, line.port()));
+      }
+      for (int client = 0; links.isEmulated() && client < clients; client++) {
+        int port = freePort(taken);
+        listeners.add(new Listener(port, links.open(port)));
+      }
+      if (!listeners.isEmpty()) {
+        brokerSettings = withClientListeners(brokerSettings, listeners, taken);
       }
       broker = LocalBrokerProcess.start(brokerSettings);
       cluster.awaitTaskManager();
-      return new Testbed(directory, broker, line, cluster);
+      return new Testbed(
+          directory, broker, line, cluster, listeners.stream().map(Listener::advertised).toList());
     } catch (IOException | IllegalStateException | InterruptedException e) {
       end(cluster, broker, line, directory);
       throw e;
     }
   }
 
-  /**
-   * Has the broker listen on one more port and say of itself that it is on another: who comes by
-   * that one is sent back to it, while the job goes the direct way.
-   */
-  private static LocalBrokerSettings withClientListener(
-      LocalBrokerSettings settings, int port, int advertised) {
-    int direct = FreePort.find();
-    int controller = FreePort.find();
-    return settings
-        .withPort(direct)
-        .withProperties(
-            Map.of(
-                "controller.quorum.voters",
-                "1@localhost:" + controller,
-                "listener.security.protocol.map",
-                "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,CLIENTS:PLAINTEXT",
-                "listeners",
-                "PLAINTEXT://localhost:%d,CONTROLLER://localhost:%d,CLIENTS://localhost:%d"
-                    .formatted(direct, controller, port),
-                "advertised.listeners",
-                "PLAINTEXT://localhost:%d,CLIENTS://localhost:%d".formatted(direct, advertised)));
+  /** A port of the broker, and that of the relay in front of it. */
+  private record Listener(int port, int advertised) {}
+
+  /** Each listener advertises its relay, so clients keep to it while the job connects directly. */
+  private static LocalBrokerSettings withClientListeners(
+      LocalBrokerSettings settings, List<Listener> listeners, Set<Integer> taken) {
+    int direct = freePort(taken);
+    int controller = freePort(taken);
+    Map<String, String> all = new HashMap<>();
+    all.put("controller.quorum.voters", "1@localhost:" + controller);
+    all.put("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT");
+    all.put(
+        "listeners",
+        "PLAINTEXT://localhost:%d,CONTROLLER://localhost:%d".formatted(direct, controller));
+    all.put("advertised.listeners", "PLAINTEXT://localhost:" + direct);
+    for (Listener listener : listeners) {
+      String name = ",CLIENTS" + listener.port();
+      all.merge("listener.security.protocol.map", name + ":PLAINTEXT", String::concat);
+      all.merge("listeners", name + "://localhost:" + listener.port(), String::concat);
+      all.merge(
+          "advertised.listeners", name + "://localhost:" + listener.advertised(), String::concat);
+    }
+    return settings.withPort(direct).withProperties(all);
+  }
+
+  /** A port stays free until the broker starts, so it may be offered twice. */
+  private static int freePort(Set<Integer> taken) {
+    int port = FreePort.find();
+    return taken.add(port) ? port : freePort(taken);
+  }
+
+  /** The broker's address without a link. */
+  public String directAddress() {
+    return broker.bootstrapServers();
+  }
+
+  /** The broker's address for a client, counted from 0. */
+  public String clientAddress(int client) {
+    return clientPorts.isEmpty()
+        ? directAddress()
+        : "localhost:" + clientPorts.get(client % clientPorts.size());
   }
 
   /** How clients reach the broker: by their links. */
   public KafkaConnection clientConnection() {
-    return new KafkaConnection(
-        line == null ? broker.bootstrapServers() : "localhost:" + line.port());
+    return new KafkaConnection(clientAddress(0));
   }
 
   /**
@@ -126,12 +180,40 @@ public final class Testbed implements AutoCloseable {
         "bench-" + federations, broker.bootstrapServers(), model, settings);
   }
 
+  /** Creates the topics of a federation whose model the caller publishes. */
+  public FederationConfig federationWithoutModel(List<String> settings) throws ConfigException {
+    federations++;
+    List<String> all =
+        new ArrayList<>(List.of("federation=bench-" + federations, "round.deadline=1h"));
+    all.addAll(settings);
+    try (LocalFederation prepared =
+        LocalFederation.of(all.toArray(String[]::new))
+            .withoutModel()
+            .on(directAddress())
+            .prepare()) {
+      return prepared.config();
+    }
+  }
+
   /** Submits a federation's job and returns when it runs. */
   public RunningJob submit(BenchFederation federation, int parallelism, String stateBackend)
       throws Exception {
+    return submit(federation.config(), parallelism, stateBackend);
+  }
+
+  /** The same for a federation that has its model. */
+  public RunningJob submit(FederationConfig config, int parallelism, String stateBackend)
+      throws Exception {
     used = true;
     return RunningJob.submit(
-        cluster, federation.config(), parallelism, stateBackend, directory.resolve("checkpoints"));
+        cluster, config, parallelism, stateBackend, directory.resolve("checkpoints"));
+  }
+
+  /** The broker, the JobManager and the TaskManager. */
+  public Stream<ProcessHandle> serverProcesses() {
+    return usage().entrySet().stream()
+        .filter(entry -> entry.getKey() != MeasuredProcess.CLIENTS)
+        .map(entry -> entry.getValue().process());
   }
 
   /** Processor time that each process has used until now. */
