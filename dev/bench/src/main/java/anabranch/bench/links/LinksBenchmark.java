@@ -55,11 +55,7 @@ public record LinksBenchmark(
       if (interpreter != null) {
         return new Python(interpreter, sources);
       }
-      Path pinned = project.resolve("constraints.txt");
-      String name = "links-%08x".formatted(Files.readString(pinned).hashCode());
-      List<String> requirements =
-          List.of("--constraint=" + pinned, "confluent-kafka", "cryptography", "fastavro", "numpy");
-      return new Python(PythonEnvironment.with(name, requirements, out).program("python"), sources);
+      return new Python(PythonEnvironment.forPackage(project, out).program("python"), sources);
     }
   }
 

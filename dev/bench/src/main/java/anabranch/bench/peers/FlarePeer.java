@@ -1,58 +1,60 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.bench.peers;
 
-import anabranch.bench.round.RoundCase;
+import anabranch.kafka.broker.FreePort;
 import java.io.IOException;
 import java.io.PrintStream;
 import java.nio.file.Path;
-import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 
 /**
- * NVIDIA FLARE's FedAvg for NumPy in its simulator: a process for the server and one for each
- * client, without TLS.
+ * NVIDIA FLARE's FedAvg in its simulator: a process for the server and one for each site, without
+ * TLS.
+ *
+ * @param tuned whether it polls at short intervals, or uses the defaults of its FedAvg recipe
+ * @param torch an interpreter with PyTorch, which its quantization filters import
  */
-final class FlarePeer implements Peer {
+record FlarePeer(boolean tuned, String torch, PrintStream out) implements PythonPeer {
 
   private static final String VERSION = "2.9.0";
+  private static final String REQUIREMENT = "nvflare==" + VERSION;
   private static final String CLIENT = "simulator_worker";
-
-  private final PythonEnvironment python;
-
-  FlarePeer(PrintStream out) throws IOException, InterruptedException {
-    python = PythonEnvironment.with("nvflare==" + VERSION, out);
-  }
 
   @Override
   public String name() {
-    return "NVIDIA FLARE " + VERSION;
+    return "NVIDIA FLARE " + VERSION + (tuned ? ", tuned" : "");
+  }
+
+  /** Its 8-bit and 4-bit filters need a CUDA device. */
+  @Override
+  public List<String> compressions() {
+    return tuned ? List.of("float16", "adaquant") : List.of();
   }
 
   @Override
-  public PeerFigures play(RoundCase wanted, Duration warmUp, int rounds) throws Exception {
-    try (PeerFolder folder = PeerFolder.create()) {
-      Path marks = folder.path().resolve("marks");
-      List<String> command =
-          List.of(
-              python.program("python").toString(),
-              folder.copy("flare_job.py", "flare_job.py").toString(),
-              Integer.toString(wanted.clients()),
-              Integer.toString(wanted.parameters()),
-              Integer.toString(RoundMarks.ENOUGH_ROUNDS),
-              folder.path().toString(),
-              folder.copy("flare_client.py", "flare_client.py").toString(),
-              marks.toString());
-      try (PeerProcess simulator =
-          PeerProcess.start(folder.path(), folder.path().resolve("flare.log"), Map.of(), command)) {
-        return new RoundMarks(marks, wanted.clients())
-            .time(
-                warmUp,
-                rounds,
-                simulator::requireAlive,
-                simulator.started(line -> !line.contains(CLIENT)),
-                simulator.started(line -> line.contains(CLIENT)));
-      }
+  public Path python(Workload workload) throws IOException, InterruptedException {
+    PythonEnvironment environment =
+        workload.dense()
+            ? PythonEnvironment.with(REQUIREMENT, out)
+            : PythonEnvironment.withTorch(torch, List.of(REQUIREMENT, "bitsandbytes==0.51.0"), out);
+    return environment.program("python");
+  }
+
+  @Override
+  public void start(Deployment deployment) throws IOException {
+    for (String script : List.of("flare_job.py", "flare_client.py", "flare_components.py")) {
+      deployment.script(script);
     }
+    int port = FreePort.find();
+    List<String> command =
+        new ArrayList<>(deployment.python("flare_job.py", tuned ? "tuned" : "default", port));
+    for (int site = 1; site <= deployment.workload().sites(); site++) {
+      command.add(Integer.toString(deployment.links().open(port)));
+    }
+    PeerProcess simulator = deployment.start("flare", Map.of(), command);
+    deployment.addServer(simulator.matching(line -> !line.contains(CLIENT)));
+    deployment.addSites(simulator.matching(line -> line.contains(CLIENT)));
   }
 }

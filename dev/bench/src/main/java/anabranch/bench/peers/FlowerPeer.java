@@ -1,92 +1,102 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.bench.peers;
 
-import anabranch.bench.round.RoundCase;
 import anabranch.kafka.broker.FreePort;
 import java.io.IOException;
 import java.io.PrintStream;
-import java.net.InetAddress;
-import java.net.Socket;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.stream.Stream;
 
-/** Flower's FedAvg: a SuperLink, and a SuperNode for each client, without TLS. */
-final class FlowerPeer implements Peer {
+/**
+ * Flower's FedAvg without TLS.
+ *
+ * @param tuned whether it uses {@code start_server}, or a SuperLink and SuperNodes, which poll at
+ *     fixed intervals and start a process for each task
+ */
+record FlowerPeer(boolean tuned, PrintStream out) implements PythonPeer {
 
   private static final String VERSION = "1.42.0";
-  private static final int POLL_MILLIS = 100;
-
-  private final PythonEnvironment python;
-
-  FlowerPeer(PrintStream out) throws IOException, InterruptedException {
-    python = PythonEnvironment.with("flwr==" + VERSION, out);
-  }
+  private static final String HOST = "127.0.0.1";
+  private static final String DIRECT = "flower_direct.py";
 
   @Override
   public String name() {
-    return "Flower " + VERSION;
+    return "Flower " + VERSION + (tuned ? ", tuned" : "");
+  }
+
+  /** It ships no compression, but it sends and averages arrays of any type. */
+  @Override
+  public List<String> compressions() {
+    return List.of("float16");
   }
 
   @Override
-  public PeerFigures play(RoundCase wanted, Duration warmUp, int rounds) throws Exception {
-    List<PeerProcess> nodes = new ArrayList<>();
+  public Path python(Workload workload) throws IOException, InterruptedException {
+    return PythonEnvironment.with("flwr==" + VERSION, out).program("python");
+  }
+
+  @Override
+  public void start(Deployment deployment) throws IOException, InterruptedException {
+    Path programs = python(deployment.workload()).getParent();
+    Map<String, String> environment =
+        Map.of(
+            "FLWR_HOME",
+            deployment.folder().path().toString(),
+            "FLWR_TELEMETRY_ENABLED",
+            "0",
+            "FLWR_DISABLE_UPDATE_CHECK",
+            "1",
+            // It starts its other programs by their names.
+            "PATH",
+            programs + ":" + System.getenv("PATH"));
     int port = FreePort.find();
-    try (PeerFolder folder = PeerFolder.create();
-        PeerProcess link = startLink(folder.path(), port)) {
-      awaitPort(port, link);
-      for (int number = 1; number <= wanted.clients(); number++) {
-        nodes.add(startNode(folder.path(), port, number));
-      }
-      Path marks = folder.path().resolve("marks");
-      submit(folder, port, wanted, marks);
-      return new RoundMarks(marks, wanted.clients())
-          .time(
-              warmUp,
-              rounds,
-              () -> requireAlive(link, nodes),
-              link.all(),
-              new ProcessGroup(() -> nodes.stream().flatMap(node -> node.all().members().get())));
-    } finally {
-      nodes.forEach(PeerProcess::close);
+    deployment.script(DIRECT);
+    List<String> server =
+        tuned ? deployment.python(DIRECT, HOST + ":" + port) : superLink(programs, port);
+    deployment.addServer(deployment.start("server", environment, server).all());
+    deployment.awaitPort(port);
+    for (int site = 1; site <= deployment.workload().sites(); site++) {
+      String address = HOST + ":" + deployment.links().open(port);
+      List<String> command =
+          tuned ? deployment.python(DIRECT, address, site) : superNode(programs, address, site);
+      deployment.addSites(deployment.start("site-" + site, environment, command).all());
+    }
+    if (!tuned) {
+      // The SuperLink continues after the submission has ended.
+      Path app = writeApp(deployment.folder(), port);
+      deployment.run("run", environment, command(programs.resolve("flwr"), "run", app));
     }
   }
 
-  private PeerProcess startLink(Path folder, int port) throws IOException {
-    return start(
-        folder,
-        "link",
-        "flower-superlink",
+  private static List<String> superLink(Path programs, int port) {
+    return command(
+        programs.resolve("flower-superlink"),
         "--insecure",
         "--disable-runtime-dependency-installation",
         "--host",
-        "127.0.0.1",
+        HOST,
         "--port",
-        Integer.toString(port));
+        port);
   }
 
-  private PeerProcess startNode(Path folder, int linkPort, int number) throws IOException {
-    return start(
-        folder,
-        "node-" + number,
-        "flower-supernode",
+  private static List<String> superNode(Path programs, String superLink, int number) {
+    return command(
+        programs.resolve("flower-supernode"),
         "--insecure",
         "--superlink",
-        "127.0.0.1:" + linkPort,
+        superLink,
         "--host",
-        "127.0.0.1",
+        HOST,
         "--port",
-        Integer.toString(FreePort.find()),
+        FreePort.find(),
         "--node-config",
         "number=" + number);
   }
 
-  /** Hands the application to the SuperLink, which goes on alone. */
-  private void submit(PeerFolder folder, int port, RoundCase wanted, Path marks)
-      throws IOException, InterruptedException {
+  private static Path writeApp(PeerFolder folder, int port) throws IOException {
     Path app = Files.createDirectory(folder.path().resolve("app"));
     folder.copy("flower_app.py", "app/flower_app.py");
     folder.copy("flower_app.toml", "app/pyproject.toml");
@@ -96,62 +106,14 @@ final class FlowerPeer implements Peer {
         [superlink]
         default = "bench"
         [superlink.bench]
-        address = "127.0.0.1:%d"
+        address = "%s:%d"
         insecure = true
         """
-            .formatted(port));
-    try (PeerProcess submission =
-        start(
-            folder.path(),
-            "run",
-            "flwr",
-            "run",
-            app.toString(),
-            "--run-config",
-            "clients=%d parameters=%d rounds=%d marks=\"%s\""
-                .formatted(
-                    wanted.clients(), wanted.parameters(), RoundMarks.ENOUGH_ROUNDS, marks))) {
-      submission.awaitEnd();
-    }
+            .formatted(HOST, port));
+    return app;
   }
 
-  private PeerProcess start(Path folder, String name, String program, String... arguments)
-      throws IOException {
-    List<String> command = new ArrayList<>(List.of(python.program(program).toString()));
-    command.addAll(List.of(arguments));
-    return PeerProcess.start(
-        folder,
-        folder.resolve(name + ".log"),
-        Map.of(
-            "FLWR_HOME",
-            folder.toString(),
-            "FLWR_TELEMETRY_ENABLED",
-            "0",
-            "FLWR_DISABLE_UPDATE_CHECK",
-            "1",
-            // It starts its other programs by their names.
-            "PATH",
-            python.program(".").normalize() + ":" + System.getenv("PATH")),
-        command);
-  }
-
-  private static void awaitPort(int port, PeerProcess link)
-      throws IOException, InterruptedException {
-    while (true) {
-      link.requireAlive();
-      try {
-        new Socket(InetAddress.getLoopbackAddress(), port).close();
-        return;
-      } catch (IOException e) {
-        Thread.sleep(POLL_MILLIS);
-      }
-    }
-  }
-
-  private static void requireAlive(PeerProcess link, List<PeerProcess> nodes) throws IOException {
-    link.requireAlive();
-    for (PeerProcess node : nodes) {
-      node.requireAlive();
-    }
+  private static List<String> command(Object... words) {
+    return Stream.of(words).map(Object::toString).toList();
   }
 }

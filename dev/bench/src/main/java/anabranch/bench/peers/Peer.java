@@ -10,6 +10,9 @@ interface Peer {
   /** What it is called, with its version. */
   String name();
 
+  /** The clients' language: {@code Java} or {@code Python}. */
+  String client();
+
   /**
    * Starts all its processes, plays rounds and ends the processes.
    *

@@ -53,14 +53,11 @@ final class PeerProcess implements AutoCloseable {
     return new ProcessGroup(() -> Stream.concat(Stream.of(process.toHandle()), started()));
   }
 
-  /**
-   * Some of what it started.
-   *
-   * @param wanted looks at a whole command line
-   */
-  ProcessGroup started(Predicate<String> wanted) {
+  /** Those of {@link #all} whose command line matches. */
+  ProcessGroup matching(Predicate<String> wanted) {
     return new ProcessGroup(
-        () -> started().filter(one -> wanted.test(one.info().commandLine().orElse(""))));
+        () ->
+            all().members().get().filter(one -> wanted.test(one.info().commandLine().orElse(""))));
   }
 
   private Stream<ProcessHandle> started() {
@@ -96,6 +93,7 @@ final class PeerProcess implements AutoCloseable {
     List<ProcessHandle> all = new ArrayList<>(started().toList());
     all.add(process.toHandle());
     all.forEach(ProcessHandle::destroyForcibly);
+    process.onExit().join();
   }
 
   @Override

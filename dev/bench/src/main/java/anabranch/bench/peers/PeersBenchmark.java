@@ -4,6 +4,7 @@ package anabranch.bench.peers;
 import anabranch.bench.round.RoundCase;
 import anabranch.bench.testbed.ClusterSettings;
 import anabranch.bench.testbed.Median;
+import anabranch.bench.testbed.SiteLinks;
 import com.fasterxml.jackson.core.JsonProcessingException;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import java.io.IOException;
@@ -25,8 +26,8 @@ import java.util.TreeSet;
  */
 public final class PeersBenchmark {
 
-  private static final String HEADINGS = "%-20s %8s %8s %8s %13s %14s %14s%n";
-  private static final String ROW = "%-20s %8.2f %8.2f %8.2f %13.2f %14d %14.2f%n";
+  private static final String HEADINGS = "%-26s %8s %8s %8s %13s %14s %14s %12s %19s%n";
+  private static final String ROW = "%-26s %8.3f %8.3f %8.3f %13.3f %14d %14.3f %12.3f %19.2f%n";
 
   private final List<Peer> peers = new ArrayList<>();
   private final PrintStream out;
@@ -48,14 +49,30 @@ public final class PeersBenchmark {
       List<String> configuration,
       PrintStream out)
       throws IOException, InterruptedException {
+    this(
+        names,
+        new PeerSetup(
+            cluster,
+            stateBackend,
+            configuration,
+            SiteLinks.LOOPBACK,
+            PeerSetup.defaultProject(),
+            "python3"),
+        out);
+  }
+
+  /** The same, with a link between each site and its server. */
+  public PeersBenchmark(Collection<PeerName> names, PeerSetup setup, PrintStream out)
+      throws IOException, InterruptedException {
     this.out = out;
     for (PeerName name : new TreeSet<>(names)) {
-      peers.add(
-          switch (name) {
-            case ANABRANCH -> new AnabranchPeer(cluster, stateBackend, configuration, out);
-            case FLARE -> new FlarePeer(out);
-            case FLOWER -> new FlowerPeer(out);
-          });
+      if (name == PeerName.ANABRANCH) {
+        peers.add(new AnabranchPeer(setup, out));
+      } else {
+        PythonPeer system = setup.withPythonSites(name, out);
+        system.python(Workload.synthetic(new RoundCase(1, 1)));
+        peers.add(new SyntheticRounds(system, setup.link()));
+      }
     }
   }
 
@@ -68,15 +85,15 @@ public final class PeersBenchmark {
    */
   public void run(RoundCase wanted, int turns, Duration warmUp, int rounds) throws Exception {
     double load = ManagementFactory.getOperatingSystemMXBean().getSystemLoadAverage();
-    Map<String, PeerFigures> found = new LinkedHashMap<>();
+    Map<Peer, PeerFigures> found = new LinkedHashMap<>();
     for (int turn = 1; turn <= turns; turn++) {
       for (Peer peer : peers) {
         out.printf(
             "%s, run %d: %d clients, %,d parameters%n",
-            peer.name(), turn, wanted.clients(), wanted.parameters());
+            label(peer), turn, wanted.clients(), wanted.parameters());
         PeerFigures played = peer.play(wanted, warmUp, rounds);
         out.printf("%d rounds: median %.2f s%n", rounds, Median.of(played.seconds()));
-        found.merge(peer.name(), played, PeerFigures::and);
+        found.merge(peer, played, PeerFigures::and);
       }
     }
     out.printf(
@@ -90,26 +107,44 @@ public final class PeersBenchmark {
         "greatest",
         "server CPU s",
         "server RSS MB",
-        "clients CPU s");
-    found.forEach((name, one) -> tell(wanted, name, one));
+        "clients CPU s",
+        "first round",
+        "its server CPU s");
+    found.forEach((peer, one) -> tell(wanted, peer, one));
+    found.forEach(
+        (peer, one) -> {
+          if (!one.verified()) {
+            out.printf("%s: the model was not verified%n", label(peer));
+          }
+        });
     out.println();
   }
 
-  private void tell(RoundCase wanted, String name, PeerFigures found) {
+  private static String label(Peer peer) {
+    return peer instanceof AnabranchPeer ? peer.name() + ", Java clients" : peer.name();
+  }
+
+  private void tell(RoundCase wanted, Peer peer, PeerFigures found) {
+    double first = Median.of(found.first().stream().map(PeerFigures.FirstRound::seconds).toList());
+    double firstCpu =
+        Median.of(found.first().stream().map(PeerFigures.FirstRound::serverCpuSeconds).toList());
     double median = Median.of(found.seconds());
     double least = Collections.min(found.seconds());
     double greatest = Collections.max(found.seconds());
     out.printf(
         ROW,
-        name,
+        label(peer),
         median,
         least,
         greatest,
         found.serverCpuSecondsPerRound(),
         found.serverPeakRssBytes() / 1_000_000,
-        found.clientsCpuSecondsPerRound());
+        found.clientsCpuSecondsPerRound(),
+        first,
+        firstCpu);
     Map<String, Object> line = new LinkedHashMap<>();
-    line.put("system", name);
+    line.put("system", peer.name());
+    line.put("client", peer.client());
     line.put("clients", wanted.clients());
     line.put("parameters", wanted.parameters());
     line.put("rounds", found.seconds().size());
@@ -119,6 +154,9 @@ public final class PeersBenchmark {
     line.put("serverCpuSecondsPerRound", found.serverCpuSecondsPerRound());
     line.put("clientsCpuSecondsPerRound", found.clientsCpuSecondsPerRound());
     line.put("serverPeakRssBytes", found.serverPeakRssBytes());
+    line.put("firstRoundSeconds", first);
+    line.put("firstRoundServerCpuSeconds", firstCpu);
+    line.put("verified", found.verified());
     figures.add(line);
   }
 

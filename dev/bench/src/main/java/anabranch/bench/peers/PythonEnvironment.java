@@ -3,10 +3,13 @@ package anabranch.bench.peers;
 
 import java.io.IOException;
 import java.io.PrintStream;
+import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.stream.Stream;
 
 /**
  * A virtual environment in the user's cache folder, with packages that pip installs when they are
@@ -18,6 +21,10 @@ public record PythonEnvironment(Path folder) {
 
   private static final String IS_FIT =
       "import ensurepip, sys, venv; sys.exit(sys.version_info < (3, 10))";
+
+  /** A virtual environment inherits the packages of the base installation only. */
+  private static final String HAS_TORCH =
+      "import importlib.util as u, sys; sys.exit(not u.find_spec('torch').origin.startswith(sys.base_prefix))";
 
   /**
    * An environment for one package.
@@ -41,23 +48,81 @@ public record PythonEnvironment(Path folder) {
    */
   public static PythonEnvironment with(String name, List<String> requirements, PrintStream out)
       throws IOException, InterruptedException {
+    return create(name, List.of("python3", "-m", "venv"), requirements, out);
+  }
+
+  /**
+   * An environment with the pinned dependencies of Anabranch's Python package.
+   *
+   * @param project the folder with {@code constraints.txt}
+   */
+  public static PythonEnvironment forPackage(Path project, PrintStream out)
+      throws IOException, InterruptedException {
+    Path pinned = project.resolve("constraints.txt");
+    if (!Files.exists(pinned)) {
+      throw new IOException(
+          "%s is not the Python package: run this in the repository's root".formatted(project));
+    }
+    return with(
+        "links-%08x".formatted(Files.readString(pinned).hashCode()),
+        List.of("--constraint=" + pinned, "confluent-kafka", "cryptography", "fastavro", "numpy"),
+        out);
+  }
+
+  /** Uses the PyTorch of {@code interpreter}, because PyPI's build takes 3 GB. */
+  static PythonEnvironment withTorch(String interpreter, List<String> requirements, PrintStream out)
+      throws IOException, InterruptedException {
+    try {
+      run(List.of(interpreter, "-c", HAS_TORCH));
+    } catch (IOException e) {
+      throw new IOException(
+          ("FLARE's quantization needs PyTorch, but '%s' does not have it outside a virtual"
+                  + " environment: pass an interpreter that does with --torch-python, or leave those"
+                  + " rows out with --compression or --systems")
+              .formatted(interpreter),
+          e);
+    }
+    return create(
+        "torch-%08x".formatted(List.of(interpreter, requirements).hashCode()),
+        List.of(interpreter, "-m", "venv", "--system-site-packages"),
+        requirements,
+        out);
+  }
+
+  private static synchronized PythonEnvironment create(
+      String name, List<String> venv, List<String> requirements, PrintStream out)
+      throws IOException, InterruptedException {
     PythonEnvironment environment =
         new PythonEnvironment(caches().resolve("anabranch").resolve("peers").resolve(name));
     Path installed = environment.folder.resolve("installed");
     if (Files.exists(installed)) {
       return environment;
     }
+    // Two processes that install at once would clear each other's files.
+    Path lock = Files.createDirectories(environment.folder.getParent()).resolve(name + ".lock");
+    try (FileChannel channel =
+        FileChannel.open(lock, StandardOpenOption.CREATE, StandardOpenOption.WRITE)) {
+      channel.lock();
+      if (!Files.exists(installed)) {
+        install(environment, venv, requirements, out);
+        Files.createFile(installed);
+      }
+    }
+    return environment;
+  }
+
+  private static void install(
+      PythonEnvironment environment, List<String> venv, List<String> requirements, PrintStream out)
+      throws IOException, InterruptedException {
     requirePython();
     out.printf("installing %s into %s%n", String.join(", ", requirements), environment.folder);
-    run(List.of("python3", "-m", "venv", "--clear", environment.folder.toString()));
+    run(Stream.concat(venv.stream(), Stream.of("--clear", environment.folder.toString())).toList());
     List<String> install = new ArrayList<>();
     install.add(environment.program("python").toString());
     install.addAll(List.of("-m", "pip", "install", "--quiet", "--disable-pip-version-check"));
     install.add("--only-binary=:all:");
     install.addAll(requirements);
     run(install);
-    Files.createFile(installed);
-    return environment;
   }
 
   /** A program that the package brought, or Python itself. */

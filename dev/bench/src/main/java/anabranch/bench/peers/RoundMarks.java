@@ -2,87 +2,106 @@
 package anabranch.bench.peers;
 
 import java.io.IOException;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 
 /**
- * Follows the file into which another system writes a line at the beginning of each round: seconds
- * since 1970, and the model's first value.
- *
- * @param file that may not be there yet
- * @param clients of the round, which add 1, 2, 3 and so on to every parameter
+ * Follows the files to which the sites append a line when they have received a version and when
+ * they have trained it. A round lasts from when the last site has one version until it has the
+ * next.
  */
-record RoundMarks(Path file, int clients) {
+final class RoundMarks {
 
-  /** More than anybody times: the system is ended before. */
-  static final int ENOUGH_ROUNDS = 1_000_000;
+  static final int POLL_MILLIS = 10;
+  static final Duration PATIENCE = Duration.ofMinutes(10);
 
-  private static final Duration PATIENCE = Duration.ofMinutes(10);
-  private static final int POLL_MILLIS = 10;
-  private static final double TOLERANCE = 1e-3;
+  /** A float32 sum over a few sites rounds several times. */
+  private static final double RELATIVE_TOLERANCE = 2e-6;
 
-  /** Says why there is nothing to wait for. */
+  private static final double ABSOLUTE_TOLERANCE = 1e-9;
+
+  /** Throws if there is nothing left to wait for. */
   @FunctionalInterface
   interface Watch {
     void requireAlive() throws IOException;
   }
 
-  /** Times the rounds after those that warm up, and looks at what their processes take. */
-  PeerFigures time(
-      Duration warmUp, int rounds, Watch watch, ProcessGroup server, ProcessGroup trainers)
-      throws IOException, InterruptedException {
-    double warm = await(0, watch) + warmUp.toMillis() / 1e3;
-    int round = 1;
-    double begun = await(round, watch);
-    while (begun < warm) {
-      round++;
-      begun = await(round, watch);
+  private final List<NumberLines> received = new ArrayList<>();
+  private final List<NumberLines> trained = new ArrayList<>();
+  private final boolean verifies;
+  private int versions;
+
+  /**
+   * @param verifies whether every version must be the mean of what the sites trained before it
+   */
+  RoundMarks(Path folder, int sites, boolean verifies) {
+    this.verifies = verifies;
+    for (int site = 1; site <= sites; site++) {
+      received.add(new NumberLines(folder.resolve(site + ".received")));
+      trained.add(new NumberLines(folder.resolve(site + ".trained")));
     }
-    double serverCpu = server.cpuSeconds();
-    double trainersCpu = trainers.cpuSeconds();
-    List<Double> seconds = new ArrayList<>();
-    while (seconds.size() < rounds) {
-      round++;
-      double ended = await(round, watch);
-      seconds.add(ended - begun);
-      begun = ended;
-    }
-    return new PeerFigures(
-        seconds,
-        server.cpuSeconds() - serverCpu,
-        trainers.cpuSeconds() - trainersCpu,
-        server.peakRssBytes());
   }
 
-  /** When a round began, counted from 0. */
-  private double await(int round, Watch watch) throws IOException, InterruptedException {
+  /** The newest version that all sites have, which is the number of completed rounds; or -1. */
+  int newest() throws IOException {
+    int common = Integer.MAX_VALUE;
+    for (NumberLines lines : received) {
+      common = Math.min(common, lines.read());
+    }
+    for (NumberLines lines : trained) {
+      lines.read();
+    }
+    for (; versions < common; versions++) {
+      if (verifies && versions > 0) {
+        requireMean(versions);
+      }
+    }
+    return versions - 1;
+  }
+
+  /** Waits until all sites have this version, and returns {@link #newest}. */
+  int await(int version, Watch watch) throws IOException, InterruptedException {
     long deadline = System.nanoTime() + PATIENCE.toNanos();
-    while (System.nanoTime() < deadline) {
-      String written = Files.exists(file) ? Files.readString(file) : "";
-      // The last line may not be whole yet.
-      String[] lines = written.substring(0, written.lastIndexOf('\n') + 1).split("\n");
-      if (lines.length > round && !lines[round].isEmpty()) {
-        String[] mark = lines[round].split(" ");
-        requireMean(round, Double.parseDouble(mark[1]));
-        return Double.parseDouble(mark[0]);
+    while (newest() < version) {
+      if (System.nanoTime() - deadline > 0) {
+        throw new IllegalStateException(
+            "round %d did not begin within %s".formatted(version + 1, PATIENCE));
       }
       watch.requireAlive();
       Thread.sleep(POLL_MILLIS);
     }
-    throw new IllegalStateException(
-        "round %d did not begin within %s".formatted(round + 1, PATIENCE));
+    return versions - 1;
   }
 
-  /** Whoever leaves clients out is fast. */
-  private void requireMean(int round, double value) {
-    double expected = round * (clients + 1) / 2.0;
-    if (Math.abs(value - expected) > TOLERANCE * Math.max(1, expected)) {
-      throw new IllegalStateException(
-          "after %d rounds of %d clients the model has %s instead of %s"
-              .formatted(round, clients, value, expected));
+  /** When the last site received a version, in seconds since 1970. */
+  double time(int version) {
+    return received.stream().mapToDouble(site -> site.get(version, 0)).max().orElseThrow();
+  }
+
+  /** How long a round took; they count from 1. */
+  double seconds(int round) {
+    return time(round) - time(round - 1);
+  }
+
+  /** The CPU seconds of the sites' training loops in a completed round, added up. */
+  double trainingSeconds(int round) {
+    return trained.stream().mapToDouble(site -> site.get(round - 1, 1)).sum();
+  }
+
+  /** A system that leaves out a site or part of an update would look fast. */
+  private void requireMean(int round) {
+    double expected =
+        trained.stream().mapToDouble(site -> site.get(round - 1, 0)).average().orElseThrow();
+    for (int site = 0; site < received.size(); site++) {
+      double found = received.get(site).get(round, 1);
+      double tolerance = ABSOLUTE_TOLERANCE + RELATIVE_TOLERANCE * Math.abs(expected);
+      if (!(Math.abs(found - expected) <= tolerance)) {
+        throw new IllegalStateException(
+            "after round %d, site %d received a model with the mean %s instead of %s"
+                .formatted(round, site + 1, found, expected));
+      }
     }
   }
 }

@@ -1,28 +1,76 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Has NVIDIA FLARE average a model over clients that train nothing, for a number of rounds.
+"""Runs FedAvg in NVIDIA FLARE's simulator, with one process per site.
 
-Arguments: clients, parameters, rounds, a folder for everything, the clients' script, the file of marks.
+Arguments: "default" or "tuned", the server's port, and the port to which each site connects.
 """
 
-import os
 import sys
+from typing import Any
 
-import numpy
-from nvflare.app_common.np.recipes.fedavg import NumpyFedAvgRecipe
-from nvflare.recipe.sim_env import SimEnv
+import workload
+from flare_components import Persistor, Trainer
+from nvflare import FedJob, FilterType
+from nvflare.app_common.workflows.fedavg import FedAvg
+from nvflare.fuel.utils.constants import FrameworkType
+from nvflare.private.fed.app.simulator.simulator_runner import SimulatorClientRunner, SimulatorRunner
+from nvflare.recipe.fedavg import FedAvgRecipe
 
-clients, parameters, rounds = (int(argument) for argument in sys.argv[1:4])
-folder, client, marks = sys.argv[4:]
+NAME = "rounds"
+JOBS = str(workload.FOLDER / "jobs")
+SITES = [f"site-{number}" for number in range(1, workload.SITES + 1)]
+POLL_SECONDS = 0.05
+INLINE_ARRAYS = {"np_download_chunk_size": 0}  # saves a round trip per 2 MiB
 
-model = os.path.join(folder, "model.npy")
-numpy.save(model, numpy.zeros(parameters, numpy.float32))
-recipe = NumpyFedAvgRecipe(
-    name="rounds",
-    initial_ckpt=model,
-    min_clients=clients,
-    num_rounds=rounds,
-    train_script=client,
-    train_args=marks,
-)
-# A process for each client; all of them reach the server by way of the loopback interface.
-recipe.execute(SimEnv(num_clients=clients, num_threads=clients, workspace_root=folder))
+
+def export_default() -> None:
+    FedAvgRecipe(name=NAME, min_clients=workload.SITES, num_rounds=workload.ROUNDS,
+                 framework=FrameworkType.NUMPY, model_persistor=Persistor(),
+                 train_script=str(workload.FOLDER / "flare_client.py")).export(JOBS)
+
+
+def export_tuned() -> None:
+    job = FedJob(name=NAME, min_clients=workload.SITES)
+    job.to_server(Persistor(), id="persistor")
+    job.to_server(FedAvg(num_clients=workload.SITES, num_rounds=workload.ROUNDS, task_check_period=0.01))
+    job.to_server({"server": {"task_request_interval": POLL_SECONDS}, **INLINE_ARRAYS})
+    for number, site in enumerate(SITES, 1):
+        job.to(Trainer(number), site, tasks=["train"])
+        job.to({"default_task_fetch_interval": POLL_SECONDS, **INLINE_ARRAYS}, site)
+    if workload.COMPRESSION != "dense":
+        quantize(job)
+    job.export_job(JOBS)
+
+
+def quantize(job: FedJob) -> None:
+    # These import PyTorch, which the dense runs do without.
+    from nvflare.app_opt.pt.quantization.dequantizer import ModelDequantizer
+    from nvflare.app_opt.pt.quantization.quantizer import ModelQuantizer
+
+    tasks, kind = ["train"], workload.COMPRESSION
+    job.to_server(ModelQuantizer(kind), tasks=tasks, filter_type=FilterType.TASK_DATA)
+    job.to_server(ModelDequantizer(), tasks=tasks, filter_type=FilterType.TASK_RESULT)
+    for site in SITES:
+        job.to(ModelDequantizer(), site, tasks=tasks, filter_type=FilterType.TASK_DATA)
+        job.to(ModelQuantizer(kind), site, tasks=tasks, filter_type=FilterType.TASK_RESULT)
+
+
+def route(ports: dict[str, str]) -> None:
+    """The simulator has no setting for the server address that it passes to a site's process."""
+    start_worker = SimulatorClientRunner.do_one_task
+
+    def start_routed(runner: SimulatorClientRunner, client: Any, *arguments: Any, **options: Any) -> Any:
+        client.cell.get_root_url_for_child = lambda: f"tcp://127.0.0.1:{ports[client.client_name]}"
+        return start_worker(runner, client, *arguments, **options)
+
+    SimulatorClientRunner.do_one_task = start_routed
+
+
+if __name__ == "__main__":
+    setup, port, *site_ports = sys.argv[1:]
+    export_tuned() if setup == "tuned" else export_default()
+    route(dict(zip(SITES, site_ports, strict=True)))
+    simulator = SimulatorRunner(job_folder=f"{JOBS}/{NAME}", workspace=str(workload.FOLDER / "workspace"),
+                                clients=",".join(SITES), threads=workload.SITES, log_config="concise",
+                                max_clients=workload.SITES)
+    simulator.deployer.open_ports = [int(port)]
+    sys.exit(simulator.run_process({}))

@@ -7,41 +7,52 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
-import java.util.stream.Stream;
+import java.nio.file.StandardOpenOption;
+import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.condition.EnabledOnOs;
-import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
-@EnabledOnOs(OS.LINUX)
 class RoundMarksTest {
-
-  /** Who add 1, 2 and 3 in each round: 2 in the mean. */
-  private static final int CLIENTS = 3;
-
-  private static final Duration WARM_UP = Duration.ofSeconds(5);
-
-  private final ProcessGroup self = new ProcessGroup(() -> Stream.of(ProcessHandle.current()));
 
   @TempDir private Path folder;
 
-  @Test
-  void roundsLastFromMarkToMarkWithoutThoseThatWarmUp() throws Exception {
-    PeerFigures figures = time("100 0\n104 2\n109 4\n110.5 6\n113 8\n");
-    assertThat(figures.seconds()).containsExactly(1.5, 2.5);
-    assertThat(figures.serverPeakRssBytes()).isPositive();
+  @BeforeEach
+  void trainOneRound() throws IOException {
+    append("1.received", "100 0\n");
+    append("2.received", "101 0\n");
+    append("1.trained", "1 0.25\n");
+    append("2.trained", "2 0.5\n");
   }
 
   @Test
-  void whoLeavesAClientOutIsNotTimed() {
-    assertThatThrownBy(() -> time("100 0\n101 1.5\n102 3\n103 4.5\n"))
-        .hasMessageContaining("after 1 rounds of 3 clients the model has 1.5");
+  void roundEndsWhenTheLastSiteHasTheNextVersion() throws IOException {
+    RoundMarks marks = new RoundMarks(folder, 2, true);
+    append("1.received", "104.5 1.5\n");
+    append("2.received", "103 1.");
+    assertThat(marks.newest()).isZero();
+
+    append("2.received", "5\n");
+
+    assertThat(marks.newest()).isOne();
+    assertThat(marks.seconds(1)).isEqualTo(3.5);
+    assertThat(marks.trainingSeconds(1)).isEqualTo(0.75);
   }
 
-  private PeerFigures time(String marks) throws IOException, InterruptedException {
-    Path file = folder.resolve("marks");
-    Files.writeString(file, marks);
-    return new RoundMarks(file, CLIENTS).time(WARM_UP, 2, () -> {}, self, self);
+  @ParameterizedTest
+  @ValueSource(strings = {"1.0", "1.4999", "nan"})
+  void versionThatIsNotTheMeanIsRefused(String mean) throws IOException {
+    append("1.received", "102 1.5\n");
+    append("2.received", "102 " + mean + "\n");
+
+    assertThatThrownBy(new RoundMarks(folder, 2, true)::newest)
+        .hasMessageContainingAll("after round 1, site 2", "instead of 1.5");
+    assertThat(new RoundMarks(folder, 2, false).newest()).isOne();
+  }
+
+  private void append(String name, String text) throws IOException {
+    Files.writeString(
+        folder.resolve(name), text, StandardOpenOption.CREATE, StandardOpenOption.APPEND);
   }
 }

@@ -1,0 +1,26 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Arguments: FEDERATION BROKER publish RING, or FEDERATION BROKER join SITE."""
+
+import sys
+
+import workload
+
+import anabranch
+
+
+def join(federation: str, broker: str, number: int) -> None:
+    site = workload.Site(number)
+
+    def fit(model: workload.Weights, ask: anabranch.Ask) -> None:
+        model.update(site.fit(model, ask.round))
+
+    anabranch.join(anabranch.Invitation(federation, [broker], f"site-{number}"), workload.zeros(), fit,
+                   samples=1, state=workload.FOLDER / f"state-{number}")
+
+
+if __name__ == "__main__":
+    federation, broker, action, number = sys.argv[1:]
+    if action == "publish":
+        anabranch.publish(workload.initial(), anabranch.Invitation(federation, [broker]), ring=int(number))
+    else:
+        join(federation, broker, int(number))

@@ -1,0 +1,53 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Components of the benchmark's NVIDIA FLARE job."""
+
+from __future__ import annotations
+
+import sys
+
+import numpy as np
+import workload
+from nvflare.apis.executor import Executor
+from nvflare.apis.fl_context import FLContext
+from nvflare.apis.shareable import Shareable
+from nvflare.apis.signal import Signal
+from nvflare.app_common.abstract.fl_model import FLModel, ParamsType
+from nvflare.app_common.abstract.model import ModelLearnable, ModelLearnableKey, make_model_learnable
+from nvflare.app_common.abstract.model_persistor import ModelPersistor
+from nvflare.app_common.utils.fl_model_utils import FLModelUtils
+
+
+class Persistor(ModelPersistor):
+    """Saves each version as FLARE's NumPy persistor does, which only takes a single array."""
+
+    def load_model(self, fl_ctx: FLContext) -> ModelLearnable:
+        return make_model_learnable(workload.initial(), {})
+
+    def save_model(self, model: ModelLearnable, fl_ctx: FLContext) -> None:
+        for name, values in model[ModelLearnableKey.WEIGHTS].items():
+            np.save(workload.FOLDER / f"server-{name}.npy", values)
+
+
+class Trainer(Executor):
+    """Trains in the task's own thread. The Client API would poll twice per round, every 0.5 s."""
+
+    def __init__(self, number: int) -> None:
+        super().__init__()
+        self.number = number
+        self._site: workload.Site | None = None
+        # After an empty poll the simulator's worker sleeps 0.5 s before it retries. Without retries it
+        # waits for task_request_interval, as a deployed client does.
+        sys.modules["__main__"].FETCH_TASK_RUN_RETRY = 1
+
+    def execute(self, task_name: str, shareable: Shareable, fl_ctx: FLContext,
+                abort_signal: Signal) -> Shareable:
+        self._site = self._site or workload.Site(self.number)
+        task = FLModelUtils.from_shareable(shareable)
+        round_number = task.current_round + 1
+        if workload.COMPRESSION == "dense":
+            return FLModelUtils.to_shareable(FLModel(params=self._site.fit(task.params, round_number)))
+        # Differences quantize better than weights, and the server's model keeps its precision.
+        before = {name: np.array(values, np.float32) for name, values in task.params.items()}
+        after = self._site.fit(task.params, round_number)
+        difference = {name: after[name] - before[name] for name in after}
+        return FLModelUtils.to_shareable(FLModel(params_type=ParamsType.DIFF, params=difference))
