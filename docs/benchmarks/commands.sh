@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 #
-# Runs the benchmarks of round.md and pipeline.md, and the encoders of kernels.md. Use an idle machine; it takes
-# two hours on two cores. Each benchmark writes its own file, whose last line is JSON. Existing results are kept, so
+# Runs the benchmarks of README.md, round.md and pipeline.md, and the encoders of kernels.md. Use an idle machine; it takes
+# two to three hours on two cores. Each benchmark writes its own file, whose last line is JSON. Existing results are kept, so
 # an interrupted run can be resumed.
 #
 #   docs/benchmarks/commands.sh [DIRECTORY]
@@ -28,7 +28,9 @@ run() {
 run encoders encoders
 
 # Comparison with other systems.
-run peers peers --parallelism 2
+run peers-accuracy peers --accuracy --torch-python "${TORCH_PYTHON:-python3}"
+run peers-small peers --case 2x100 --parallelism 2 --turns 1 --rounds 10
+run peers-large peers --case 8x21797672 --parallelism 2 --turns 1 --warm-up 100 --rounds 10
 
 # Rounds.
 run round-small round --case 2x100 --rounds 50
