@@ -39,7 +39,7 @@ class HeapOfSegmentsTest {
       assertThatIllegalStateException()
           .isThrownBy(() -> HeapOfSegments.take(LARGE, SECOND, 12, GIB * 9 / 10))
           .withMessageContaining("take at least 960 MiB of this TaskManager's heap, which has 922")
-          .withMessageContaining("taskmanager.memory.task.heap.size 1920 MiB or more")
+          .withMessageContaining("taskmanager.memory.task.heap.size to 1920 MiB or more")
           .withMessageContaining("rocksdb");
     }
   }
