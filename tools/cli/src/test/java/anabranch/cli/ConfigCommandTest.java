@@ -83,7 +83,7 @@ class ConfigCommandTest {
   @Test
   void checkWarnsOfErrorFeedbackWhereClientsHaveFewTurns() {
     String check =
-        "config check ../../deploy/federation.yaml --set encoding.preset=stc(1/100) --clients ";
+        "config check ../../deploy/federation.yaml --set encoding.preset=stc(1/10) --clients ";
 
     assertThat(CommandRun.of((check + 4).split(" ")).out())
         .contains("is valid")
