@@ -116,7 +116,7 @@ class ArraysTest(Case):
                 site = MethodSite(self, arrays(), lambda model, ask: descend(
                     model, dataclasses.replace(ask, steps=10, learning_rate=0.05)))
                 self.assert_same(self.rounds(site, method, steps=1, learningRate=0.2), expected, 1e-5)
-            self.assertRegex(texts[0], f"{method}.*10 steps instead of ask.steps = 1 and another learning")
+            self.assertRegex(texts[0], f"{method}.*10 steps instead of ask.steps = 1 and a learning rate")
             self.assertEqual(self.metrics["alarm.unplanned"], 1)
 
     def test_another_update_rule_is_reported(self) -> None:
