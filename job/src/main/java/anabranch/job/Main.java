@@ -2,7 +2,7 @@
 package anabranch.job;
 
 import anabranch.job.config.ConfigException;
-import anabranch.job.config.ConvergenceCheck;
+import anabranch.job.config.ConfigWarnings;
 import anabranch.job.config.FederationConfig;
 import anabranch.job.config.FederationConfigLoader;
 import anabranch.job.kafka.GroupLease;
@@ -159,7 +159,7 @@ public final class Main {
   private FederationConfig config() {
     try {
       FederationConfig config = FederationConfigLoader.load(file, settings, Main::warn);
-      ConvergenceCheck.warnings(config).forEach(Main::warn);
+      ConfigWarnings.atStartup(config).forEach(Main::warn);
       return config;
     } catch (ConfigException e) {
       throw new SubmissionException(e.getMessage(), e);

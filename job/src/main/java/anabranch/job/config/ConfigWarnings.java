@@ -68,10 +68,16 @@ public final class ConfigWarnings {
               bound,
               bound / numbers));
     }
-    warnings.addAll(PresetWarnings.of(config));
-    warnings.addAll(ConvergenceCheck.warnings(config));
+    warnings.addAll(atStartup(config));
     TopicKeys.warning(config).ifPresent(warnings::add);
     warnings.addAll(PrivacyWarnings.of(config.policy()));
+    return warnings;
+  }
+
+  /** The warnings about training that every way of starting a federation prints. */
+  public static List<String> atStartup(FederationConfig config) {
+    List<String> warnings = new ArrayList<>(PresetWarnings.of(config));
+    warnings.addAll(ConvergenceCheck.warnings(config));
     return warnings;
   }
 }

@@ -5,8 +5,6 @@ import anabranch.protocol.codec.EncodingSettings;
 import anabranch.protocol.codec.Sparsification;
 import anabranch.protocol.codec.Transformation;
 import anabranch.protocol.message.PlanExtras;
-import anabranch.protocol.message.Protection;
-import anabranch.protocol.privacy.SparseSum;
 import anabranch.udf.aggregation.optimizer.Adam;
 import anabranch.udf.aggregation.optimizer.ControlVariate;
 import anabranch.udf.aggregation.optimizer.Momentum;
@@ -153,12 +151,9 @@ public final class ConvergenceCheck {
   /** A client asks for the same step in every round that an element waits, so it overshoots. */
   private void smallShare() {
     double share = encoding.sparsification().fraction();
-    boolean voted =
-        config.privacy().kind() == Protection.Kind.MASKED
-            && SparseSum.modeOf(encoding, "").orElse(null) == SparseSum.Mode.VOTED;
     if (encoding.errorFeedback()
         && share < SMALLEST_STABLE_SHARE
-        && !voted
+        && !PresetWarnings.isMaskedTopK(config)
         && !PlanExtras.hasLookahead(config.training())) {
       add(
           "encoding.preset",

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.job.config;
 
-import anabranch.protocol.codec.EncodingSettings;
 import anabranch.protocol.message.Protection;
 import anabranch.protocol.privacy.SparseSum;
 import java.util.ArrayList;
@@ -26,13 +25,16 @@ final class PresetWarnings {
       warnings.add(
           "privacy.preset: fedopt-asad masks a random tenth of each noised update, and is not the published FedOpt. For that, use fedopt-encrypted");
     }
-    EncodingSettings encoding = config.encoding();
-    if (config.privacy().kind() == Protection.Kind.MASKED
-        && SparseSum.modeOf(encoding, "").orElse(null) == SparseSum.Mode.VOTED
-        && encoding.sparsification().fraction() < SMALL_COMMON_SHARE) {
+    if (isMaskedTopK(config)
+        && config.encoding().sparsification().fraction() < SMALL_COMMON_SHARE) {
       warnings.add(
           "encoding.fraction: under masks all clients send the same elements, so a share this small can cost much accuracy, while the votes keep their size. Use privacy.preset masked-top-k with its own fraction");
     }
     return warnings;
+  }
+
+  static boolean isMaskedTopK(FederationConfig config) {
+    return config.privacy().kind() == Protection.Kind.MASKED
+        && SparseSum.modeOf(config.encoding(), "").orElse(null) == SparseSum.Mode.VOTED;
   }
 }

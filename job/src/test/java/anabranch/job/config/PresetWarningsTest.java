@@ -34,7 +34,10 @@ class PresetWarningsTest {
           privacy.preset=masked-top-k; encoding.fraction=0.02 | with its own fraction
           """)
   void warningNamesTheBetterPreset(String settings, String remedy) throws ConfigException {
-    assertThat(PresetWarnings.of(masked(settings))).singleElement().asString().contains(remedy);
+    FederationConfig config = masked(settings);
+
+    assertThat(PresetWarnings.of(config)).singleElement().asString().contains(remedy);
+    assertThat(ConfigWarnings.atStartup(config)).containsAll(PresetWarnings.of(config));
   }
 
   @Test

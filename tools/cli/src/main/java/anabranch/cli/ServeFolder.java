@@ -2,6 +2,7 @@
 package anabranch.cli;
 
 import anabranch.job.config.ConfigException;
+import anabranch.job.config.ConfigWarnings;
 import anabranch.job.config.ConvergenceCheck;
 import anabranch.job.config.FederationConfig;
 import anabranch.job.config.HostDefault;
@@ -119,7 +120,7 @@ record ServeFolder(Path path) {
     if (isNew()) {
       ConvergenceCheck.requireTrainable(config, source);
     }
-    ConvergenceCheck.warnings(config).forEach(warning -> out.printf("warning  %s%n", warning));
+    ConfigWarnings.atStartup(config).forEach(warning -> out.printf("warning  %s%n", warning));
   }
 
   /** Records a new folder's defaults. Call this before anything else is stored in it. */

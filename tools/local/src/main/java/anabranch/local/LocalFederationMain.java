@@ -2,6 +2,7 @@
 package anabranch.local;
 
 import anabranch.job.config.ConfigException;
+import anabranch.job.config.ConfigWarnings;
 import anabranch.job.config.ConvergenceCheck;
 import anabranch.job.config.FederationConfig;
 import anabranch.protocol.Topics;
@@ -110,7 +111,7 @@ final class LocalFederationMain {
         LocalFederation federation = prepare(cluster, keys)) {
       FederationConfig config = federation.config();
       ConvergenceCheck.requireTrainable(config, "settings");
-      ConvergenceCheck.warnings(config).forEach(warning -> say("warning " + warning));
+      ConfigWarnings.atStartup(config).forEach(warning -> say("warning " + warning));
       keys.floor(config).forEach((name, value) -> say("floor " + name + " " + value));
       say("ring " + config.modelRing());
       Topics topics = keys.encrypts() ? federation.createPlainTopics() : config.topics();
