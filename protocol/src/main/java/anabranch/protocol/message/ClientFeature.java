@@ -25,7 +25,9 @@ public enum ClientFeature {
   SCHEMAS,
 
   /** Names the tensors that it trained, and sends only the segments that a plan needs. */
-  TENSOR_LISTS;
+  TENSOR_LISTS,
+  /** Trains from the published weights plus most of its residual when a plan asks for that. */
+  LOOKAHEAD;
 
   private static final String MARKER = " features=";
   private static final int MAX_AGENT_LENGTH = 256;

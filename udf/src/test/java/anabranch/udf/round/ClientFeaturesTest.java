@@ -11,7 +11,9 @@ import anabranch.udf.message.RecordId;
 import anabranch.udf.round.registry.ClientRegistry;
 import anabranch.udf.testkit.ControlPlane;
 import anabranch.udf.testkit.PolicyBuilder;
+import anabranch.udf.testkit.UpdateBuilder;
 import java.time.Duration;
+import java.util.Map;
 import org.junit.jupiter.api.Test;
 
 class ClientFeaturesTest {
@@ -32,5 +34,27 @@ class ClientFeaturesTest {
     assertThat(ClientFeature.values())
         .filteredOn(feature -> feature.isDeclaredBy(registry.get("partial")))
         .containsExactly(ClientFeature.ROLLBACK);
+  }
+
+  @Test
+  void reportNamesTheSitesThatIgnoreLookahead() {
+    assertThat(noteWithAnOldSite(Map.of("anabranch.lookahead", "true")))
+        .contains("upgrade old: without the client feature lookahead");
+    assertThat(noteWithAnOldSite(Map.of())).doesNotContain("upgrade");
+  }
+
+  private static String noteWithAnOldSite(Map<String, String> extra) {
+    ControlPlane plane =
+        ControlPlane.running(
+            PolicyBuilder.policy().cohort(2).minAvailable(2).extra(extra).build(), "current");
+    plane.receive(
+        new RecordHeader.CheckIn(
+            new RecordId(Topic.CLIENTS, 0, 99, 0),
+            new ClientCheckIn(
+                "old", UpdateBuilder.session("old"), ClientCheckIn.Status.READY, 10, 0, "own")));
+    plane.answer("current");
+    plane.answer("old");
+    assertThat(plane.lastReport().contributions()).hasSize(2);
+    return plane.lastReport().note();
   }
 }

@@ -5,6 +5,7 @@ import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.ClientFeature;
 import anabranch.protocol.message.MethodTerms;
 import anabranch.protocol.message.Plan;
+import anabranch.protocol.message.PlanExtras;
 import anabranch.protocol.model.FrozenBlocks;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Role;
@@ -59,6 +60,10 @@ public record OlderClients(
             ClientFeature.ROLLBACK,
             keepsState && rollbacks.hasHappened() ? everyone : Set.of(),
             "residuals and method state from before the rollback are still in use"),
+        lacking(
+            ClientFeature.LOOKAHEAD,
+            PlanExtras.hasLookahead(plan.training()) ? everyone : Set.of(),
+            "those sites can ignore encoding.lookahead, and training can diverge"),
         lacking(
             ClientFeature.SKIP_REPORTS,
             uninformed,
