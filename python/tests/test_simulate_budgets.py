@@ -9,6 +9,7 @@ import sys
 import unittest
 from typing import Any
 
+import test_simulate_lookahead as lookahead
 from test_simulate import built
 
 import anabranch
@@ -60,3 +61,28 @@ class SimulateBudgetsTest(unittest.TestCase):
         self.assertEqual([True, False, True], [bool(result.plan) for result in results.values()])
         for result, model in zip(results.values(), expected, strict=True):
             torch.testing.assert_close(result.model.state_dict(), model.state_dict(), rtol=0, atol=1e-6)
+
+    def test_sites_with_a_budget_use_lookahead(self) -> None:
+        if missing := built():
+            self.skipTest(missing)
+        data = [lookahead.least_squares(rows, seed) for seed, rows in enumerate([40, 15, 90])]
+
+        def zeros() -> Any:
+            model = torch.nn.Linear(lookahead.SIZE, 1, bias=False)
+            torch.nn.init.zeros_(model.weight)
+            return model
+
+        def descend(model: Any, ask: Ask, x: Any, y: Any) -> None:
+            optimizer = torch.optim.SGD(model.parameters(), 0.05)
+            optimizer.zero_grad()
+            ((model(x)[:, 0] - y).square().mean() / 2).backward()
+            optimizer.step()
+
+        results = anabranch.simulate(
+            zeros, descend, [tuple(torch.tensor(each).float() for each in site) for site in data],
+            test=lambda model: 0.0, rounds=lookahead.ROUNDS, quiet=True, max_memory=["300mb", None, "400mb"],
+            settings={"encoding.preset": f"top-k({lookahead.KEPT / lookahead.SIZE})",
+                      "encoding.lookahead": True})
+
+        expected = torch.tensor(lookahead.reference(data, 0.75)).float()
+        torch.testing.assert_close(results["site-1"].model.weight.data[0], expected, atol=1e-5, rtol=0)
