@@ -38,7 +38,8 @@ import picocli.CommandLine.Spec;
           + " with the model that the round started from. training-accuracy and"
           + " training-loss are measured during local training. Empty columns are omitted;"
           + " --metric adds others.",
-      "The columns from folded (aggregated) to rejected count update records."
+      "The columns from folded (aggregated) to rejected count update records,"
+          + " including the answers of unmasking servers."
           + " seconds is the time from selecting the cohort to publishing the new version,"
           + " and ratio is the compression ratio relative to dense float32. Block-wise"
           + " rounds add stage, lambda, gamma, the measured nHSIC values and the number of"

@@ -148,6 +148,9 @@ final class ServeTerminal {
     }
     String status =
         isNew(plan) ? "is waiting for " + listed(plan.cohort(), plan.cohort().size()) : "is open";
+    if (!news.opening().isEmpty()) {
+      status = "is waiting for the unmasking servers";
+    }
     return "round %d %s%s".formatted(plan.round(), status, reason.isEmpty() ? "" : "; " + reason);
   }
 

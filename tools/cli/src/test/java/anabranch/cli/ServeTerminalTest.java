@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.cli;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import anabranch.protocol.Bytes;
+import anabranch.protocol.codec.EncodingSettings;
+import anabranch.protocol.message.Announcement;
+import anabranch.protocol.message.Assignment;
+import anabranch.protocol.message.Plan;
+import anabranch.protocol.message.Ticket;
+import anabranch.protocol.message.TrainingSettings;
+import anabranch.protocol.model.Digest;
+import java.io.PrintWriter;
+import java.io.StringWriter;
+import java.util.List;
+import java.util.Map;
+import org.junit.jupiter.api.Test;
+
+class ServeTerminalTest {
+
+  private static final Plan PLAN =
+      new Plan(
+          71,
+          0,
+          3,
+          List.of("north", "south"),
+          new Assignment(List.of(0), List.of(), 1, 0, 0, 0),
+          1,
+          60_000,
+          new TrainingSettings(1, 20, 0.02, 0.9, 0, Map.of()),
+          EncodingSettings.DENSE_F32,
+          List.of(),
+          1_000);
+
+  @Test
+  void maskedRoundSaysWhenItWaitsForTheUnmaskingServers() {
+    StringWriter text = new StringWriter();
+    ServeTerminal terminal = new ServeTerminal(new PrintWriter(text), 2);
+    terminal.show(List.of(), List.of());
+
+    terminal.show(
+        List.of(
+            announcement(4, List.of()),
+            announcement(5, List.of(new Ticket("north", Bytes.EMPTY, Bytes.EMPTY)))),
+        List.of());
+
+    assertThat(text.toString().lines())
+        .containsExactly(
+            "running  version 2, round 3 is waiting for north, south",
+            "running  version 2, round 3 is waiting for the unmasking servers");
+  }
+
+  private static Announcement announcement(long sequence, List<Ticket> opening) {
+    return new Announcement(
+        "clinics",
+        1,
+        sequence,
+        2,
+        Digest.of(new byte[32]),
+        List.of(),
+        Announcement.State.RUNNING,
+        "",
+        PLAN,
+        null,
+        opening);
+  }
+}
