@@ -54,6 +54,7 @@ class Download(Generic[Target]):
         self._wanted = self._elements = self._bytes = 0  # of the full versions or deltas that are being read
         self._journal = journal
         self._is_kept = False  # whether the current record comes from the journal
+        self._arrived: dict[int, dict[int, bytes]] = {}  # digests of unencrypted segments, by block and index
         self.segment_digests: dict[int, bytes] = {}  # of each encrypted block that was read, concatenated
 
     def blocks(self, named: Iterable[Fields], held: Mapping[int, Fields]) -> Iterator[tuple[int, Target]]:
@@ -90,8 +91,10 @@ class Download(Generic[Target]):
         for block, vector in self.whole(whole):
             if whole[block]["version"] < blocks[block]["version"]:
                 start[block], snapshots[block] = {**whole[block], "vector": vector}, vector
+            elif self._digest_on_arrival(block) == blocks[block]["digest"]:
+                yield block, vector
             else:
-                yield block, self._verified(blocks[block], vector)
+                raise other_digest(block, blocks[block])
         for block, vector in self.replayed(start, {block: blocks[block] for block in start}, snapshots):
             yield block, self._verified(blocks[block], vector)
 
@@ -111,8 +114,14 @@ class Download(Generic[Target]):
             if len(values) != FLOAT_BYTES * segment["length"]:
                 raise other_digest(block, wanted[block])
             vectors[block][place(segment)] = np.frombuffer(values, "<f4")
+            self._arrived.setdefault(block, {})[segment["index"]] = hashlib.sha256(values).digest()
             if is_last:
                 yield block, vectors[block]
+
+    def _digest_on_arrival(self, block: int) -> bytes:
+        """The digest of a block that was read in full, without reading its file again."""
+        digests = self._arrived.pop(block)
+        return hashlib.sha256(b"".join(digests[each["index"]] for each in self._segments[block])).digest()
 
     def _decrypted(self, wanted: Mapping[int, Fields], since: int) -> Iterator[tuple[int, Target]]:
         # The digest comes first: a wrong ciphertext is fetched again, but failing to decrypt is fatal.
