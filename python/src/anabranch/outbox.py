@@ -111,6 +111,11 @@ class Outbox:
         return spool
 
 
+def avro_size(values: bytes) -> int:
+    """Returns the encoded size of a bytes field, which begins with its length as a zigzag varint."""
+    return len(values).bit_length() // 7 + 1 + len(values)
+
+
 def each_record(update: Fields, segments: Sequence[Fields] | Spool[Fields], encode: Callable[[Fields], bytes],
                 max_bytes: int, leading: Sequence[Fields] = ()) -> Iterator[bytes]:
     """Yields the fewest records that hold the segments in their order.
@@ -123,7 +128,8 @@ def each_record(update: Fields, segments: Sequence[Fields] | Spool[Fields], enco
     empty = len(encode(head))
     counts, size = [0], empty + COUNT_BYTES
     for segment in itertools.chain(leading, segments):
-        more = len(encode({**head, "segments": [segment]})) - empty
+        without_values = len(encode({**head, "segments": [{**segment, "values": b""}]})) - empty
+        more = without_values - avro_size(b"") + avro_size(segment["values"])
         if counts[-1] and size + more > max_bytes:
             counts.append(0)
             size = empty + COUNT_BYTES
