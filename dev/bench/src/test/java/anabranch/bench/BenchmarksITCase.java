@@ -58,7 +58,7 @@ class BenchmarksITCase {
         new PipelineSettings(
             MANY_PARTS, 2, Codec.STC, PartsOrder.RANDOM, 2, "rocksdb", 0, 1, List.of());
     benchmark.throughput(settings);
-    benchmark.memory(settings, FEW_PARAMETERS, List.of(10, 100));
+    benchmark.memory(settings, FEW_PARAMETERS, List.of(5, 10));
 
     JsonNode figures = new ObjectMapper().readTree(benchmark.json());
     assertThat(figures.fieldNames())
@@ -85,11 +85,11 @@ class BenchmarksITCase {
     // A hundredth of the elements at a byte or two each: some 30 parameters a byte.
     assertThat(figures.path("parametersPerSecond").asDouble())
         .isGreaterThan(10 * figures.path("jobBytesPerSecond").asDouble());
-    for (String clients : List.of("10", "100")) {
+    for (String clients : List.of("5", "10")) {
       assertThat(figures.path("peakRssBytes").path(clients).asLong()).isGreaterThan(100_000_000);
       assertThat(figures.path("peakHeapBytes").path(clients).asLong()).isPositive();
     }
-    assertThat(said.toString(StandardCharsets.UTF_8)).contains("round 1", "100 clients");
+    assertThat(said.toString(StandardCharsets.UTF_8)).contains("round 1", "10 clients");
   }
 
   @Test

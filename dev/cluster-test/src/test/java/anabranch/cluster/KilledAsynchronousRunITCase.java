@@ -42,7 +42,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 @Tag("endurance")
 class KilledAsynchronousRunITCase {
 
-  private static final int KILLS = 3;
+  private static final int KILLS = Boolean.getBoolean("endurance") ? 3 : 1;
   private static final int ROUNDS_BETWEEN_KILLS = 6;
   private static final int ROUNDS = (KILLS + 1) * ROUNDS_BETWEEN_KILLS;
   private static final Duration PATIENCE = Duration.ofMinutes(5);
