@@ -12,9 +12,6 @@ import java.util.stream.IntStream;
 /** Trains on Fashion-MNIST until a version that the sites receive reaches the target accuracy. */
 final class AccuracyRun {
 
-  /** More than any system needs to connect, and less than any initial model. */
-  private static final int DOWNLOAD_BEGUN_BYTES = 64 << 10;
-
   /**
    * One row. Counts and CPU times end with the last of the rounds.
    *
@@ -96,10 +93,15 @@ final class AccuracyRun {
   /** Starting the clock here counts the initial download, but not the start of the processes. */
   private Sample awaitDownload() throws IOException, InterruptedException {
     double since = now();
-    while (deployment.links().leastBytesDown() < DOWNLOAD_BEGUN_BYTES && marks.newest() < 0) {
+    DownloadStart download = new DownloadStart();
+    Sample begun = null;
+    while (marks.newest() < 0) {
+      if (download.beginsAt(now(), deployment.links().leastBytesDown())) {
+        begun = sample();
+      }
       pause(since);
     }
-    return sample();
+    return begun == null ? sample() : begun;
   }
 
   private void train(double target, int maxRounds) throws IOException, InterruptedException {
