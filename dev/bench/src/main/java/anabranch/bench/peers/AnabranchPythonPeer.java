@@ -50,10 +50,10 @@ final class AnabranchPythonPeer implements PythonPeer {
     return "Anabranch, Python sites";
   }
 
-  /** The preset that docs/choosing-settings.md recommends for the least traffic. */
+  /** The presets that docs/choosing-settings.md recommends for accuracy and for traffic. */
   @Override
   public List<String> compressions() {
-    return List.of("group-stc(1/25)");
+    return List.of("top-k(0.1, f16)", "group-stc(1/25)");
   }
 
   /** Any key may change the result or the traffic. */

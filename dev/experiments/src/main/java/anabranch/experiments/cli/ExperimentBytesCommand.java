@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.experiments.cli;
 
+import anabranch.bench.cli.NameList;
 import anabranch.cli.TextTable;
 import anabranch.experiments.compression.Preset;
 import anabranch.experiments.compression.StoredBytes;
@@ -25,9 +26,6 @@ import picocli.CommandLine.Spec;
     })
 final class ExperimentBytesCommand implements Callable<Integer> {
 
-  /** A comma inside parentheses belongs to a preset. */
-  private static final String COMMA = ",(?![^(]*\\))";
-
   @Spec private CommandSpec spec;
 
   @Option(
@@ -39,7 +37,7 @@ final class ExperimentBytesCommand implements Callable<Integer> {
 
   @Option(
       names = "--preset",
-      split = COMMA,
+      split = NameList.COMMA,
       splitSynopsisLabel = ",",
       paramLabel = "NAME",
       description =

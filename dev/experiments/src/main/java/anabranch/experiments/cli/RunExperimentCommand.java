@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.experiments.cli;
 
+import anabranch.bench.cli.NameList;
 import anabranch.experiments.Cell;
 import anabranch.experiments.ExecutionMode;
 import anabranch.experiments.Experiment;
@@ -27,9 +28,6 @@ final class RunExperimentCommand<S extends Settings> implements Callable<Integer
   private static final Path OUTPUT = Path.of("runs/results");
   private static final Path QUICK_OUTPUT = Path.of("runs/experiment-quick");
 
-  /** A comma inside parentheses belongs to a name. */
-  private static final String COMMA = " *,(?![^(]*\\)) *";
-
   private final Experiment<S> experiment;
 
   /** What is done instead of making the table's runs. */
@@ -55,7 +53,7 @@ final class RunExperimentCommand<S extends Settings> implements Callable<Integer
 
   @Option(
       names = {"--method", "--preset"},
-      split = COMMA,
+      split = NameList.COMMA,
       splitSynopsisLabel = ",",
       paramLabel = "NAME",
       description = "Comma-separated methods (default: those in the published table).")
@@ -63,7 +61,7 @@ final class RunExperimentCommand<S extends Settings> implements Callable<Integer
 
   @Option(
       names = {"--scenario", "--partition"},
-      split = COMMA,
+      split = NameList.COMMA,
       splitSynopsisLabel = ",",
       paramLabel = "NAME",
       description =
