@@ -22,6 +22,7 @@ final class PythonEnvironment {
   private static final Duration PATIENCE = Duration.ofMinutes(20);
 
   private static final Path PACKAGE = Path.of("../..", "python").toAbsolutePath().normalize();
+  private static final Path BYTECODE = Path.of("target", "python-bytecode").toAbsolutePath();
   private static final String IS_FIT =
       "import ensurepip, sys, venv; sys.exit(sys.version_info < (3, 10))";
 
@@ -91,14 +92,14 @@ final class PythonEnvironment {
 
   /** Starts a script or module in the folder {@code python}; its output goes to the file. */
   Process start(Path output, String... arguments) throws IOException {
-    List<String> command = new ArrayList<>(List.of(python.toString(), "-B"));
+    List<String> command = new ArrayList<>(List.of(python.toString()));
     command.addAll(List.of(arguments));
     return process(command, output);
   }
 
   /** Runs a script or module in the folder {@code python} to its end. */
   Ended run(String... arguments) throws IOException, InterruptedException {
-    List<String> command = new ArrayList<>(List.of(python.toString(), "-B"));
+    List<String> command = new ArrayList<>(List.of(python.toString()));
     command.addAll(List.of(arguments));
     return run(command);
   }
@@ -125,10 +126,14 @@ final class PythonEnvironment {
   }
 
   private static Process process(List<String> command, Path output) throws IOException {
-    return new ProcessBuilder(command)
-        .directory(PACKAGE.toFile())
-        .redirectErrorStream(true)
-        .redirectOutput(output.toFile())
-        .start();
+    ProcessBuilder builder =
+        new ProcessBuilder(command)
+            .directory(PACKAGE.toFile())
+            .redirectErrorStream(true)
+            .redirectOutput(output.toFile());
+    // Without cached bytecode, every process compiles NumPy and the package again.
+    builder.environment().remove("PYTHONDONTWRITEBYTECODE");
+    builder.environment().put("PYTHONPYCACHEPREFIX", BYTECODE.toString());
+    return builder.start();
   }
 }
