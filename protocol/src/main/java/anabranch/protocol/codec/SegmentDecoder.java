@@ -69,9 +69,9 @@ public final class SegmentDecoder {
   public static void check(
       SegmentUpdate update, int length, int maxExponent, DecodedSegment scratch)
       throws MalformedUpdateException {
+    scratch.hold(0, false);
     requireCount(update, length, maxExponent);
     update.valueCode().check(update.values(), update.count(), maxExponent);
-    scratch.hold(0, false);
     decodeIndices(update, length, scratch);
   }
 
@@ -82,6 +82,7 @@ public final class SegmentDecoder {
   public static double squaredNorm(
       SegmentUpdate update, int length, int maxExponent, DecodedSegment scratch)
       throws MalformedUpdateException {
+    scratch.hold(0, false);
     requireCount(update, length, maxExponent);
     if (update.valueCode() instanceof F32 code
         && update.values().length() == code.size(update.count())) {

@@ -11,6 +11,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import anabranch.protocol.Bytes;
 import anabranch.protocol.codec.MalformedUpdateException.Reason;
 import java.util.Arrays;
+import java.util.List;
+import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
 import org.junit.jupiter.api.Test;
 
 /** What no encoder writes, beside the vectors that {@link CodecVectorsTest} has refused. */
@@ -73,6 +75,28 @@ class HostileUpdateTest {
         .hasMessage("bitmap: 4 bits are set, count is 3");
     assertThat(decoded.count()).isZero();
     assertThat(decoded.dense()).isFalse();
+  }
+
+  @Test
+  void refusedCountOrValueLeavesNothingOfTheUpdateBefore() throws MalformedUpdateException {
+    DecodedSegment decoded = new DecodedSegment();
+    SegmentUpdate valid = float32(new float[] {1, 1});
+    for (float[] values : new float[][] {{1, 1, 1}, {1, 2}, {1, Float.NaN}}) {
+      SegmentUpdate refused = float32(values);
+      List<ThrowingCallable> calls =
+          List.of(
+              () -> SegmentDecoder.decode(refused, 2, 0, decoded),
+              () -> SegmentDecoder.check(refused, 2, 0, decoded),
+              () -> SegmentDecoder.squaredNorm(refused, 2, 0, decoded));
+      for (ThrowingCallable call : calls) {
+        SegmentDecoder.decode(valid, 2, 0, decoded);
+
+        assertThatThrownBy(call).isInstanceOf(MalformedUpdateException.class);
+
+        assertThat(decoded.count()).isZero();
+        assertThat(decoded.dense()).isFalse();
+      }
+    }
   }
 
   @Test
