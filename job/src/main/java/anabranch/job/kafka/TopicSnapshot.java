@@ -154,6 +154,9 @@ public record TopicSnapshot(
     // A mistyped name must not leave topics behind that are not compacted.
     properties.setProperty("allow.auto.create.topics", "false");
     properties.setProperty("default.api.timeout.ms", Long.toString(PATIENCE.toMillis()));
+    // The consumer fetches ahead at the end of a partition, and its next request or its close
+    // waits behind that fetch. Kafka's default would add half a second to every read.
+    properties.setProperty("fetch.max.wait.ms", "10");
     return new KafkaConsumer<>(
         properties, new ByteArrayDeserializer(), new ByteArrayDeserializer());
   }
