@@ -23,6 +23,7 @@ if TYPE_CHECKING:
 
 IDLE_POLLS_PER_SECOND = 20  # of all sites together; announcements and receipts wake a site at once
 RECEIPT_SECONDS = 10  # for which a receipt may trail the announcement of the same transaction
+READ_AFTER_RESTART = "state.json", "run.json"  # a simulated site never restarts
 
 
 class Link(Topics):
@@ -101,4 +102,5 @@ class SimulatedState(State):
         self.close()
 
     def _write(self, name: str, content: Iterable[bytes | memoryview], lasting: bool = True) -> None:
-        super()._write(name, content, lasting=False)
+        if name not in READ_AFTER_RESTART:
+            super()._write(name, content, lasting=False)
