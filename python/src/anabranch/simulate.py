@@ -141,7 +141,7 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
                             lambda notice: say_if_local(notice, console), methods, floor=jvm.floor,
                             **{kind: sizes[name] for kind, sizes in limits.items() if name in sizes})
                  for name, own in data.items()}
-        results = run(sites, jvm, rounds, console, methods)
+        results = run(sites, jvm, rounds, console, methods, size)
     for name, result in results.items():
         if result.plan:
             console.say(f"{name}: {result.plan}")
@@ -218,7 +218,7 @@ class Site:
 
 
 def run(sites: Mapping[str, Site], jvm: Jvm, rounds: int, console: Console,
-        methods: Iterable[ClientMethod] = ()) -> dict[str, Result]:
+        methods: Iterable[ClientMethod] = (), model_bytes: int | None = None) -> dict[str, Result]:
     """Has all sites take part, and tells of the rounds."""
     def take_part(name: str) -> Result:
         with transport.site(name):
@@ -228,7 +228,7 @@ def run(sites: Mapping[str, Site], jvm: Jvm, rounds: int, console: Console,
         return result
 
     with Transport(Invitation(jvm.federation, [jvm.brokers]), ModelKey(jvm.floor.model_key), jvm.folder,
-                   len(sites)) as transport, \
+                   len(sites), model_bytes) as transport, \
             transport.topics.cluster.reader(transport.topics.name("rounds"), follows=True) as reports, \
             concurrent.futures.ThreadPoolExecutor(len(sites), "site") as pool:
         plans, commentary = transport.announcements(), Commentary(sites, rounds, console, methods)

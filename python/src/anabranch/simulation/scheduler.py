@@ -6,6 +6,10 @@ import contextlib
 import queue
 
 ACTIVE_SITES = 8
+# A small model's work holds the GIL, so more threads would only hand it over at every system call.
+# The second site works while the first waits for the broker.
+ACTIVE_SMALL_SITES = 2
+SMALL_MODEL_BYTES = 1 << 20
 
 
 class Stopped(BaseException):
@@ -32,10 +36,11 @@ class Signal:
 class Scheduler:
     """A site holds a permit except while it waits for an announcement, where it holds no lock."""
 
-    def __init__(self) -> None:
+    def __init__(self, model_bytes: int | None = None) -> None:
+        is_small = model_bytes is not None and model_bytes <= SMALL_MODEL_BYTES
         self.is_stopped = False
         self._permits: queue.SimpleQueue[None] = queue.SimpleQueue()
-        for _ in range(ACTIVE_SITES):
+        for _ in range(ACTIVE_SMALL_SITES if is_small else ACTIVE_SITES):
             self.release()
 
     def acquire(self) -> None:

@@ -29,10 +29,11 @@ POLL_SECONDS = 0.1
 class Transport:
     """Connects the sites of one simulation. Use it in a `with` block that outlasts their threads."""
 
-    def __init__(self, invitation: Invitation, model_key: ModelKey, folder: pathlib.Path, sites: int) -> None:
+    def __init__(self, invitation: Invitation, model_key: ModelKey, folder: pathlib.Path, sites: int,
+                 model_bytes: int | None = None) -> None:
         """folder: in which the downloads get a temporary folder"""
         self.topics, self.sites = Topics(invitation, model_key), sites
-        self.scheduler, self.feed = Scheduler(), Feed()
+        self.scheduler, self.feed = Scheduler(model_bytes), Feed()
         self.caveats: set[str] = set()  # that a site has logged
         self._lock = threading.Lock()
         self._manifests: dict[bytes, Record] = {}
