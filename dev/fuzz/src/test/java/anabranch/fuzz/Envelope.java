@@ -134,7 +134,10 @@ final class Envelope {
       requireWhole(update);
       return;
     }
-    Reason.valueOf(((RecordHeader.Unusable) header).reason());
+    String reason = ((RecordHeader.Unusable) header).reason();
+    if (!reason.equals(RecordHeader.Unusable.SKIPPED)) {
+      Reason.valueOf(reason);
+    }
     require(payloads.all.isEmpty(), "a refused record has left segments");
     for (int i = 0; i < sums.length; i++) {
       require(Arrays.equals(sums[i][0], before[i]), "a sum was touched");
