@@ -92,6 +92,7 @@ final class BenchPeersCommand implements Callable<Integer> {
   @Option(
       names = "--compression",
       split = NameList.COMMA,
+      splitSynopsisLabel = ",",
       paramLabel = "NAME",
       description = "With --accuracy, run only these rows, such as dense (default: all).")
   private List<String> compressions = List.of();

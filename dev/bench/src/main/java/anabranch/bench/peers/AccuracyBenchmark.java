@@ -70,7 +70,9 @@ public final class AccuracyBenchmark {
       }
       print(results.get(results.size() - 1));
     }
-    out.printf("%nTime to a test accuracy of %s; load before: %.1f%n", target, load);
+    out.printf(
+        "%nTime to a test accuracy of %s; %s; load before: %.1f%n",
+        target, LinkLabel.of(setup.link()), load);
     out.printf(
         HEADINGS,
         "",
@@ -103,6 +105,7 @@ public final class AccuracyBenchmark {
 
   /** All figures in one line. */
   public String json() throws JsonProcessingException {
-    return new ObjectMapper().writeValueAsString(Map.of("accuracy", results));
+    return new ObjectMapper()
+        .writeValueAsString(Map.of("accuracy", results, "link", LinkLabel.of(setup.link())));
   }
 }

@@ -31,6 +31,7 @@ public final class PeersBenchmark {
 
   private final List<Peer> peers = new ArrayList<>();
   private final PrintStream out;
+  private final String link;
   private final List<Map<String, Object>> figures = new ArrayList<>();
 
   /**
@@ -65,6 +66,7 @@ public final class PeersBenchmark {
   public PeersBenchmark(Collection<PeerName> names, PeerSetup setup, PrintStream out)
       throws IOException, InterruptedException {
     this.out = out;
+    this.link = LinkLabel.of(setup.link());
     for (PeerName name : new TreeSet<>(names)) {
       if (name == PeerName.ANABRANCH) {
         peers.add(new AnabranchPeer(setup, out));
@@ -97,8 +99,8 @@ public final class PeersBenchmark {
       }
     }
     out.printf(
-        "%n%d clients, %,d parameters, %d rounds each; load before: %.1f%n",
-        wanted.clients(), wanted.parameters(), turns * rounds, load);
+        "%n%d clients, %,d parameters, %d rounds each; %s; load before: %.1f%n",
+        wanted.clients(), wanted.parameters(), turns * rounds, link, load);
     out.printf(
         HEADINGS,
         "",
@@ -163,7 +165,7 @@ public final class PeersBenchmark {
   /** All figures in one line. */
   public String json() {
     try {
-      return new ObjectMapper().writeValueAsString(Map.of("cases", figures));
+      return new ObjectMapper().writeValueAsString(Map.of("cases", figures, "link", link));
     } catch (JsonProcessingException e) {
       throw new IllegalStateException("numbers can be written", e);
     }

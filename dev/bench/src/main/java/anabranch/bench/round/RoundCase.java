@@ -22,7 +22,8 @@ public record RoundCase(int clients, int parameters) {
     Matcher matcher = FORM.matcher(text);
     if (!matcher.matches()) {
       throw new IllegalArgumentException(
-          "case '%s' is not of the form CLIENTSxPARAMETERS, such as 2x100".formatted(text));
+          "case '%s' is not of the form CLIENTSxPARAMETERS with 1 to 99999 clients and 1 to 999999999 parameters, such as 2x100"
+              .formatted(text));
     }
     return new RoundCase(Integer.parseInt(matcher.group(1)), Integer.parseInt(matcher.group(2)));
   }
