@@ -18,6 +18,7 @@ import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Segment;
 import anabranch.protocol.signature.ClientKey;
 import anabranch.protocol.signature.RecordSignature;
+import anabranch.udf.aggregation.MagnitudeBounds;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
 import java.nio.charset.StandardCharsets;
@@ -207,7 +208,8 @@ final class HostileRecords {
     send("a value that is not a number", "MAGNITUDE", over(values(s, length, to(Float.NaN))));
     send("an infinite value", "MAGNITUDE", over(values(s, length, to(Float.POSITIVE_INFINITY))));
     send("a value of 10^30", "MAGNITUDE", over(values(s, length, to(1e30f))));
-    send("a value just beyond the bound", "MAGNITUDE", over(values(s, length, to(65_537))));
+    float beyond = Math.nextUp(Math.scalb(1f, MagnitudeBounds.DEFAULT_PARAMETERS));
+    send("a value just beyond the bound", "MAGNITUDE", over(values(s, length, to(beyond))));
   }
 
   private void names() {
