@@ -151,9 +151,11 @@ public final class ClusterFederation {
       long slowestUplinkBytes = 0;
       long start = System.nanoTime();
       while (version < limit) {
+        List<RoundReport> news = reports.poll(POLL);
+        // After the poll: a report counts a client that cannot train only as a refused record.
         clients.forEach(ClientTraffic::requireHealth);
         federation.requireHealth();
-        for (RoundReport report : reports.poll(POLL)) {
+        for (RoundReport report : news) {
           requireCompleted(report, allAnswer);
           version = report.modelVersion();
           GlobalModel model = read(models, version);
