@@ -77,8 +77,8 @@ class ExternalBaseTest(unittest.TestCase):
 
         manifest, _ = self.publish(network())
         for change, message in (
-            (last_bit, "'0.0.weight' has other values. Load"),
-            (lambda m: m[0].codes.data.neg_(), "'0.codes' has other values"),
+            (last_bit, "'0.0.weight' has different values. Load"),
+            (lambda m: m[0].codes.data.neg_(), "'0.codes' has different values"),
             (lambda m: setattr(m[0][2], "bias", None), "'0.2.bias' is missing"),
             (lambda m: setattr(m[0][2].bias, "data", torch.zeros(3)), r"'0.2.bias' has shape \(3,\)"),
             (lambda m: m.bfloat16(), "it is BF16 here and was published as F32.*also different: 0.0.bias"),
@@ -103,7 +103,8 @@ class ExternalBaseTest(unittest.TestCase):
         manifest, model = Records().decode(stored.read_bytes()), stored_network()
         self.assertEqual(set(verify_base(model_of(model), manifest)), {"0.weight", "0.bias"})
         model[0].bias[1] = 1
-        self.assertRaisesRegex(AnabranchError, "'0.bias' has other", verify_base, model_of(model), manifest)
+        self.assertRaisesRegex(AnabranchError, "'0.bias' has different", verify_base, model_of(model),
+                               manifest)
 
     def test_a_setting_of_a_later_release_is_refused(self):
         manifest, _ = self.publish(network())

@@ -158,7 +158,7 @@ class FollowModuleTest(FollowCase):
 
     def test_an_external_base_is_verified_and_need_not_be_frozen(self):
         publish(two_blocks(0), INVITE, base="external")
-        self.assertRaisesRegex(AnabranchError, "'0.weight' has other", next, self.follow(two_blocks(1)))
+        self.assertRaisesRegex(AnabranchError, "'0.weight' has different", next, self.follow(two_blocks(1)))
         self.cluster.announce({0: [1, 2, 3]})
         version = next(self.follow(two_blocks(0).requires_grad_(True)))
         self.assertEqual(flat(version.model), flat(two_blocks(0)[0]) + [1, 2, 3])

@@ -52,7 +52,7 @@ def refusal_message(error: KafkaError, brokers: str, settings: Mapping[str, obje
         return (f"cannot get an OAuth token from {settings.get(TOKEN_ENDPOINT)}: check the client id, secret "
                 f"and scope in the invitation ({error.str()})")
     if TOKEN_ENDPOINT in settings:
-        return (f"the server at {brokers} rejected the OAuth token: its issuer, audience or scope may not "
-                f"fit, or it has expired. Ask the operator for a new invitation ({error.str()})")
+        return (f"the server at {brokers} rejected the OAuth token: its issuer, audience or scope may be "
+                f"wrong, or it has expired. Ask the operator for a new invitation ({error.str()})")
     return (f"the server at {brokers} rejected the user name or password: the invitation was edited, or is "
             f"for another server. Ask the operator for a new invitation ({error.str()})")

@@ -76,7 +76,7 @@ class Alone:
                     name in frozen and isinstance(initial, Snapshot) and initial.has(name, views[name]))}
 
             for round_ in range(self._rounds + 1, self._kept.rounds + 1):
-                self._console.progress("training alone", round_ - 1, self._kept.rounds)
+                self._console.progress("local-only baseline", round_ - 1, self._kept.rounds)
                 training.fit(0, round_, frozenset(together), None, self._kept.task_folder(f"alone {round_}"),
                              amend=functools.partial(dataclasses.replace, schedule_round=round_), stored=altered)
                 self._newest = training.score()

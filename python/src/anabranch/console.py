@@ -11,7 +11,7 @@ from typing import Mapping
 from anabranch.records import Fields
 
 OUTCOMES = {
-    "FOLDED": "update aggregated", "SURPLUS": "update not needed: the round had enough",
+    "FOLDED": "update aggregated", "SURPLUS": "update not needed: the round had enough updates",
     "LATE": "update too late", "EXPIRED": "update expired: it was incomplete, or the round failed",
     "REJECTED": "update rejected", "DUPLICATE": "duplicate update", "EVALUATED": "model evaluated",
     "NOT LISTED": "not counted: the round had already closed",

@@ -45,7 +45,7 @@ def verify_base(model: Model, manifest: Fields) -> dict[str, str]:
             problems[name] = "has no values, because it is on the meta device"
         elif tensor["digest"] not in (ANY_VALUES, digests.setdefault(name, tensor_digest(view))):
             dtype = AVERAGED.get(types[name], "")
-            problems[name] = "has other values" + (
+            problems[name] = "has different values" + (
                 f" (it is {dtype} here and was published as {tensor['dtype']})"
                 if dtype and tensor["dtype"] not in ("", dtype) else "")
     if problems:

@@ -60,6 +60,6 @@ def read_journal(file: pathlib.Path, entry: Callable[[str], Entry]) -> list[Entr
         except (ValueError, TypeError):
             raise AnabranchError(
                 f"line {number} of {file} is damaged. The file has not been changed, and nothing is sent "
-                "without it. Repair the line: deleting it would forget what this site has released"
+                "without it. Repair the line: deleting it loses the record of what was released"
             ) from None
     return entries

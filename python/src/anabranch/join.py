@@ -243,7 +243,7 @@ def take_part(client: Client, training: Training, console: Console, rounds: int 
                 if backoff.failed():
                     console.say(f"{away}; retrying until the newest weights are downloaded")
     except KeyboardInterrupt:
-        console.say("left; call join again to resume")
+        console.say("left the federation; call join again to resume")
         try:
             if client.newest:
                 bring_home(client, training, client.newest)

@@ -93,7 +93,7 @@ class JvmProcess:
         code = self._process.wait()
         self._log.seek(0)
         log = self._log.read().decode(errors="replace")
-        raise AnabranchError(f"the JVM with the broker and the job has ended with code {code}:\n"
+        raise AnabranchError(f"the JVM with the broker and the job exited with code {code}:\n"
                              + "\n".join((log.strip() or said).splitlines()[-15:]))
 
     def end(self) -> bool:

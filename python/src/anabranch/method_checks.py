@@ -88,7 +88,7 @@ def conform(what: str, arrays: MutableMapping[str, Array], expected: Arrays, fin
             raise ValueError(f"{what}['{name}'] has shape {np.shape(arrays[name])} instead of {like.shape}")
         arrays[name] = np.array(arrays[name], like.dtype)
         if finite and (problem := value_problem(name, arrays[name], None)):
-            raise SitOut(f"it has left {problem}")
+            raise SitOut(f"it produced {problem}")
 
 
 def make_storable(state: MutableMapping[str, Array]) -> None:

@@ -349,7 +349,7 @@ def require_finite(model: Any) -> None:
     """AnabranchError if a tensor is not finite. Deprecated: a site now skips such a round."""
     for name, array in model_of(model).read().items():
         if problem := value_problem(name, array, None, sent=False):
-            raise AnabranchError(f"fit has left {problem}: a lower learning rate may help")
+            raise AnabranchError(f"fit produced {problem}: a lower learning rate may help")
 
 
 def in_turn(turn: threading.Lock, fit: Any) -> Any:

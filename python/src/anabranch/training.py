@@ -226,7 +226,7 @@ class Training:
             problems = [*(version.value_problem(name, views[name]) for name in sent if name in changed),
                         *(value_problem(name, own[name], local[name], False) for name in local if name in own)]
             if problem := next(filter(None, problems), None):
-                raise SitOut(f"fit has left {problem}: check the data for NaN or extreme values, or lower "
+                raise SitOut(f"fit produced {problem}: check the data for NaN or extreme values, or lower "
                              "the learning rate")
             self._changed = changed | self._stepped.intersection(sent)
             return measured

@@ -145,7 +145,7 @@ class Budget(SiteExtension):
         try:
             work = self._work(trained, settings, staged=False)
         except OverBudget as problem:
-            self._training.warn(f"the local-only baseline is left out: {problem}")
+            self._training.warn(f"the local-only baseline is skipped: {problem}")
             return None
         work.copies = self._chosen[0].copies if self._chosen else 0
         while plan := self._choose(work):
@@ -153,12 +153,12 @@ class Budget(SiteExtension):
             try:
                 return train()
             except TrainAgain as reason:
-                self._say(f"training alone: {reason}")
+                self._say(f"local-only baseline: {reason}")
             except OverBudget as problem:
-                self._training.warn(f"the local-only baseline is left out: {problem}")
+                self._training.warn(f"the local-only baseline is skipped: {problem}")
                 return None
         needed = self._smallest_budget(work)
-        self._training.warn(f'the local-only baseline is left out: it needs max_memory="{needed}mb"')
+        self._training.warn(f'the local-only baseline is skipped: it needs max_memory="{needed}mb"')
         return None
 
     def _work(self, trained: frozenset[str], settings: Fields, staged: bool) -> Work:
