@@ -223,7 +223,7 @@ public final class Personal extends Experiment<ConfiguredSettings> {
             + Page.format(
                 " on non-IID images, `personal-residual` differs from plain top-k by %s points, from"
                     + " FedAvg by %s, from local training by %s, and from fine-tuned FedAvg by %s."
-                    + " Fine-tuning gains much from its own learning rate, and can then be more accurate.",
+                    + " Fine-tuning can be more accurate if its learning rate is tuned separately.",
                 over.stream().map(each -> Page.plusMinus("%+.2f", each)).toArray()));
   }
 

@@ -51,7 +51,7 @@ final class Ablation {
 
   static String reading(Comparison gain) {
     if (gain.pairs() < 2) {
-      return "Open";
+      return "Too few seeds";
     }
     String effect =
         gain.lowerBound() > 0 ? "Helps" : gain.upperBound() < 0 ? "Hurts" : "No effect shown";

@@ -16,7 +16,7 @@ class AblationTest {
       delimiter = '|',
       textBlock =
           """
-          9            | Open
+          9            | Too few seeds
           0 1 2 3 4    | Helps
           -1 0 1 2 3   | No effect shown
           -3 -2 -1 0 1 | No effect shown
