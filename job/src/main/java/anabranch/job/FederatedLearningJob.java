@@ -116,7 +116,7 @@ public final class FederatedLearningJob {
                 MessageType.HEADER,
                 ConnectorState.checkedBy(new ValidateCheckInsFunction(signatures)))
             .uid("validate-check-ins")
-            .setDescription("validate check-ins: tells which clients are available");
+            .setDescription("validate check-ins: reports which clients are available");
     SingleOutputStreamOperator<RecordHeader> model =
         source(env, sources.model(), "model")
             .transform(
@@ -133,7 +133,7 @@ public final class FederatedLearningJob {
                 MessageType.HEADER,
                 ConnectorState.checkedBy(new ValidateDeltasFunction(head.manifest(), log)))
             .uid("validate-deltas")
-            .setDescription("validate deltas: loads the changes since that version");
+            .setDescription("validate deltas: loads the deltas since that version");
 
     SingleOutputStreamOperator<RecordHeader> control =
         source(env, sources.control(), "control")

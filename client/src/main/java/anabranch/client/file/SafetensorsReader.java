@@ -105,7 +105,7 @@ final class SafetensorsReader {
     ByteBuffer bytes = ByteBuffer.allocate(count).order(ByteOrder.LITTLE_ENDIAN);
     while (bytes.hasRemaining()) {
       if (channel.read(bytes, from + bytes.position()) < 0) {
-        throw new EOFException("the file has become shorter");
+        throw new EOFException("the file was truncated during the read");
       }
     }
     return bytes.flip();

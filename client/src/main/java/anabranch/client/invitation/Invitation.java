@@ -123,7 +123,7 @@ public record Invitation(
     } catch (JacksonException e) {
       // Its own message repeats the text where it stumbles, and that may be a password.
       JsonLocation place = e.getLocation();
-      throw damaged(file, place == null ? "a type is wrong" : "line " + place.getLineNr(), e);
+      throw damaged(file, place == null ? "wrong value type" : "line " + place.getLineNr(), e);
     } catch (IllegalArgumentException e) {
       throw damaged(file, e.getMessage(), e);
     }

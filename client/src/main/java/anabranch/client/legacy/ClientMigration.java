@@ -66,7 +66,7 @@ public record ClientMigration(String federation, Digest manifest, MigrationOrigi
                 federation, old.clientId(), old.session(), old.answered(), origin.sequence());
     if (!new OutputDirectory(output, identity)
         .create(source, draft -> write(old, residuals, source, draft))) {
-      report.next("%s was migrated before and is left as it is".formatted(output));
+      report.next("%s was already migrated and is unchanged".formatted(output));
     }
     report.next(
         "start client '%s' in federation '%s' with the state directory %s"

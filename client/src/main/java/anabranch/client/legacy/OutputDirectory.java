@@ -50,7 +50,7 @@ public record OutputDirectory(Path path, String identity) {
       return false;
     }
     if (Files.exists(target) && !(Files.isDirectory(target) && list(target).isEmpty())) {
-      throw new IOException("%s exists already: choose another --output".formatted(path));
+      throw new IOException("%s already exists: choose another --output".formatted(path));
     }
     Files.createDirectories(target.getParent());
     Path draft = target.resolveSibling(target.getFileName() + ".migrating");

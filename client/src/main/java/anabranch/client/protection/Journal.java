@@ -55,7 +55,7 @@ final class Journal {
       } catch (IllegalArgumentException | IndexOutOfBoundsException e) {
         throw refusal(
             ("line %d of %s is damaged. The file has not been changed, and nothing is sent without"
-                    + " it. Repair the line: deleting it would forget what has been released")
+                    + " it. Repair the line: deleting it loses the record of what was released")
                 .formatted(index + 1, file));
       }
     }

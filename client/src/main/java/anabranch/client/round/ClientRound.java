@@ -453,7 +453,7 @@ public final class ClientRound {
     Map<String, Double> allowed = Records.allowedMetrics(metrics);
     metrics.keySet().removeAll(allowed.keySet());
     if (!metrics.isEmpty()) {
-      LOG.warn("{} leaves out metrics that cannot be reported: {}", clientId, metrics);
+      LOG.warn("{} drops metrics that cannot be reported: {}", clientId, metrics);
     }
     return new TrainingResult(result.blocks(), result.samples(), allowed);
   }

@@ -104,7 +104,7 @@ public record ParticipantSettings(
     requireId(clientId);
     if (memoryBytes < 0) {
       throw new IllegalArgumentException(
-          "memory must be 0 (no limit) or more bytes, not " + memoryBytes);
+          "memory must be a positive number of bytes, or 0 for no limit, not " + memoryBytes);
     }
   }
 

@@ -262,7 +262,7 @@ public final class UpdateEncoder {
       SegmentDecoder.decode(update, map.coefficients(), SegmentDecoder.EVERY_FINITE, decoded);
     } catch (MalformedUpdateException e) {
       throw new IllegalStateException(
-          "segment %d: what was encoded cannot be decoded".formatted(segment.index()), e);
+          "segment %d: the encoded data cannot be decoded".formatted(segment.index()), e);
     }
     double[] said = scratch.said(map.coefficients());
     for (int i = 0; i < decoded.count(); i++) {

@@ -40,7 +40,7 @@ public final class AccessRefusal {
         String what =
             tokenEndpoint == null
                 ? "user name or password: the invitation was edited, or is for another server"
-                : "OAuth token: its issuer, audience or scope may not fit, or it has expired";
+                : "OAuth token: its issuer, audience or scope may be wrong, or it has expired";
         return Optional.of(
             new SaslAuthenticationException(
                 "the server at %s rejected the %s. %s (%s)"

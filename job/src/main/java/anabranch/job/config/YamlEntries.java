@@ -88,7 +88,7 @@ final class YamlEntries {
         continue;
       }
       if (seen) {
-        errors.add("", origin(document), "a second document begins; one is expected");
+        errors.add("", origin(document), "found a second YAML document, expected one");
         return;
       }
       seen = true;
@@ -188,7 +188,7 @@ final class YamlEntries {
   private void scalar(ConfigEntry entry) {
     String before = origins.putIfAbsent(entry.path(), entry.origin());
     if (before != null) {
-      errors.add(entry, "given before, on " + before);
+      errors.add(entry, "duplicate key, first set on " + before);
     } else if (entry.path().equals("format")) {
       requireKnownFormat(entry);
     } else {

@@ -72,7 +72,7 @@ sealed interface PresetParameter<T> {
     public Integer parse(String text) {
       int number = Integer.parseInt(text);
       if (number < least || number > most) {
-        throw new IllegalArgumentException("%s is %d to %d".formatted(name, least, most));
+        throw new IllegalArgumentException("%s must be %d to %d".formatted(name, least, most));
       }
       return number;
     }

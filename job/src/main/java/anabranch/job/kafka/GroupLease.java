@@ -213,7 +213,7 @@ public final class GroupLease implements FederationLease {
               .orElseThrow(
                   () ->
                       new IllegalStateException(
-                          ("no job can run federation '%s', since topic '%s' is gone."
+                          ("no job can run federation '%s', since topic '%s' is missing."
                                   + " Recreate it with 'anabranch topics create', and the"
                                   + " job resumes from its state")
                               .formatted(federation, topics().plans()))));
@@ -235,7 +235,7 @@ public final class GroupLease implements FederationLease {
       Thread.sleep(POLL.toMillis());
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
-      throw new KafkaException("interrupted while another job may have the federation", e);
+      throw new KafkaException("interrupted while waiting for the federation's lease", e);
     }
   }
 }

@@ -80,7 +80,7 @@ final class JobGroup implements AutoCloseable {
       throw new KafkaException("cannot list the members of group " + group, e.getCause());
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
-      throw new KafkaException("interrupted while another job may have the federation", e);
+      throw new KafkaException("interrupted while checking for another running job", e);
     }
   }
 

@@ -129,7 +129,7 @@ class ConfigErrorsTest {
                 cohort:
                   size: 4
                 """))
-        .isEqualTo("line 5: cohort.size: given before, on line 3");
+        .isEqualTo("line 5: cohort.size: duplicate key, first set on line 3");
   }
 
   @Test
@@ -178,7 +178,7 @@ class ConfigErrorsTest {
     assertThat(
             Configurations.fileError(
                 directory.resolve("federation.yaml"), "federation: a\n---\nfederation: b\n"))
-        .isEqualTo("line 3: a second document begins; one is expected");
+        .isEqualTo("line 3: found a second YAML document, expected one");
   }
 
   @Test

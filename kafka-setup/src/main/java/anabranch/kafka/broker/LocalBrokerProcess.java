@@ -142,7 +142,7 @@ public final class LocalBrokerProcess implements AutoCloseable {
       }
       if (!alive) {
         throw new BrokerStartException(
-            "the process of the broker on %s ended with code %d: %s"
+            "the broker process on %s exited with code %d: %s"
                 .formatted(bootstrapServers(), process.exitValue(), said.strip()));
       }
       if (System.nanoTime() > deadline) {

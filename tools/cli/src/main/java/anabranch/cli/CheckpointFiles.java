@@ -70,7 +70,7 @@ record CheckpointFiles(Path directory) {
           directory.toUri().toString());
     } catch (IOException | RuntimeException | OutOfMemoryError e) {
       // Flink allocates whatever a damaged length asks for.
-      String reason = e instanceof EOFException ? "it ends too early" : e.toString();
+      String reason = e instanceof EOFException ? "it is truncated" : e.toString();
       String detail = "Flink cannot read %s: %s".formatted(METADATA, reason);
       throw reason.contains("Unrecognized checkpoint version")
           ? UnreadableStateException.newer(detail, e)

@@ -198,12 +198,12 @@ final class InviteCommand implements Callable<Integer> {
     Bandwidth upload = maxUpload == null ? DEFAULT_UPLOAD : maxUpload;
     new SiteLogin(config, name).create(invitation.access(), role, upload);
     out.printf(
-        "%s has a login as %s, %s%n",
+        "created a login for %s with the role %s, %s%n",
         name,
         role,
         role == Role.FOLLOWER
             ? "read-only"
-            : "and may upload %s Mbit/s (--max-upload)"
+            : "upload quota %s Mbit/s (--max-upload)"
                 .formatted(
                     BigDecimal.valueOf(upload.bitsPerSecond(), 6)
                         .stripTrailingZeros()

@@ -42,7 +42,7 @@ record MembersFile(Map<String, String> keys, List<String> warnings) {
       String place = "%s, line %d".formatted(file, index + 1);
       Optional<String> problem = problem(fields);
       if (problem.isPresent()) {
-        warnings.add("%s is not a member: %s".formatted(place, problem.get()));
+        warnings.add("%s is ignored: %s".formatted(place, problem.get()));
         continue;
       }
       String key = fields.get(1).toLowerCase(Locale.ROOT);

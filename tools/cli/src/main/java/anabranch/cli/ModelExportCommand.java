@@ -178,8 +178,8 @@ final class ModelExportCommand implements Callable<Integer> {
       spec.commandLine()
           .getOut()
           .printf(
-              "%d tensors stay with the clients, such as %s: load_state_dict(..., strict=False) keeps"
-                  + " those of the module%n",
+              "%d tensors stay with the clients and are not exported, such as %s: load the file"
+                  + " with load_state_dict(..., strict=False)%n",
               missing.size(), missing.get(0));
     }
   }

@@ -127,7 +127,7 @@ final class ModelInitCommand implements Callable<Integer> {
           || initializer.restoreManifest(singleWord.apply(model.manifest))
           || initializer.restoreManifest(singleWord.apply(earlier))) {
         out.printf(
-            "%s has its manifest restored. Submit the job from its newest savepoint"
+            "Restored the manifest on %s. Submit the job from its newest savepoint"
                 + " or checkpoint with --rewind to republish the model%n",
             config.topics().model());
         return 0;

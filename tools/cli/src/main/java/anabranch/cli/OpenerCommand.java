@@ -76,7 +76,7 @@ final class OpenerCommand implements Callable<Integer> {
   public Integer call() throws IOException, ConfigException {
     if (fewest < Masks.FEWEST_CONTRIBUTORS) {
       throw new ParameterException(
-          spec.commandLine(), "--min-contributors is at least 3, not " + fewest);
+          spec.commandLine(), "--min-contributors must be at least 3, not " + fewest);
     }
     OpenerKey own = OpenerKey.read(key);
     ParticipantSettings where =

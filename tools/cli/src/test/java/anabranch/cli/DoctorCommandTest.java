@@ -200,7 +200,7 @@ class DoctorCommandTest {
       assertThat(run.exitCode()).isEqualTo(1);
       assertThat(run.line("transaction limits"))
           .startsWith("FAILED")
-          .contains("transaction.max.timeout.ms is 60000, the job's transactions have 900000")
+          .contains("max.timeout.ms is 60000, but the job's transaction timeout is 900000")
           .contains("transaction.state.log.replication.factor is 3, the number of brokers is 1");
       assertThat(run.line("transaction trial")).startsWith("FAILED");
       assertThat(run.line("strangers")).contains("broker 1 creates topics automatically");

@@ -54,7 +54,7 @@ class DoctorTopicsTest {
         .contains("bare.rejected is missing -> run 'anabranch topics create'");
     assertThat(run.line("model"))
         .startsWith("FAILED")
-        .contains("none is announced -> run 'anabranch model init");
+        .contains("no model is published -> run 'anabranch model init");
   }
 
   /** A broker may list a topic a moment longer than it takes to promise its end. */

@@ -55,8 +55,8 @@ class MembersFileTest {
     assertThat(file.keys()).isEqualTo(Map.of("north", NORTH, "south", SOUTH));
     assertThat(file.warnings())
         .containsExactly(
-            path + ", line 4 is not a member: east is revoked",
-            path + ", line 5 is not a member: west is revoked");
+            path + ", line 4 is ignored: east is revoked",
+            path + ", line 5 is ignored: west is revoked");
   }
 
   @Test

@@ -73,7 +73,7 @@ class MigrateCommandTest {
     }
     List<String> migrated = LegacyFixture.records("repeated");
 
-    assertThat(old.succeed("repeated", command)).contains("migrated before");
+    assertThat(old.succeed("repeated", command)).contains("already migrated");
     assertThat(LegacyFixture.records("repeated")).isEqualTo(migrated);
     assertThat(old.export("repeated"))
         .isEqualTo(LegacyFixture.tensors(old.file("model.safetensors")));
@@ -130,7 +130,7 @@ class MigrateCommandTest {
     assertThat(old.fail("inside", federation("plain", savepoint, savepoint.resolve("new"))))
         .contains("would change the original");
     assertThat(old.fail("inside", federation("plain", savepoint, old.file("clients"))))
-        .contains("exists already");
+        .contains("already exists");
     assertThat(old.content()).isEqualTo(original);
   }
 
@@ -145,7 +145,7 @@ class MigrateCommandTest {
 
     assertThat(old.succeed("sites", client(state, output))).contains("was not aggregated");
 
-    assertThat(old.succeed("sites", client(state, output))).contains("migrated before");
+    assertThat(old.succeed("sites", client(state, output))).contains("already migrated");
     try (ClientState opened = ClientState.open(output, "sites", "site-0")) {
       assertThat(opened.session()).isEqualTo(json.get("session").asLong());
       assertThat(opened.pending()).isEmpty();

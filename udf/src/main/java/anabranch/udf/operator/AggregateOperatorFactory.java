@@ -153,7 +153,7 @@ public final class AggregateOperatorFactory extends AbstractStreamOperatorFactor
         }
       }
       // Nothing can be sent before all operators are open.
-      mailbox.execute(this::resume, "orders that a restored state leaves to do");
+      mailbox.execute(this::resume, "pending orders from the restored state");
     }
 
     private boolean isOwn(int segment) {

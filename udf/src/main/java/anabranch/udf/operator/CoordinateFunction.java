@@ -236,7 +236,7 @@ public final class CoordinateFunction extends KeyedProcessFunction<Integer, Reco
     Announcement head = newest.get(0);
     throw new SuppressRestartsException(
         new IllegalStateException(
-            ("the state is older than the topic: it knows announcement %d (model"
+            ("the state is older than the topic: it has announcement %d (model"
                     + " version %d, incarnation %d), %s has %d (model version %d, incarnation"
                     + " %d). Start from a newer savepoint, or with --rewind to resume from"
                     + " this state under a new incarnation")

@@ -240,7 +240,7 @@ class CoordinateFunctionTest {
         .hasRootCauseInstanceOf(IllegalStateException.class)
         .rootCause()
         .hasMessageContaining(
-            "knows announcement 1 (model version 0, incarnation 1), test has 9 (model version 4,")
+            "it has announcement 1 (model version 0, incarnation 1), test has 9 (model version 4,")
         .hasMessageContaining("--rewind");
     assertThatThrownBy(() -> restore(heads(false, Models.announced(0, 9, 4)), snapshot, start))
         .satisfies(e -> assertThat(e).isInstanceOf(SuppressRestartsException.class));

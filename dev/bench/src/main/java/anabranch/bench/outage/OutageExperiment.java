@@ -70,8 +70,7 @@ public final class OutageExperiment {
             settings.watcherJvm(), OutageMain.class.getName(), List.of(folder.toString()), out);
     if (code != 0 || !Files.exists(result)) {
       throw new IOException(
-          "the run has ended with code %d; %s has the logs of all processes"
-              .formatted(code, folder));
+          "the run exited with code %d; %s has the logs of all processes".formatted(code, folder));
     }
     return JSON.readValue(result.toFile(), OutageResult.class);
   }

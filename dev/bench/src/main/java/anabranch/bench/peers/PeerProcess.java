@@ -71,7 +71,7 @@ final class PeerProcess implements AutoCloseable {
     if (!process.isAlive()) {
       List<String> said = Files.readAllLines(log);
       throw new IllegalStateException(
-          "'%s' ended with code %d: %s"
+          "'%s' exited with code %d: %s"
               .formatted(
                   process.info().commandLine().orElse("a benchmarked process"),
                   process.exitValue(),

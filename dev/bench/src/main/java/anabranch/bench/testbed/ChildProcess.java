@@ -97,7 +97,7 @@ public final class ChildProcess implements AutoCloseable {
     String pid = Long.toString(process.pid());
     int code = new ProcessBuilder("kill", "-" + name, pid).inheritIO().start().waitFor();
     if (code != 0) {
-      throw new IOException("'kill -%s %s' ended with code %d".formatted(name, pid, code));
+      throw new IOException("'kill -%s %s' exited with code %d".formatted(name, pid, code));
     }
   }
 
@@ -107,7 +107,7 @@ public final class ChildProcess implements AutoCloseable {
   public void requireAlive() {
     if (!process.isAlive()) {
       throw new IllegalStateException(
-          "a benchmarked process ended with code %d: %s".formatted(process.exitValue(), said()));
+          "a benchmarked process exited with code %d: %s".formatted(process.exitValue(), said()));
     }
   }
 

@@ -49,7 +49,7 @@ public final class HeapCollector implements AutoCloseable {
         machine.detach();
       }
     } catch (AttachNotSupportedException e) {
-      throw new IOException("no JDK, or a JVM that lets nobody in", e);
+      throw new IOException("cannot attach to the JVM: use a JDK that allows attaching", e);
     }
   }
 
@@ -62,7 +62,7 @@ public final class HeapCollector implements AutoCloseable {
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
     } catch (RuntimeException e) {
-      LOG.debug("the process is gone, and whoever measures it notices", e);
+      LOG.debug("the measured process has exited", e);
     }
   }
 

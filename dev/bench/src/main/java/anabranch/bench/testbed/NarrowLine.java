@@ -72,7 +72,7 @@ public final class NarrowLine implements AutoCloseable {
         start("line-up", () -> carry(near, far));
         start("line-down", () -> carry(far, near));
       } catch (IOException e) {
-        LOG.debug("a connection did not come about, or the line is closed", e);
+        LOG.debug("a connection failed, or the link is closed", e);
       }
     }
   }
@@ -95,7 +95,7 @@ public final class NarrowLine implements AutoCloseable {
         out.write(chunk, 0, read);
       }
     } catch (IOException e) {
-      LOG.debug("a connection was closed while something was under way", e);
+      LOG.debug("a connection was closed during a transfer", e);
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
     } finally {
@@ -113,7 +113,7 @@ public final class NarrowLine implements AutoCloseable {
         socket.close();
       }
     } catch (IOException e) {
-      LOG.debug("what cannot be closed ends with this process", e);
+      LOG.debug("a socket could not be closed", e);
     }
   }
 }

@@ -55,7 +55,7 @@ final class BrokerClocksCheck implements Check {
     }
     return problems.orOk(
         name(),
-        "ahead of this machine's: "
+        "offsets from this machine's clock: "
             + offsets.stream().map(ClockOffset::toString).collect(Collectors.joining(", ")));
   }
 
@@ -78,7 +78,7 @@ final class BrokerClocksCheck implements Check {
                                   "min.insync.replicas",
                                   "1"))))
               .all(),
-          "creating topic %s, which shows the brokers' time".formatted(topic));
+          "creating topic %s to read the brokers' clocks".formatted(topic));
     } catch (NotCheckedException e) {
       if (e.getCause() instanceof TopicExistsException) {
         throw new NotCheckedException(

@@ -33,7 +33,7 @@ final class FlinkClocksCheck implements Check {
     }
     return problems.orOk(
         name(),
-        "ahead of this machine's: %s; of %d TaskManagers at most %s"
+        "offsets from this machine's clock: %s; largest of %d TaskManagers: %s"
             .formatted(
                 processes.get(0).clock(),
                 processes.size() - 1,

@@ -102,7 +102,7 @@ record FlinkRest(URI address) {
       throw new IOException("no server answers at " + address, e);
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
-      throw new InterruptedIOException("interrupted while asking " + address);
+      throw new InterruptedIOException("interrupted while calling " + address);
     }
     JsonNode content;
     try {

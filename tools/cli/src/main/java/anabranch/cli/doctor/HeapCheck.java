@@ -33,7 +33,7 @@ final class HeapCheck implements Check {
     long parameters = manifest.segments().stream().mapToLong(Segment::length).sum();
     long state = parameters * examination.config().policy().parameterBytes(manifest);
     String found =
-        "the model and its sums take %,.0f MiB, the TaskManagers have %,.0f MiB of heap together"
+        "the model and its sums need %,.0f MiB; the TaskManagers have %,.0f MiB of heap in total"
             .formatted(state / MEBIBYTE, heap / MEBIBYTE);
     String advice =
         "provide at least %,.0f MiB with taskmanager.memory.task.heap.size or more"

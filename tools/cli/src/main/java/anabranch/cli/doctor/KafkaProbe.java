@@ -83,7 +83,7 @@ final class KafkaProbe implements AutoCloseable {
    */
   boolean hasAuthorizer() throws NotCheckedException {
     try {
-      await(admin().describeAcls(AclBindingFilter.ANY).values(), "asking for an authorizer");
+      await(admin().describeAcls(AclBindingFilter.ANY).values(), "checking for an authorizer");
       return true;
     } catch (NotCheckedException e) {
       if (e.getCause() == null) {

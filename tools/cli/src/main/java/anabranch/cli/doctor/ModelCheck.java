@@ -37,7 +37,7 @@ final class ModelCheck implements Check {
       Optional<GlobalModel> newest = reader.newest(Duration.ZERO);
       if (newest.isEmpty()) {
         return Finding.failed(
-            name(), "none is announced", "run 'anabranch model init --model NAME'");
+            name(), "no model is published", "run 'anabranch model init --model NAME'");
       }
       GlobalModel model = newest.get();
       return Finding.ok(

@@ -37,7 +37,7 @@ final class ProbeJobCheck implements Check {
       String id = taskManager.path("id").asText();
       if (!seen.contains(id)) {
         problems.warning(
-            "TaskManager %s has no free slot: nothing below was checked on it".formatted(id),
+            "TaskManager %s has no free slot, so the next checks skip it".formatted(id),
             "run the doctor again when it has one");
       }
     }

@@ -60,7 +60,7 @@ final class ReplicasCheck implements Check {
           "start the missing brokers, or wait until they have caught up");
     } else if (inStep < copies) {
       problems.warning(
-          "%s: of %d replicas, only %d in sync".formatted(name, copies, inStep),
+          "%s: only %d of %d replicas are in sync".formatted(name, inStep, copies),
           "check the lagging brokers");
     }
   }

@@ -41,7 +41,7 @@ final class RoundsKeptCheck implements Check {
     if (limit < needed) {
       return Finding.failed(
           name(),
-          "%s: %s is %d for each of %d partitions, two rounds take up to %d"
+          "%s: %s is %d for each of %d partitions, but two rounds need up to %d bytes"
               .formatted(topic, LIMIT, limit, partitions, needed),
           "raise it to %d or more, or remove the setting to retain by time only".formatted(needed));
     }

@@ -64,7 +64,7 @@ final class TransactionLimitsCheck implements Check {
     long longest = KafkaProbe.number(settings, TIMEOUT);
     if (longest < needed) {
       problems.failed(
-          "%s: %s is %d, the job's transactions have %d"
+          "%s: %s is %d, but the job's transaction timeout is %d"
               .formatted(broker, TIMEOUT, longest, needed),
           "set %s=%d on every broker, or transaction.timeout.ms=%d under kafka.properties"
               .formatted(TIMEOUT, needed, longest));
@@ -81,7 +81,7 @@ final class TransactionLimitsCheck implements Check {
           "start more brokers or lower %s".formatted(key));
     } else if (copies < SAFE && brokers >= SAFE) {
       problems.warning(
-          "%s: %s is %d: a lost disk can lose what it holds".formatted(broker, key, copies),
+          "%s: %s is %d: a disk failure can lose this data".formatted(broker, key, copies),
           "set %s=%d before the internal topics are created".formatted(key, SAFE));
     }
   }

@@ -72,7 +72,7 @@ public final class FederationMigration {
       }
       if (done) {
         report.next(
-            "the topics of '%s' were migrated before and are left as they are"
+            "the topics of '%s' were already migrated and remain unchanged"
                 .formatted(target.federation()));
       } else {
         topics.write(records);

@@ -50,7 +50,7 @@ final class ProbeProcess {
       int code = process.waitFor();
       if (code != 0 || line.isEmpty()) {
         throw new IOException(
-            "the process that measures %s ended with code %d".formatted(workload, code));
+            "the process that measures %s exited with code %d".formatted(workload, code));
       }
       return JSON.readValue(line, answer);
     } finally {
