@@ -10,6 +10,7 @@ import re
 from typing import Any, Mapping, Sequence
 
 from anabranch.errors import AnabranchError
+from anabranch.signing_key import read_signing_key
 from anabranch.text_file import read_text
 
 VERSION = 1
@@ -66,8 +67,11 @@ class Invitation:
                 raise AnabranchError(f"{TOKEN_ENDPOINT} must be one https URL, or an http URL on localhost")
 
     @staticmethod
-    def read(file: str | os.PathLike[str]) -> Invitation:
-        """Reads a file written by `anabranch invite`."""
+    def read(file: str | os.PathLike[str], *, key: str | os.PathLike[str] | None = None) -> Invitation:
+        """Reads a file written by `anabranch invite`.
+
+        key: the file from `anabranch clients key`, for an invitation that was created with --without-key
+        """
         path = pathlib.Path(file)
         try:
             content: Any = json.loads(read_text(path))
@@ -85,11 +89,15 @@ class Invitation:
             raise AnabranchError(
                 f"the invitation {path} was written by another release: upgrade the anabranch "
                 "package, or ask for a compatible one")
+        if key is not None and content.get("key"):
+            raise AnabranchError(f"the invitation {path} already contains a key: remove key=, or ask for an "
+                                 "invitation that was created with --without-key")
+        pem = content.get("key") if key is None else read_signing_key(key)
         try:
             return Invitation(
                 federation=str(content["federation"]), client=str(content["client"]),
                 brokers=tuple(map(str, content["brokers"])), kafka=dict(content["kafka"]),
-                key=content.get("key"))
+                key=pem)
         except (KeyError, TypeError, ValueError) as missing:
             if isinstance(missing, AnabranchError):
                 raise AnabranchError(f"{path}: {missing}") from None

@@ -10,7 +10,7 @@ import subprocess
 import sys
 from typing import NoReturn
 
-from anabranch import jvm
+from anabranch import jvm, signing_key
 from anabranch.errors import AnabranchError
 
 MAIN = "anabranch.cli.Anabranch"
@@ -18,10 +18,14 @@ MAIN = "anabranch.cli.Anabranch"
 
 def main() -> NoReturn:
     """Runs the command in `sys.argv` and exits with its status."""
+    name = typed_name(pathlib.Path(sys.argv[0]))
     try:
-        command = [*java_command(typed_name(pathlib.Path(sys.argv[0]))), *sys.argv[1:]]
+        command = [*java_command(name), *sys.argv[1:]]
     except AnabranchError as problem:
-        sys.exit(f"anabranch: {problem}")
+        if sys.argv[1:3] != signing_key.COMMAND:
+            sys.exit(f"anabranch: {problem}")
+        signing_key.run_command(name, sys.argv[3:])
+        sys.exit(0)
     if os.name == "posix":
         os.execv(command[0], command)  # same process id, so signals and the exit status need no forwarding
     # On Windows, exec would return to the shell at once. The console sends Ctrl-C to both processes.

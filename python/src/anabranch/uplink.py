@@ -45,7 +45,7 @@ class Uplink:
         if not invitation.key and local_login(invitation):
             raise AnabranchError(f"the invitation of {invitation.client} has no signing key, which serve "
                                  "requires since it was started with --address: ask the operator for a "
-                                 "new invitation")
+                                 "new invitation, or pass your own key with Invitation.read(FILE, key=KEY)")
         self._cluster, self._records, self._producer = cluster, records, cluster.producer(**PIPELINED)
         self._federation, self._key = invitation.federation, invitation.client.encode()
         self.signer = Signer(invitation.key) if invitation.key else None

@@ -302,10 +302,15 @@ final class InviteCommand implements Callable<Integer> {
     } else if (role == Role.OPENER) {
       out.printf("At the server: anabranch opener --invitation %s --key KEY%n", file);
     } else {
-      out.printf("At the site, in Python: anabranch.join(\"%s\", ...)%n", file);
+      boolean ownKey = config.signed() && withoutKey;
+      String invitation =
+          ownKey
+              ? "anabranch.Invitation.read(\"%s\", key=\"%s.pem\")".formatted(file, name)
+              : "\"%s\"".formatted(file);
+      out.printf("At the site, in Python: anabranch.join(%s, ...)%n", invitation);
       out.printf(
           "  or from a checkout: ./anabranch client --invitation %s%s%n",
-          file, config.signed() && withoutKey ? " --key %s.pem".formatted(name) : "");
+          file, ownKey ? " --key %s.pem".formatted(name) : "");
     }
   }
 }
