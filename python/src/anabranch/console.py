@@ -16,6 +16,9 @@ OUTCOMES = {
     "REJECTED": "update rejected", "DUPLICATE": "duplicate update", "EVALUATED": "model evaluated",
     "NOT LISTED": "not counted: the round had already closed",
     "LOST": "outcome unknown: the receipt is no longer available"}
+PROTECTIONS = {
+    "PLAIN": "not protected from the job", "SEALED": "sealed: only the job can decrypt them",
+    "MASKED": "masked (secure aggregation)", "ENCRYPTED": "homomorphically encrypted"}
 BAR = 20
 
 
@@ -26,6 +29,7 @@ class Console:
         self._quiet, self._live = quiet, not quiet and sys.stdout.isatty()
         self._status, self._reason, self._round = "", "", 0
         self._sizes: dict[int, int] = {}  # of the updates that await a receipt, by round
+        self._protection = "PLAIN"
         self.rounds: list[dict[str, object]] = []
 
     def say(self, text: str) -> None:
@@ -68,6 +72,10 @@ class Console:
     def sent(self, plan: Fields, metrics: Mapping[str, float], size: int) -> None:
         """An update is with the cluster."""
         self._sizes[plan["round"]] = size
+        protection = plan["protection"]["kind"] if plan.get("protection") else "PLAIN"
+        if protection != self._protection:
+            self.say(f"round {plan['round']}: updates are {PROTECTIONS[protection]}")
+            self._protection = protection
         self.now(f"round {plan['round']}: {amount(size)} sent, waiting for the other sites")
 
     def receipt(self, round_: int, metrics: Mapping[str, float], outcome: str) -> None:

@@ -41,6 +41,16 @@ public record Protection(
       return this == MASKED || this == ENCRYPTED;
     }
 
+    /** Completes "updates are". */
+    public String description() {
+      return switch (this) {
+        case PLAIN -> "not protected from the job";
+        case SEALED -> "sealed: only the job can decrypt them";
+        case MASKED -> "masked (secure aggregation)";
+        case ENCRYPTED -> "homomorphically encrypted";
+      };
+    }
+
     /** As the configuration has it. */
     public String keyword() {
       return name().toLowerCase(Locale.ROOT);

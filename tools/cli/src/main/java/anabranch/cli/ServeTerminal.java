@@ -6,6 +6,7 @@ import anabranch.protocol.avro.UnreadableRecordException;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.Deliveries;
 import anabranch.protocol.message.Plan;
+import anabranch.protocol.message.Protection;
 import anabranch.protocol.message.RoundProgress;
 import anabranch.protocol.message.RoundReceipts;
 import anabranch.protocol.message.RoundReport;
@@ -35,6 +36,7 @@ final class ServeTerminal {
   private boolean caughtUp;
 
   private Plan open;
+  private Protection.Kind protection = Protection.Kind.PLAIN;
   private RoundProgress progress;
 
   /** How many clients the open round was waiting for in the last line that said so. */
@@ -57,6 +59,7 @@ final class ServeTerminal {
         lastFailed = closed.round();
         out.printf("failed   round %d, %s%n", closed.round(), closed.outcome());
       }
+      showProtection(each.plan());
       out.printf(
           "%-8s version %d, %s%n",
           each.state().name().toLowerCase(Locale.ROOT), each.modelVersion(), status(each));
@@ -66,6 +69,14 @@ final class ServeTerminal {
       }
     }
     caughtUp = true;
+  }
+
+  /** Reads it from the plans, because a round that was open at a restart keeps its protection. */
+  private void showProtection(Plan plan) {
+    if (plan != null && plan.protectionOrPlain().kind() != protection) {
+      protection = plan.protectionOrPlain().kind();
+      out.printf("privacy  round %d, updates are %s%n", plan.round(), protection.description());
+    }
   }
 
   private boolean isOpen(Plan plan) {

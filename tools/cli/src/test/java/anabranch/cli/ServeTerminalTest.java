@@ -8,6 +8,7 @@ import anabranch.protocol.codec.EncodingSettings;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.Assignment;
 import anabranch.protocol.message.Plan;
+import anabranch.protocol.message.Protection;
 import anabranch.protocol.message.Ticket;
 import anabranch.protocol.message.TrainingSettings;
 import anabranch.protocol.model.Digest;
@@ -51,7 +52,47 @@ class ServeTerminalTest {
             "running  version 2, round 3 is waiting for the unmasking servers");
   }
 
+  @Test
+  void eachChangeOfProtectionIsPrintedOnce() {
+    StringWriter text = new StringWriter();
+    Protection masked = new Protection(Protection.Kind.MASKED, "", null, 31, 0, 0);
+
+    new ServeTerminal(new PrintWriter(text), 2)
+        .show(
+            List.of(round(3, null), round(4, masked), round(5, masked), round(6, Protection.PLAIN)),
+            List.of());
+
+    assertThat(text.toString().lines().filter(line -> line.startsWith("privacy")))
+        .containsExactly(
+            "privacy  round 4, updates are masked (secure aggregation)",
+            "privacy  round 6, updates are not protected from the job");
+  }
+
+  private static Announcement round(long round, Protection protection) {
+    Plan plan =
+        new Plan(
+            round,
+            0,
+            round,
+            PLAN.cohort(),
+            PLAN.assignment(),
+            1,
+            60_000,
+            PLAN.training(),
+            PLAN.encoding(),
+            List.of(),
+            1_000,
+            null,
+            0,
+            protection);
+    return announcement(round, plan, List.of());
+  }
+
   private static Announcement announcement(long sequence, List<Ticket> opening) {
+    return announcement(sequence, PLAN, opening);
+  }
+
+  private static Announcement announcement(long sequence, Plan plan, List<Ticket> opening) {
     return new Announcement(
         "clinics",
         1,
@@ -61,7 +102,7 @@ class ServeTerminalTest {
         List.of(),
         Announcement.State.RUNNING,
         "",
-        PLAN,
+        plan,
         null,
         opening);
   }

@@ -8,6 +8,7 @@ import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.Outcome;
 import anabranch.protocol.message.Plan;
+import anabranch.protocol.message.Protection;
 import anabranch.protocol.message.SiteNotice;
 import anabranch.protocol.signature.ClientKey;
 import java.io.PrintWriter;
@@ -29,6 +30,7 @@ public final class ClientLog implements ParticipantListener {
   private final String servers;
   private String clientId;
   private String told = "";
+  private Protection.Kind protection = Protection.Kind.PLAIN;
   private final PrintWriter out;
   private final CompletableFuture<Throwable> stop = new CompletableFuture<>();
 
@@ -120,6 +122,10 @@ public final class ClientLog implements ParticipantListener {
 
   @Override
   public void sent(Plan plan, long samples, Map<String, Double> metrics, long recordBytes) {
+    if (plan.protectionOrPlain().kind() != protection) {
+      protection = plan.protectionOrPlain().kind();
+      say("round %d: updates are %s", plan.round(), protection.description());
+    }
     say(
         "round %d: sent %,d bytes, %s",
         plan.round(),

@@ -1,0 +1,18 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a site prints."""
+import contextlib
+import io
+import unittest
+
+from anabranch.console import Console
+
+
+class ConsoleTest(unittest.TestCase):
+    def test_each_change_of_protection_is_printed_once(self):
+        with contextlib.redirect_stdout(io.StringIO()) as printed:
+            console = Console()
+            for number, kind in enumerate([None, "MASKED", "MASKED", "SEALED", None, "PLAIN"], 1):
+                console.sent({"round": number, "protection": kind and {"kind": kind}}, {}, 1000)
+        self.assertEqual(["round 2: updates are masked (secure aggregation)",
+                          "round 4: updates are sealed: only the job can decrypt them",
+                          "round 5: updates are not protected from the job"], printed.getvalue().splitlines())
