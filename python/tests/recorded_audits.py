@@ -145,7 +145,7 @@ class RecordedAuditsTest(unittest.TestCase):
         self.assert_unchecked(auditor, [5], "'shrinkage' of a newer release")
 
     def test_masks_need_the_key_and_enough_answers(self) -> None:
-        self.assert_unchecked(load("masked-momentum", key=None), [1, 2, 3, 4, 5], "--key")
+        self.assert_unchecked(load("masked-momentum", key=None), [1, 2, 3, 4, 5], "updates are masked: pass")
         topics = RecordedTopics("masked-momentum")
         del topics.logs["updates"][-2:]
         self.assert_unchecked(load("masked-momentum", topics), [5], "unmasking server")

@@ -159,7 +159,7 @@ class Auditor:
             return record
         content = self.key.open(federation, record["sealed"]) if self.key else None
         if content is None:
-            raise AnabranchError("updates are sealed: pass the job's private key with --key")
+            raise AnabranchError("updates are encrypted to the job's key: pass its file with --key")
         return {**self.decode(content, branches=True), "maskKey": record["maskKey"]}
 
     def check_all(self) -> list[bool]:
@@ -223,7 +223,7 @@ class Auditor:
             return "its report omits the list of updates to limit its size"
         if missing := self.missing(report):
             if self._sealed and missing.startswith("the update") and kind_of(plan) != "plain":
-                return "updates are sealed: pass the job's private key with --key"
+                return f"updates are {kind_of(plan)}: pass the job's private key with --key"
             if not missing.startswith("the update"):
                 return f"{missing} is no longer available"
             return (f"{missing} is not on the topic, or {self._unreadable}" if self._unreadable

@@ -64,7 +64,7 @@ public final class ConfigWarnings {
           String.format(
               Locale.ROOT,
               "protection.bits: a parameter's change must be within ±%s (model.max-exponent.parameters), and is rounded"
-                  + " to steps of about %.1e",
+                  + " to steps of about %.1e. No action is needed unless sites report clipped updates",
               bound,
               bound / numbers));
     }

@@ -7,7 +7,7 @@ import picocli.CommandLine.Command;
 @Command(
     name = "clients",
     description = {
-      "Manage client signing keys.",
+      "Manage client signing keys and logins.",
       "With 'auth: signed', the job accepts only records signed with the client's enrolled key."
     },
     synopsisSubcommandLabel = "COMMAND",

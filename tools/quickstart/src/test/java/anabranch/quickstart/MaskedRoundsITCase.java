@@ -273,7 +273,7 @@ class MaskedRoundsITCase {
     assertThat(reports)
         .extracting(RoundReport::outcome)
         .containsExactly(RoundOutcome.NOT_OPENED, RoundOutcome.COMPLETED);
-    assertThat(reports.get(0).note()).contains("only [3] answered");
+    assertThat(reports.get(0).note()).contains("and 1 answered", "numbers [3]");
     assertThat(reports.get(1).deltaNorm()).isBetween(0.39, 0.40);
     assertThat(reports.get(1).total().balances()).isTrue();
   }

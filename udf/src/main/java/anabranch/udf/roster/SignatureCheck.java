@@ -45,7 +45,7 @@ public record SignatureCheck(String federation) implements Serializable {
       return refused(
           record,
           Refusal.UNSIGNED,
-          "a record has a key and a header '%s' of %d bytes"
+          "the record is not signed: give the client its signing key. Records need a Kafka key and a header '%s' of %d bytes"
               .formatted(RecordSignature.HEADER, RecordSignature.BYTES));
     }
     RecordSignature signature = RecordSignature.read(record.signature());

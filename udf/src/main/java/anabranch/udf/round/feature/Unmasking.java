@@ -154,9 +154,9 @@ final class Unmasking {
   /** Why the sum was not opened. */
   String note() {
     return outdated().isEmpty()
-        ? ("%d unmasking servers are needed, and only %s answered: check the logs of"
-                + " the others")
-            .formatted(threshold(), answered())
+        ? ("%d unmasking servers are needed, and %d answered within protection.opening-deadline"
+                + " (numbers %s): check the logs of the others")
+            .formatted(threshold(), answered().size(), answered())
         : ("unmasking servers %s do not support the wide buffer encoding: upgrade them. The next"
                 + " rounds use the single-word encoding")
             .formatted(outdated());
