@@ -14,7 +14,8 @@ import java.util.Map;
  * @param incomplete clients of which only some parts have arrived
  * @param refused clients that skipped the round, were revoked, or whose update was rejected
  * @param missing selected clients from which nothing has arrived
- * @param details by client id: why it was refused, or how many of its parts have arrived
+ * @param details by client id: why it was refused, how many of its parts have arrived, or that it
+ *     has left
  */
 public record Deliveries(
     Instant deadline,
@@ -27,6 +28,9 @@ public record Deliveries(
   /** The detail of a refused client whose key was revoked before it had delivered. */
   public static final String REVOKED = "its key was revoked during the round";
 
+  /** The detail of a missing client that is no longer checked in. */
+  public static final String LEFT = "left during the round";
+
   private static final int MAX_NAMES_IN_TEXT = 5;
 
   /**
@@ -38,6 +42,11 @@ public record Deliveries(
 
     public Group {
       clientIds = List.copyOf(clientIds);
+    }
+
+    private Group without(List<String> others) {
+      List<String> rest = clientIds.stream().filter(id -> !others.contains(id)).toList();
+      return new Group(count - others.size(), rest);
     }
 
     private void describe(String status, List<String> parts) {
@@ -62,16 +71,26 @@ public record Deliveries(
     return refused.clientIds.stream().filter(id -> REVOKED.equals(details.get(id))).toList();
   }
 
+  /** The missing clients that have left, as far as {@code details} has room to say so. */
+  public List<String> left() {
+    return missing.clientIds.stream().filter(id -> LEFT.equals(details.get(id))).toList();
+  }
+
   /** One line for operators, such as {@code 1 delivered (anna), 1 missing (carl)}. */
   public String describe() {
+    return describe("missing");
+  }
+
+  String describe(String missingLabel) {
     List<String> parts = new ArrayList<>();
     delivered.describe("delivered", parts);
     incomplete.describe("incomplete", parts);
     List<String> revoked = revoked();
-    List<String> others = refused.clientIds.stream().filter(id -> !revoked.contains(id)).toList();
-    new Group(refused.count - revoked.size(), others).describe("rejected or skipped", parts);
+    refused.without(revoked).describe("rejected or skipped", parts);
     new Group(revoked.size(), revoked).describe("revoked", parts);
-    missing.describe("missing", parts);
+    List<String> left = left();
+    new Group(left.size(), left).describe("left", parts);
+    missing.without(left).describe(missingLabel, parts);
     return String.join(", ", parts);
   }
 }

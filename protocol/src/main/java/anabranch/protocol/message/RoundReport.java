@@ -341,6 +341,10 @@ public record RoundReport(
   /** What an operator does about this round; empty if it did not fail. */
   public String advice() {
     boolean tooFew = outcome == RoundOutcome.QUORUM_MISSED || outcome == RoundOutcome.ALL_REJECTED;
+    if (tooFew && deliveries != null && !deliveries.left().isEmpty()) {
+      return "A selected site left, for example after an exception or because its model differs"
+          + " from the federation's. The site's own output has the cause.";
+    }
     if (!tooFew || deliveries == null || deliveries.revoked().isEmpty()) {
       return outcome.advice();
     }
@@ -365,7 +369,10 @@ public record RoundReport(
     if (deliveries != null) {
       parts.add(
           "closed %s the deadline with a quorum of %d: %s"
-              .formatted(closedEarly() ? "before" : "at", cohort.quorum(), deliveries.describe()));
+              .formatted(
+                  closedEarly() ? "before" : "at",
+                  cohort.quorum(),
+                  deliveries.describe(closedEarly() ? "had not answered yet" : "missing")));
     }
     if (note != null && !note.isEmpty()) {
       parts.add(note);

@@ -54,6 +54,7 @@ public record RoundReporter(FederationPolicy policy, CoordinatorState state) {
         round.submissions(),
         round.refused(),
         state.notices,
+        client -> state.registry.get(client) == null,
         ifKnown(deadlineAt(round)));
   }
 

@@ -13,6 +13,7 @@ import anabranch.udf.message.RecordHeader;
 import anabranch.udf.testkit.ControlPlane;
 import anabranch.udf.testkit.UpdateBuilder;
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
@@ -60,6 +61,25 @@ class DeliveriesTest {
         .isEqualTo(
             "closed at the deadline with a quorum of 2: 1 delivered (a), 1 incomplete (c), 1 rejected"
                 + " or skipped (b), 1 missing (d); b: update rejected (MAGNITUDE): too large");
+  }
+
+  @Test
+  void clientThatLeftIsToldApartFromASlowOne() {
+    ControlPlane plane =
+        ControlPlane.running(
+            policy().cohort(4).quorum(4).minAvailable(4).build(), "a", "b", "c", "d");
+    plane.visible();
+    plane.answer("a");
+    List.of("a", "b", "c").forEach(plane::leave);
+    plane.checkIn("c");
+
+    plane.passDeadline();
+
+    assertThat(plane.lastReport().failure())
+        .contains("1 delivered (a), 1 left (b), 2 missing (c, d)");
+    assertThat(plane.lastReport().deliveries().missing().clientIds())
+        .containsExactly("b", "c", "d");
+    assertThat(plane.lastReport().advice()).contains("left", "output").doesNotContain("deadline");
   }
 
   @Test

@@ -10,6 +10,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.function.Predicate;
 
 /** Sorts the clients of a round by what has arrived from them, within a size limit. */
 public final class DeliveryCount {
@@ -34,12 +35,14 @@ public final class DeliveryCount {
    * @param cohort sorted
    * @param submissions sorted; they may include answers to earlier plans
    * @param refused clients that skipped, or of which a record was rejected
+   * @param hasLeft whether a client is no longer checked in
    */
   public static Deliveries of(
       Set<String> cohort,
       Map<String, Submission> submissions,
       Set<String> refused,
       SiteNotices notices,
+      Predicate<String> hasLeft,
       Instant deadline) {
     List<String> delivered = new ArrayList<>();
     List<String> incomplete = new ArrayList<>();
@@ -71,6 +74,9 @@ public final class DeliveryCount {
     Deliveries.Group ofRejected = count.group(rejected);
     Deliveries.Group ofIncomplete = count.group(incomplete);
     Deliveries.Group ofMissing = count.group(missing);
+    ofMissing.clientIds().stream()
+        .filter(hasLeft)
+        .forEach(client -> count.explain(client, Deliveries.LEFT));
     return new Deliveries(
         deadline, count.group(delivered), ofIncomplete, ofRejected, ofMissing, count.details);
   }
