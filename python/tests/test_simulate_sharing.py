@@ -128,6 +128,8 @@ class KeptJvmTest(unittest.TestCase):
             self.assertFalse(reused(first, launch(), is_running=False))
             with mock.patch.dict(os.environ, JAVA_HOME=folder):
                 self.assertFalse(reused(first, launch()))
+            with mock.patch.dict(os.environ, TORCHINDUCTOR_CACHE_DIR=folder, LRU_CACHE_CAPACITY="7"):
+                self.assertTrue(reused(first, launch()))
             os.utime(jar, (1, 1))
             self.assertFalse(reused(first, launch()))
 

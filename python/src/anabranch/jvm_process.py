@@ -17,6 +17,8 @@ from typing import NamedTuple
 from anabranch.errors import AnabranchError
 
 END_SECONDS = 20.0
+# PyTorch's first optimizer and max_memory set these during a simulation. The JVM does not read them.
+TRAINING_VARIABLES = {"TORCHINDUCTOR_CACHE_DIR", "ONEDNN_PRIMITIVE_CACHE_CAPACITY", "LRU_CACHE_CAPACITY"}
 
 
 class Launch(NamedTuple):
@@ -41,7 +43,8 @@ class Launch(NamedTuple):
         entries = options[-1].split(os.pathsep)
         files = (file for entry in entries
                  for file in glob.glob(glob.escape(entry.removesuffix("*")) + "*" * entry.endswith("*")))
-        return cls(flags, options, dict(os.environ), os.getcwd(), tempfile.gettempdir(),
+        environment = {name: value for name, value in os.environ.items() if name not in TRAINING_VARIABLES}
+        return cls(flags, options, environment, os.getcwd(), tempfile.gettempdir(),
                    {file: os.stat(file).st_mtime_ns for file in files if os.path.isfile(file)})
 
 
