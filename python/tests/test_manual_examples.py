@@ -17,6 +17,8 @@ import unittest
 from unittest import mock
 
 import numpy as np
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 from manual import example, needs_manual, replaced, run
 from memory_cluster import INVITE, MemoryCluster
 from offline_site import OfflineSite, needs, optional
@@ -106,8 +108,7 @@ class OfflineExamplesTest(unittest.TestCase):
             after = newest_version(site, copy.deepcopy(model)).state_dict()
             changed = {name for name in before if not torch.equal(before[name], after[name])}
             self.assertEqual(with_gradient, unfrozen)
-            self.assertLessEqual(head, changed)
-            self.assertLessEqual(changed, unfrozen)
+            self.assertEqual(changed, unfrozen)
             self.assertFalse(any(each.requires_grad for each in backbone.parameters()))
 
     @needs("opacus")
@@ -185,8 +186,6 @@ class FederatedExamplesTest(unittest.TestCase):
     def setUpClass(cls):
         if missing := built():
             raise unittest.SkipTest(missing)
-        # A process's first optimizer sets an environment variable.
-        torch.optim.SGD(network().parameters(), RATE)
 
     def setUp(self):
         self.printed = io.StringIO()
@@ -224,6 +223,17 @@ class FederatedExamplesTest(unittest.TestCase):
             jvm.submit()
             result, = run(example("README.md", "anabranch.join("), self.names)
         self.assertEqual((result.finished, result.counted), (True, ROUNDS))
+        assert_same_weights(result.model, descended(network(), [(self.x, self.y)]))
+
+    def test_a_site_joins_with_a_key_that_is_not_in_its_invitation(self):
+        key = Ed25519PrivateKey.generate().private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
+        (self.folder / "hospital-1.pem").write_bytes(key)
+        with self.federation("hospital-1.invite") as jvm, \
+                mock.patch.object(anabranch, "join", wraps=anabranch.join) as join:
+            anabranch.publish(network(), "hospital-1.invite")
+            jvm.submit()
+            result, = run(example("docs/invitation.md", "Invitation.read("), self.names)
+        self.assertEqual(join.call_args.args[0].key.split(), key.decode().split())
         assert_same_weights(result.model, descended(network(), [(self.x, self.y)]))
 
     def test_python_readme_publishes_joins_and_saves_the_trained_model(self):
