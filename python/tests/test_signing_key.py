@@ -42,8 +42,10 @@ class SigningKeyTest(unittest.TestCase):
     def setUp(self):
         folder = tempfile.TemporaryDirectory()
         self.addCleanup(folder.cleanup)
-        self.key, self.invite = (pathlib.Path(folder.name, f"hospital-1.{kind}") for kind in ("pem", "invite"))
-        self.content = {"anabranch": 1, "federation": "f", "client": "hospital-1", "brokers": ["b:1"], "kafka": {}}
+        self.key = pathlib.Path(folder.name, "hospital-1.pem")
+        self.invite = self.key.with_suffix(".invite")
+        self.content = {"anabranch": 1, "federation": "f", "client": "hospital-1", "brokers": ["b:1"],
+                        "kafka": {}}
         self.invite.write_text(json.dumps(self.content))
 
     def public_key(self):
@@ -70,7 +72,7 @@ class SigningKeyTest(unittest.TestCase):
 
     def test_key_files_as_editors_and_shells_save_them(self):
         for encoding in "utf-8", "utf-8-sig", "utf-16":
-            for text in PEM, PEM.strip(), PEM.replace("\n", "\r\n"), "our key:\n" + PEM.replace("\n", " \n  "):
+            for text in PEM, PEM.strip(), PEM.replace("\n", "\r\n"), "key:\n" + PEM.replace("\n", " \n  "):
                 with self.subTest(encoding=encoding, text=text):
                     self.key.write_bytes(text.encode(encoding))
                     self.assertEqual(PUBLIC, self.public_key())

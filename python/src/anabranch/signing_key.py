@@ -23,15 +23,17 @@ def read_signing_key(file: str | os.PathLike[str]) -> str:
     try:
         found = PEM.search(read_text(file))
     except OSError as problem:
-        raise AnabranchError(f"the key file {os.path.abspath(file)} cannot be read: {problem.strerror}") from None
+        raise AnabranchError(
+            f"the key file {os.path.abspath(file)} cannot be read: {problem.strerror}") from None
     except UnicodeError:
         found = None
-    pem = f"-----BEGIN PRIVATE KEY-----\n{''.join(found[1].split()) if found else ''}\n-----END PRIVATE KEY-----\n"
+    body = "".join(found[1].split()) if found else ""
+    pem = f"-----BEGIN PRIVATE KEY-----\n{body}\n-----END PRIVATE KEY-----\n"
     try:
         Signer(pem)
     except AnabranchError:
-        raise AnabranchError(f"{file} has no unencrypted Ed25519 private key: 'anabranch clients key --out FILE' "
-                             "generates one") from None
+        raise AnabranchError(f"{file} has no unencrypted Ed25519 private key: "
+                             "'anabranch clients key --out FILE' generates one") from None
     return pem
 
 
@@ -55,8 +57,8 @@ def run_command(name: str, arguments: Sequence[str]) -> None:
     """`clients key`, for a site that has no Java. Usage errors exit with 2, as in Java."""
     parser = argparse.ArgumentParser(
         " ".join([name, *COMMAND]),
-        description="Generate a client's signing key and print the public key. Send only the public key to the "
-                    "operator. Anyone with the key file can act as the client.")
+        description="Generate a client's signing key and print the public key. Send only the public key "
+                    "to the operator. Anyone with the key file can act as the client.")
     parser.add_argument("--out", metavar="FILE", required=True,
                         help="New key file (PKCS#8 PEM), readable only by its owner.")
     file = parser.parse_args(arguments).out
