@@ -358,7 +358,7 @@ public final class Coordinator {
     backoff.delay(outage);
     if (state.rounds.open() != null && !opening.madeOpenPlan()) {
       // Its grids, bounds and sketches do not fit what is validated now.
-      abandon("", now);
+      abandon("the job was restarted with changed settings", now);
       return;
     }
     if (state.rounds.open() == null) {

@@ -101,6 +101,7 @@ class RestoreTest {
     restored.coordinator().resumeAfterRestore(restored.now());
 
     assertThat(restored.lastReport().outcome()).isEqualTo(RoundOutcome.ABANDONED);
+    assertThat(restored.lastReport().failure()).contains("restarted with changed settings");
     assertThat(restored.announcement().receipts().planId()).isEqualTo(abandoned.planId());
     assertThat(restored.output.orders(Order.Discard.class)).hasSize(5);
     assertThat(restored.plan().round()).isEqualTo(2);
