@@ -25,8 +25,9 @@ class FollowLiveTest(unittest.TestCase):
             self.skipTest(missing)
 
     def start(self, settings):
-        jvm = Jvm({"federation": "f", "auth": "open", "cohort.size": 2, "round.limit": ROUNDS, **settings})
-        self.addCleanup(jvm.close)
+        common = {"federation": "f", "auth": "open", "cohort.size": 2, "round.limit": ROUNDS}
+        jvm = Jvm({**common, **settings}, reuse=True)
+        self.addCleanup(jvm.__exit__, None, None, None)
         publish(arrays, Invitation(jvm.publish_to, [jvm.brokers]), ring=jvm.ring)
         jvm.submit()
         return jvm
@@ -42,12 +43,12 @@ class FollowLiveTest(unittest.TestCase):
 
         stop = threading.Event()
         with tempfile.TemporaryDirectory() as state, concurrent.futures.ThreadPoolExecutor() as pool:
-            sites = [pool.submit(join, Invitation("f", [jvm.brokers], name), arrays(), loop, samples=1,
-                                 state=f"{state}/{name}", quiet=True, floor=jvm.floor)
+            sites = [pool.submit(join, Invitation(jvm.federation, [jvm.brokers], name), arrays(), loop,
+                                 samples=1, state=f"{state}/{name}", quiet=True, floor=jvm.floor)
                      for name, loop in (("anna", fit), ("ben", lambda model, ask: None))]
             sites[0].add_done_callback(lambda done: done.exception() and stop.set())
-            for version in follow(Invitation("f", [jvm.brokers]), arrays, model_key=jvm.floor.model_key,
-                                  stop=stop):
+            for version in follow(Invitation(jvm.federation, [jvm.brokers]), arrays,
+                                  model_key=jvm.floor.model_key, stop=stop):
                 followed.append((version.number, version.model["w"].tolist()))
                 seen.release()
             received.append(sites[0].result().model["w"].tolist())
@@ -60,5 +61,5 @@ class FollowLiveTest(unittest.TestCase):
     def test_encrypted_model(self):
         jvm = self.start({"protection.kind": "encrypted"})
         with self.assertRaisesRegex(AnabranchError, "encrypted: pass its key"):
-            next(follow(Invitation("f", [jvm.brokers]), arrays))
+            next(follow(Invitation(jvm.federation, [jvm.brokers]), arrays))
         self.assert_follows_the_site(jvm)

@@ -151,15 +151,16 @@ class LiveTest(unittest.TestCase):
             opened.append(consumers.call_count)
             model["w"] += step
 
-        with (Jvm({"federation": "f", "auth": "open", "cohort.size": 1, "round.limit": rounds}) as jvm,
+        settings = {"federation": "f", "auth": "open", "cohort.size": 1, "round.limit": rounds}
+        with (Jvm(settings, reuse=True) as jvm,
               tempfile.TemporaryDirectory() as state,
               mock.patch.object(idle_readers, "IDLE_SECONDS", 3600),
               mock.patch.object(Cluster, "_heard", autospec=True, side_effect=Cluster._heard) as failures,
               mock.patch("anabranch.cluster.Consumer", side_effect=Consumer) as consumers):
-            publish({"w": np.zeros_like(step)}, Invitation("f", [jvm.brokers]))
+            publish({"w": np.zeros_like(step)}, Invitation(jvm.federation, [jvm.brokers]))
             jvm.submit()
-            result = join(Invitation("f", [jvm.brokers], "anna"), {"w": np.zeros_like(step)}, fit, samples=1,
-                          state=state, quiet=True)
+            result = join(Invitation(jvm.federation, [jvm.brokers], "anna"), {"w": np.zeros_like(step)}, fit,
+                          samples=1, state=state, quiet=True)
         np.testing.assert_array_equal(result.model["w"], rounds * step)
         # On a busy machine a request may time out, and its consumer is then replaced.
         self.assertLessEqual(opened[-1] - opened[2], failures.call_count)
