@@ -85,7 +85,7 @@ class RoundOutcomesITCase {
     join(client -> new Broken(drawn, Long.MAX_VALUE));
     drawn.await();
     sendHome();
-    await(RoundOutcome.QUORUM_MISSED);
+    assertThat(await(RoundOutcome.QUORUM_MISSED).advice()).startsWith("A selected site left");
     await(RoundOutcome.NO_ELIGIBLE_CLIENTS);
     assertThat(anabranch("rounds", "--follow").exitCode()).as("paused by failures").isEqualTo(1);
     join(client -> new Broken(drawn, 0));
@@ -181,7 +181,7 @@ class RoundOutcomesITCase {
     }
     CommandRun rounds = anabranch("rounds", "--last=1000");
     assertThat(rounds.out()).contains(outcome.name());
-    assertThat(rounds.err()).contains(outcome.advice());
+    assertThat(rounds.err()).contains(found.get().advice());
     assertThat(Files.readString(Path.of("../../docs/operations.md"))).contains(outcome.advice());
     assertThat(found.get().total().balances()).isTrue();
     shown.add(outcome);
