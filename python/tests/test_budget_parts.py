@@ -125,16 +125,19 @@ class MappingTest(Case):
         from anabranch.budget.guard import Weights
 
         table, tokens = torch.nn.Embedding(40_003, 136).requires_grad_(False), torch.randint(40_003, (3, 5))
+        # Sums of these integers are exact in float32, in whichever order the processor's kernels add them.
+        table.weight.random_(-300, 301)
+        upstream = torch.randint(-1, 2, (3, 5, 40_003)).float()
 
         def run() -> Any:
             hidden = table(tokens).requires_grad_()
             logits = torch.nn.functional.linear(hidden, table.weight, table.weight[:, 0].clone())
-            return hidden, logits, *torch.autograd.grad(logits.square().mean(), hidden)
+            return hidden, logits, *torch.autograd.grad(logits, hidden, upstream)
 
         expected = run()
         with self.budget() as budget:
             build(table, budget)
-            torch.testing.assert_close(run(), expected)
+            self.assert_equal(run(), expected)
             with budget.guard.using(Weights.MAPPED):
                 self.assert_equal(run(), expected)
                 self.assertEqual(resident(table.weight), 0)
