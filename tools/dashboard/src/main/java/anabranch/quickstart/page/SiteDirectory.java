@@ -157,6 +157,8 @@ final class SiteDirectory {
       boolean hadTime = deadline != null && !report.timing().closedAt().isBefore(deadline);
       answersOf(report.deliveries())
           .forEach((name, answer) -> closed(name, answer, report.round(), hadTime, earliest));
+      Answer left = new Answer(Status.MISSING, "round " + report.round() + ": " + Deliveries.LEFT);
+      report.deliveries().left().forEach(name -> site(name).problem = left);
     }
     report
         .contributions()

@@ -88,6 +88,19 @@ class SiteDirectoryTest {
   }
 
   @Test
+  void siteThatLeftIsNotCalledLate() {
+    checkIn("bert", ClientCheckIn.Status.LEAVING);
+    Map<String, String> details = Map.of("bert", Deliveries.LEFT);
+    Deliveries left =
+        new Deliveries(DEADLINE, group("anna"), group(), group(), group("bert"), details);
+
+    sites.take(failed(4, DEADLINE, "anna", "bert").with(left, null));
+
+    assertThat(row("bert").status()).isEqualTo(Status.LEFT);
+    assertThat(row("bert").detail()).isEqualTo("round 4: left during the round");
+  }
+
+  @Test
   void invitedSiteHasJoinedOnlyWithACheckInThatCounts() {
     List.of("absent", "gone", "refused").forEach(name -> invite(name, null));
     invite("banned", Instant.EPOCH);
