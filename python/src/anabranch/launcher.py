@@ -62,7 +62,7 @@ def _find_jars() -> tuple[jvm.Build, str]:
     wheel = jvm.wheel_folder()
     if wheel is None:
         raise AnabranchError(f"the operator commands need the server's jars: {jvm.INSTALL_JARS}. A site "
-                             "needs no command: its script calls anabranch.join")
+                             "calls anabranch.join from its script; only 'clients key' needs no jars")
     if not (wheel / "cli.options").is_file():
         raise AnabranchError(f"the jars in {wheel} are from an earlier release: {jvm.INSTALL_JARS}")
     return (jvm.of_wheel(wheel)._replace(options=wheel / "cli.options"),

@@ -64,7 +64,7 @@ public final class ConfigWarnings {
           String.format(
               Locale.ROOT,
               "protection.bits: a parameter's change must be within ±%s (model.max-exponent.parameters), and is rounded"
-                  + " to steps of about %.1e. No action is needed unless sites report clipped updates",
+                  + " to steps of about %.1e. Raise that exponent only if sites skip rounds because of it",
               bound,
               bound / numbers));
     }

@@ -300,7 +300,8 @@ final class InviteCommand implements Callable<Integer> {
     if (role == Role.FOLLOWER) {
       out.printf("In Python: anabranch.follow(\"%s\", model)%n", file);
     } else if (role == Role.OPENER) {
-      out.printf("At the server: anabranch opener --invitation %s --key KEY%n", file);
+      out.printf(
+          "At the server: anabranch opener --invitation %s --key KEY --members FILE%n", file);
     } else {
       boolean ownKey = config.signed() && withoutKey;
       String invitation =
