@@ -341,16 +341,18 @@ public record RoundReport(
   /** What an operator does about this round; empty if it did not fail. */
   public String advice() {
     boolean tooFew = outcome == RoundOutcome.QUORUM_MISSED || outcome == RoundOutcome.ALL_REJECTED;
-    if (tooFew && deliveries != null && !deliveries.left().isEmpty()) {
-      return "A selected site left, for example after an exception or because its model differs"
-          + " from the federation's. The site's own output has the cause.";
-    }
-    if (!tooFew || deliveries == null || deliveries.revoked().isEmpty()) {
+    if (!tooFew || deliveries == null) {
       return outcome.advice();
     }
+    int left = deliveries.left().size();
     boolean othersWereLate =
-        !closedEarly() && deliveries.missing().count() + deliveries.incomplete().count() > 0;
-    return othersWereLate
+        !closedEarly() && deliveries.missing().count() + deliveries.incomplete().count() > left;
+    if (left > 0) {
+      return "A selected site left, for example after an exception or because its model differs"
+          + " from the federation's. The site's own output has the cause."
+          + (othersWereLate ? " If the other sites are slow, raise round.deadline." : "");
+    }
+    return othersWereLate || deliveries.revoked().isEmpty()
         ? outcome.advice()
         : "A selected site was revoked. If too few remain, invite another, or lower round.quorum"
             + " and cohort.min-available.";

@@ -79,6 +79,17 @@ class DeliveriesTest {
         .contains("1 delivered (a), 1 left (b), 2 missing (c, d)");
     assertThat(plane.lastReport().deliveries().missing().clientIds())
         .containsExactly("b", "c", "d");
+    assertThat(plane.lastReport().advice()).contains("left", "output", "round.deadline");
+  }
+
+  @Test
+  void deadlineIsNotBlamedIfTheOnlyMissingClientHasLeft() {
+    ControlPlane plane = ControlPlane.running(policy().build(), "a", "b");
+    plane.answer("a");
+    plane.leave("b");
+
+    plane.passDeadline();
+
     assertThat(plane.lastReport().advice()).contains("left", "output").doesNotContain("deadline");
   }
 
