@@ -6,6 +6,7 @@ import itertools
 import os
 import pathlib
 
+from anabranch._durable import delete, make_private_folder, replacing, sync_folder
 from anabranch.errors import AnabranchError
 
 # Everything else stays. That includes the journal `releases`: a privacy budget belongs to the site's data,
@@ -19,14 +20,10 @@ def archive(folder: pathlib.Path) -> pathlib.Path:
     """Moves the files of a run to a new folder, and returns that folder."""
     try:
         target = _new_folder(folder.resolve())
-        draft = folder / f"{MARKER}.unfinished"
-        with open(draft, "w", encoding="utf-8") as out:
-            out.write(str(target))
-            out.flush()
-            os.fsync(out.fileno())
-        os.replace(draft, folder / MARKER)
     except OSError as problem:
         raise _failed(folder, problem) from None
+    with replacing(folder / MARKER) as out:
+        out.write(str(target).encode())
     complete_archiving(folder)
     return target
 
@@ -38,10 +35,12 @@ def complete_archiving(folder: pathlib.Path) -> None:
         return
     try:
         target = pathlib.Path(marker.read_text(encoding="utf-8"))
-        target.mkdir(0o700, exist_ok=True)
+        make_private_folder(target)
         for file in [file for pattern in FILES_OF_A_RUN for file in folder.glob(pattern)]:
             os.replace(file, target / file.name)
-        marker.unlink()
+        sync_folder(target)
+        sync_folder(folder)
+        delete(marker)
     except OSError as problem:
         raise _failed(folder, problem) from None
 
@@ -52,7 +51,7 @@ def _new_folder(folder: pathlib.Path) -> pathlib.Path:
     candidates = (folder.with_name(f"{folder.name}.earlier-{number}") if beside
                   else folder / f"earlier-{number}" for number in itertools.count(1))
     target = next(candidate for candidate in candidates if not candidate.exists())
-    target.mkdir(0o700)
+    make_private_folder(target)
     return target
 
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import collections
 import dataclasses
 import io
-import os
 import pathlib
 import pickle
 import sys
@@ -15,6 +14,7 @@ from typing import Any, Callable, Collection, Iterator, Mapping
 
 import numpy as np
 
+from anabranch._durable import replacing
 from anabranch.budget import reading_from
 from anabranch.budget.micro_batches import micro_batches
 from anabranch.model import Adjust, Array, storage_of
@@ -168,15 +168,15 @@ class Ask:
         return self._adjust(gradients) if self._adjust else gradients
 
 
-def write(file: pathlib.Path, state: Any, *more: Any) -> None:
+def write(file: pathlib.Path, state: Any, *more: Any, durable: bool = False) -> None:
     """Writes whatever can be pickled, in the place of what the file had.
 
     more: further values for `read_all`, which `read` and earlier releases ignore
+    durable: whether it has to survive a power loss, because it cannot be recomputed
     """
     content = b"".join(pickle.dumps(each, protocol=pickle.HIGHEST_PROTOCOL) for each in (state, *more))
-    unfinished = file.with_name(file.name + ".unfinished")
-    unfinished.write_bytes(zlib.crc32(content).to_bytes(4, "little") + content)
-    os.replace(unfinished, file)
+    with replacing(file, durable=durable) as out:
+        out.writelines((zlib.crc32(content).to_bytes(4, "little"), content))
 
 
 def read(file: pathlib.Path) -> Any:

@@ -33,11 +33,11 @@ def store(folder: pathlib.Path, model: Model, names: Collection[str], result: Fi
         with open(folder / TENSORS, "wb") as out:
             entries = {name: tuple(append(out, view))
                        for name, view in model.views().items() if name in names}
-        write(folder / INDEX, {"tensors": entries, "random": global_random(), "metrics": result.metrics,
-                               "stepped": sorted(result.stepped)})
     except OSError as problem:
         raise AnabranchError(f"the trained weights cannot be written to {folder} ({problem.strerror}): free "
                              "some disk space, or choose another folder with state=") from None
+    write(folder / INDEX, {"tensors": entries, "random": global_random(), "metrics": result.metrics,
+                           "stepped": sorted(result.stepped)})
 
 
 def restore(folder: pathlib.Path, model: Model) -> FitResult | None:

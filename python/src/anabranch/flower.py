@@ -19,6 +19,7 @@ from typing import Any, Callable, Iterable, Mapping, cast
 
 import numpy as np
 
+from anabranch._durable import replacing
 from anabranch.ask import Ask
 from anabranch.console import Console
 from anabranch.errors import AnabranchError, Away, WarnOnce
@@ -218,12 +219,8 @@ class Site:
         return cast(Fields, kept["state"]) if kept["round"] <= round_ else {}
 
     def _keep_state(self, round_: int, state: Fields) -> None:
-        unfinished = self._file.with_suffix(".unfinished")
-        with open(unfinished, "wb") as out:
+        with replacing(self._file) as out:
             pickle.dump({"format": 1, "round": round_, "state": state}, out)
-            out.flush()
-            os.fsync(out.fileno())
-        os.replace(unfinished, self._file)
 
 
 def settings_of(ask: Ask) -> dict[str, Any]:

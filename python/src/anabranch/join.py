@@ -10,6 +10,7 @@ import pathlib
 from typing import Any, Callable, Iterable, Literal, Sequence
 
 from anabranch import adapter
+from anabranch._durable import without_syncing
 from anabranch.alone import Alone
 from anabranch.batches import reusable
 from anabranch.budget import build, limit_of, site_budget
@@ -166,6 +167,8 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
     folder = pathlib.Path(state) if state else default_folder(invited.federation, invited.client)
     with contextlib.ExitStack() as stack:
         link = simulated_link.get()
+        if link:
+            stack.enter_context(without_syncing())
         kept = stack.enter_context(contextlib.closing(
             (SimulatedState if link else State)(folder, invited.federation, invited.client)))
         stack.callback(console.now, "")

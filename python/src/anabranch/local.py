@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import pathlib
-import shutil
 import zlib
 from collections.abc import Callable, Collection, Mapping
 
 import numpy as np
 
+from anabranch._durable import replacing
 from anabranch.ask import read, write
 from anabranch.manifest import some
 from anabranch.model import Array, Model
@@ -64,8 +64,10 @@ class LocalTensors:
     def _back_up(self) -> pathlib.Path:
         """The next round overwrites a tensor of the same name."""
         file = self._state.folder / "local.npz"
-        copy = file.with_name(f"local-unused-{zlib.crc32(file.read_bytes()):08x}.npz")
-        shutil.copyfile(file, copy)
+        content = file.read_bytes()
+        copy = file.with_name(f"local-unused-{zlib.crc32(content):08x}.npz")
+        with replacing(copy) as out:
+            out.write(content)
         return copy
 
     @property
@@ -75,7 +77,7 @@ class LocalTensors:
     def stage(self, plan_id: int, trained: Mapping[str, Array], undo: Callable[[], None]) -> None:
         """undo: restores the model if the plan turns out not to be answered."""
         self._undo = undo
-        write(self._file, (plan_id, {**self._unused, **trained}))
+        write(self._file, (plan_id, {**self._unused, **trained}), durable=True)
 
     def settle(self) -> None:
         """Stores or discards what is staged. Call it before the model is used again."""

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
 import pathlib
 import zipfile
 from collections.abc import Mapping
@@ -12,6 +11,7 @@ from typing import Any
 import numpy as np
 
 from anabranch import features
+from anabranch._durable import delete, rename, replacing
 from anabranch.errors import AnabranchError
 from anabranch.methods import ClientMethod
 from anabranch.model import Array
@@ -66,16 +66,8 @@ class MethodStore:
 
     def _write(self, file: pathlib.Path, header: Fields, state: Mapping[str, Array]) -> None:
         header = {**header, "names": list(state)}
-        unfinished = self._folder / "method.unfinished"
-        try:
-            with open(unfinished, "wb") as out:
-                np.savez(out, *state.values(), header=np.array(json.dumps(header)))
-                out.flush()
-                os.fsync(out.fileno())
-            os.replace(unfinished, file)
-        except OSError as problem:
-            raise AnabranchError(f"the state of the client method '{header['method']}' cannot be written to "
-                                 f"{self._folder} ({problem.strerror}): free some space") from None
+        with replacing(file) as out:
+            np.savez(out, *state.values(), header=np.array(json.dumps(header)))
 
     def settle(self, plan_id: int, aggregated: bool | None) -> None:
         """Commits or discards the staged state. aggregated: None if that will never be known."""
@@ -83,9 +75,9 @@ class MethodStore:
             return
         header, _ = _read(self._staged, None)
         if header["plan"] == plan_id and aggregated:
-            os.replace(self._staged, self._committed(header["method"]))
+            rename(self._staged, self._committed(header["method"]))
         elif header["plan"] == plan_id and aggregated is None and header["mirrorsServer"]:
-            self._committed(header["method"]).unlink(missing_ok=True)
+            delete(self._committed(header["method"]))
         elif header["plan"] == plan_id and aggregated is None and header.get("mirrored"):
             self._forget(self._committed(header["method"]), tuple(header["mirrored"]))
         self._staged.unlink(missing_ok=True)

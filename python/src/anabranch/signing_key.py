@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import argparse
 import os
+import pathlib
 import re
 from collections.abc import Sequence
 
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
+from anabranch._durable import sync_file, sync_folder
 from anabranch.errors import AnabranchError
 from anabranch.signature import Signer
 from anabranch.text_file import read_text
@@ -44,8 +46,8 @@ def generate_signing_key(file: str | os.PathLike[str]) -> str:
     try:
         with open(file, "xb", opener=lambda path, flags: os.open(path, flags, 0o600)) as stream:
             stream.write(pem)
-            stream.flush()
-            os.fsync(stream.fileno())
+            sync_file(stream)
+        sync_folder(pathlib.Path(file).parent)
     except FileExistsError:
         raise AnabranchError(f"{file} already exists, and keys are never overwritten") from None
     except OSError as problem:

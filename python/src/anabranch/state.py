@@ -16,6 +16,7 @@ from typing import Any, Iterable, Iterator, Mapping
 import numpy as np
 
 from anabranch import features
+from anabranch._durable import make_private_folder, replacing
 from anabranch.archive import archive, complete_archiving
 from anabranch.errors import AnabranchError
 from anabranch.formats import require_format, require_known
@@ -74,7 +75,7 @@ class State:
         """Takes up what is there. AnabranchError if another process has it, or it is of another client."""
         self.folder = folder
         try:
-            folder.mkdir(0o700, parents=True, exist_ok=True)
+            make_private_folder(folder)
             self._lock = open(folder / "lock", "a")
         except OSError as problem:
             raise AnabranchError(f"the folder {folder} for this client's state cannot be used "
@@ -227,20 +228,9 @@ class State:
 
     def _write(self, name: str, content: Iterable[bytes | memoryview], lasting: bool = True) -> None:
         """Replaces a file as a whole. lasting: also if the power fails."""
-        unfinished = self.folder / f"{name}.unfinished"
-        try:
-            with writing_to(self.folder):
-                with open(unfinished, "wb") as out:
-                    for part in content:
-                        out.write(part)
-                    out.flush()
-                    if lasting:
-                        os.fsync(out.fileno())
-                os.replace(unfinished, self.folder / name)
-        except BaseException:
-            with contextlib.suppress(OSError):
-                unfinished.unlink()
-            raise
+        with replacing(self.folder / name, durable=lasting) as out:
+            for part in content:
+                out.write(part)
 
     def has_answered(self, plan_id: int) -> bool:
         """Whether a plan must not be trained again."""
@@ -357,7 +347,7 @@ class State:
     def acknowledge(self, part: int) -> None:
         """The cluster has a record of the pending update."""
         assert self.pending
-        with open(self.folder / self.pending.file, "r+b") as file:
+        with writing_to(self.folder), open(self.folder / self.pending.file, "r+b") as file:
             file.seek(sum(self.pending.lengths) + part)
             file.write(b"\1")
 
@@ -391,19 +381,19 @@ class State:
         """The folder of a training that goes by this name; that of another is deleted."""
         folder = self.folder / "training"
         name = folder / "task"
-        if not name.exists() or name.read_text() != task:
-            shutil.rmtree(folder, ignore_errors=True)
-            (folder / "files").mkdir(parents=True)
-            name.write_text(task)
+        with writing_to(self.folder):
+            # Nothing in this folder is synced, so a power loss may leave any part of it.
+            if not (name.exists() and name.read_bytes() == task.encode() and (folder / "files").is_dir()):
+                shutil.rmtree(folder, ignore_errors=True)
+                (folder / "files").mkdir(parents=True)
+                name.write_bytes(task.encode())
         return folder / "files"
 
     def keep_local(self, arrays: Mapping[str, Array]) -> None:
         """Keeps tensors that never leave this client."""
         if arrays:
-            unfinished = self.folder / "local.unfinished"
-            with open(unfinished, "wb") as out:
+            with replacing(self.folder / "local.npz") as out:
                 np.savez(out, **dict(arrays))  # type: ignore[arg-type]
-            os.replace(unfinished, self.folder / "local.npz")
 
     def local(self) -> dict[str, Array]:
         """Those that were kept last."""

@@ -7,7 +7,6 @@ access, because a model may have more blocks than a process may have open files.
 from __future__ import annotations
 
 import contextlib
-import os
 import pathlib
 import zlib
 from collections.abc import Iterator, Mapping
@@ -15,6 +14,8 @@ from typing import Any
 
 import numpy as np
 
+from anabranch._durable import rename
+from anabranch._durable import writing_to as writing_to
 from anabranch.codec.segments import LONGEST, place
 from anabranch.codec.values import Floats
 from anabranch.errors import AnabranchError
@@ -23,17 +24,6 @@ from anabranch.vectors import Sliced, chunks
 
 FLOAT_BYTES = 4
 CHUNK_BYTES = FLOAT_BYTES * LONGEST
-
-
-@contextlib.contextmanager
-def writing_to(folder: pathlib.Path) -> Iterator[None]:
-    """Turns a failed write to the state folder into an AnabranchError."""
-    try:
-        yield
-    except OSError as problem:
-        raise AnabranchError(f"the client's state in {folder} cannot be written "
-                             f"({problem.strerror}): free some space, or choose another folder "
-                             "with state=") from None
 
 
 def checksum_of(path: pathlib.Path, size: int) -> int:
@@ -120,11 +110,7 @@ class Draft(VectorFile):
             durable: Whether the content has to survive a power failure.
         """
         target = self.path.with_name(name)
-        with writing_to(self.path.parent):
-            if durable:
-                with open(self.path, "r+b") as file:
-                    os.fsync(file.fileno())
-            os.replace(self.path, target)
+        rename(self.path, target, durable=durable)
         return VectorFile(target, len(self))
 
     def discard(self) -> None:
