@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.client.legacy;
 
+import anabranch.protocol.storage.Directories;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;
@@ -64,8 +65,10 @@ public record OutputDirectory(Path path, String identity) {
           channel.force(true);
         }
       }
+      Directories.sync(draft);
       Files.deleteIfExists(target);
       Files.move(draft, target, StandardCopyOption.ATOMIC_MOVE);
+      Directories.syncParents(target);
     } finally {
       delete(draft);
     }

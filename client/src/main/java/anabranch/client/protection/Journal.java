@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.client.protection;
 
+import anabranch.protocol.storage.Directories;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
@@ -20,6 +21,7 @@ final class Journal {
   private static final Pattern FORMAT = Pattern.compile("format ([2-9]|[1-9][0-9]+);");
 
   private final Path file;
+  private boolean isNameSynced;
 
   /**
    * @param file null to keep nothing
@@ -80,6 +82,12 @@ final class Journal {
   void append(String line) {
     try {
       if (file != null) {
+        if (!isNameSynced) {
+          // Before the first line, which a restarted process would trust without writing it again.
+          Files.write(file, new byte[0], StandardOpenOption.CREATE, StandardOpenOption.APPEND);
+          Directories.syncParents(file);
+          isNameSynced = true;
+        }
         Files.writeString(
             file,
             "\n" + line + ";",

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.client.state;
 
+import anabranch.protocol.storage.Directories;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -13,6 +14,15 @@ final class PrivateDirectory {
 
   /** Creates a directory for its owner only. Parents and an existing directory keep their modes. */
   static Path create(Path directory) throws IOException {
+    boolean isNew = !Files.isDirectory(directory);
+    Path created = createUnsynced(directory);
+    if (isNew) {
+      Directories.syncParents(created);
+    }
+    return created;
+  }
+
+  private static Path createUnsynced(Path directory) throws IOException {
     Path parent = directory.toAbsolutePath().getParent();
     if (parent == null || !parent.getFileSystem().supportedFileAttributeViews().contains("posix")) {
       return Files.createDirectories(directory);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.client.state;
 
+import anabranch.protocol.storage.Directories;
 import java.io.IOException;
 import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
@@ -35,6 +36,7 @@ final class RunArchive {
           StandardOpenOption.TRUNCATE_EXISTING,
           StandardOpenOption.SYNC);
       Files.move(draft, directory.resolve(MARKER), StandardCopyOption.ATOMIC_MOVE);
+      Directories.sync(directory);
       complete(directory);
       return target;
     } catch (IOException e) {
@@ -53,7 +55,10 @@ final class RunArchive {
       for (Path file : files) {
         Files.move(file, target.resolve(file.getFileName()), StandardCopyOption.REPLACE_EXISTING);
       }
+      Directories.sync(target);
+      Directories.sync(directory);
       Files.delete(marker);
+      Directories.sync(directory);
     } catch (IOException e) {
       throw failed(directory, e);
     }

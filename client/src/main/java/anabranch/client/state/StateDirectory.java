@@ -2,6 +2,7 @@
 package anabranch.client.state;
 
 import anabranch.client.train.TrainingProgress;
+import anabranch.protocol.storage.Directories;
 import com.fasterxml.jackson.databind.DeserializationFeature;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
@@ -17,7 +18,6 @@ import java.nio.ByteOrder;
 import java.nio.channels.Channels;
 import java.nio.channels.FileChannel;
 import java.nio.channels.OverlappingFileLockException;
-import java.nio.file.AccessDeniedException;
 import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -68,6 +68,7 @@ final class StateDirectory implements VectorStore, AutoCloseable {
 
   private final Path directory;
   private final FileChannel lock;
+  private boolean hasUnsyncedNames;
 
   private StateDirectory(Path directory, FileChannel lock) {
     this.directory = directory;
@@ -202,12 +203,17 @@ final class StateDirectory implements VectorStore, AutoCloseable {
         }
         channel.force(true);
       }
+      if (hasUnsyncedNames) {
+        // The state must not reach the disk before the files that it names.
+        Directories.sync(directory);
+        hasUnsyncedNames = false;
+      }
       Files.move(
           next,
           directory.resolve(name),
           StandardCopyOption.ATOMIC_MOVE,
           StandardCopyOption.REPLACE_EXISTING);
-      syncDirectory();
+      Directories.sync(directory);
     } catch (IOException e) {
       throw unwritable(e);
     }
@@ -243,6 +249,7 @@ final class StateDirectory implements VectorStore, AutoCloseable {
         channel.write(noneAcknowledged);
       }
       channel.force(true);
+      hasUnsyncedNames = true;
       return new Written(file.getFileName().toString(), lengths, checksum.getValue());
     } catch (IOException e) {
       throw unwritable(e);
@@ -359,6 +366,7 @@ final class StateDirectory implements VectorStore, AutoCloseable {
         }
       }
       channel.force(true);
+      hasUnsyncedNames = true;
       return checksum.getValue();
     } catch (IOException e) {
       throw unwritable(e);
@@ -392,15 +400,6 @@ final class StateDirectory implements VectorStore, AutoCloseable {
   @Override
   public void deleteVectorsExcept(Set<String> names) {
     deleteExcept(VECTORS, names);
-  }
-
-  private void syncDirectory() throws IOException {
-    try (FileChannel channel = FileChannel.open(directory, StandardOpenOption.READ)) {
-      channel.force(true);
-    } catch (AccessDeniedException e) {
-      // Windows opens no directories; there a rename is durable by itself.
-      return;
-    }
   }
 
   private StateException damaged(Path file, String why) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.protocol.signature;
 
+import anabranch.protocol.storage.Directories;
 import java.io.IOException;
 import java.nio.file.FileAlreadyExistsException;
 import java.nio.file.FileSystems;
@@ -31,6 +32,7 @@ public final class SecretFile {
             : new FileAttribute<?>[0];
     Files.createFile(file, ownersAlone);
     Files.writeString(file, content, StandardOpenOption.WRITE, StandardOpenOption.SYNC);
+    Directories.syncParents(file);
   }
 
   /** Writes or replaces a file, so that a crash leaves either the old content or the new. */
@@ -39,5 +41,6 @@ public final class SecretFile {
     Files.deleteIfExists(draft);
     write(draft, content);
     Files.move(draft, file, StandardCopyOption.ATOMIC_MOVE);
+    Directories.syncParents(file);
   }
 }

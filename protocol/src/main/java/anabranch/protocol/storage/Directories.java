@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.protocol.storage;
+
+import java.io.IOException;
+import java.nio.channels.FileChannel;
+import java.nio.file.AccessDeniedException;
+import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
+
+/** Syncing a file stores its content but not its name, which belongs to the directory. */
+public final class Directories {
+  private Directories() {}
+
+  /** Stores the names that were created, changed or deleted in a directory. */
+  public static void sync(Path directory) throws IOException {
+    try (FileChannel channel = FileChannel.open(directory, StandardOpenOption.READ)) {
+      channel.force(true);
+    } catch (AccessDeniedException e) {
+      // Windows cannot open a directory.
+      return;
+    }
+  }
+
+  /**
+   * Stores the name of a new file or directory, and those of its parents, which may be new too.
+   * Directories that cannot be synced, such as those on a read-only file system, are skipped.
+   */
+  public static void syncParents(Path path) {
+    for (Path parent = path.toAbsolutePath().getParent();
+        parent != null;
+        parent = parent.getParent()) {
+      try {
+        sync(parent);
+      } catch (IOException e) {
+        continue;
+      }
+    }
+  }
+}
