@@ -33,7 +33,11 @@ public record SiteNotice(
     CLIPPED,
     CAPPED,
     /** It was aggregated unchanged, but is much larger than the others. */
-    OUTLIER
+    OUTLIER,
+    /** Two processes have used the site's name at the same time. */
+    REPLACED,
+    /** Carries a {@link SessionNote}. Readers do not hand it out. */
+    SESSION
   }
 
   public SiteNotice {

@@ -27,10 +27,12 @@ import anabranch.udf.round.ledger.Rejection;
 import anabranch.udf.round.lifecycle.OpenRound;
 import anabranch.udf.round.lifecycle.Phase;
 import anabranch.udf.round.notice.Refusals;
+import anabranch.udf.round.registry.SessionWatch;
 import anabranch.udf.round.update.AgedUpdates;
 import anabranch.udf.round.update.NormLimits;
 import anabranch.udf.round.update.Submission;
 import anabranch.udf.round.update.UpdateWeight;
+import java.util.Arrays;
 import java.util.BitSet;
 import java.util.List;
 import java.util.Optional;
@@ -60,6 +62,7 @@ final class Admission {
     this.state = state;
     this.aged = policy.agedUpdates();
     this.output = output;
+    state.registry.listen(new SessionWatch(state.notices, state.rounds::number));
     this.refusals =
         new Refusals(
             topics,
@@ -132,6 +135,8 @@ final class Admission {
       refusals.reject(
           update, Rejection.UNKNOWN_CLIENT, "'%s' has not checked in", update.clientId());
     } else if (client.session() != update.session()) {
+      state.notices.heardFromOtherSession(
+          update.clientId(), update.session(), update.round(), state.rounds.number());
       refusals.reject(
           update,
           Rejection.UNKNOWN_SESSION,
@@ -278,12 +283,7 @@ final class Admission {
 
   /** The first segment that is not wanted, or -1. */
   private static int firstOutside(int[] segments, BitSet wanted) {
-    for (int segment : segments) {
-      if (!wanted.get(segment)) {
-        return segment;
-      }
-    }
-    return -1;
+    return Arrays.stream(segments).filter(segment -> !wanted.get(segment)).findFirst().orElse(-1);
   }
 
   private static long bytesWith(Submission submission, RecordHeader.Update update) {
@@ -304,6 +304,7 @@ final class Admission {
                         weight(update, client, round),
                         foldsByPart()));
     submission.add(update);
+    state.notices.sessions().took(update.clientId(), update.session());
     if (update.tensors() != null) {
       submission.declare(update.tensors(), ClientSeeds.of(round.plan().seed(), update.clientId()));
     }
@@ -396,6 +397,8 @@ final class Admission {
     Submission submission = earlier.submissions().remove(clientId);
     state.earlier.forget(clientId);
     round.submissions().put(clientId, submission);
+    Optional.ofNullable(state.registry.get(clientId))
+        .ifPresent(client -> state.notices.sessions().took(clientId, client.session()));
     join(submission, earlier);
   }
 

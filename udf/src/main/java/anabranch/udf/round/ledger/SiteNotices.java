@@ -38,11 +38,35 @@ public final class SiteNotices implements StateSection {
   private int dropped;
   private int extraAnnouncements;
   private boolean unannounced;
+  private final Sessions sessions = new Sessions();
+
+  public Sessions sessions() {
+    return sessions;
+  }
+
+  /**
+   * Notes a record from a session that is not the registered one, and tells the operator if two
+   * processes are running.
+   *
+   * @param answered see {@link Sessions#heardFromOther}
+   * @param round the newest
+   */
+  public void heardFromOtherSession(String clientId, long session, long answered, long round) {
+    if (sessions.heardFromOther(clientId, session, answered)) {
+      add(
+          new SiteNotice(
+              round,
+              clientId,
+              SiteNotice.Kind.REPLACED,
+              "two processes have used this name at the same time, and only the one that checked"
+                  + " in last counts. Give each its own invitation"));
+    }
+  }
 
   /** Keeps the first notice of each kind for each site. */
   public void add(SiteNotice notice) {
     if (open.add(notice)) {
-      unannounced |= isRefusal(notice);
+      unannounced |= isUrgent(notice);
       if (open.size() > MAX_NOTICES) {
         open.pollLast();
         dropped++;
@@ -52,6 +76,10 @@ public final class SiteNotices implements StateSection {
 
   private static boolean isRefusal(SiteNotice notice) {
     return notice.kind() == SiteNotice.Kind.SKIPPED || notice.kind() == SiteNotice.Kind.REJECTED;
+  }
+
+  private static boolean isUrgent(SiteNotice notice) {
+    return isRefusal(notice) || notice.kind() == SiteNotice.Kind.REPLACED;
   }
 
   public boolean has(String clientId, SiteNotice.Kind kind) {
@@ -83,8 +111,10 @@ public final class SiteNotices implements StateSection {
   /** The notices for an announcement; those of the closed round go with its receipts. */
   public List<SiteNotice> announce(boolean withReceipts) {
     unannounced = false;
-    List<SiteNotice> notices = fitting(withReceipts ? closed : List.of());
-    notices.addAll(fitting(open.stream().filter(SiteNotices::isRefusal).toList()));
+    List<SiteNotice> first = new ArrayList<>(sessions.notes());
+    first.addAll(withReceipts ? closed : List.of());
+    List<SiteNotice> notices = fitting(first);
+    notices.addAll(fitting(open.stream().filter(SiteNotices::isUrgent).toList()));
     return notices;
   }
 
@@ -101,10 +131,14 @@ public final class SiteNotices implements StateSection {
     return fitting;
   }
 
-  /** The sites that have a notice in the round that closed last, other than being an outlier. */
+  /**
+   * The sites that have a notice in the round that closed last, about its update, other than being
+   * an outlier.
+   */
   public Set<String> affectedSites() {
     return closed.stream()
         .filter(notice -> notice.kind() != SiteNotice.Kind.OUTLIER)
+        .filter(notice -> notice.kind() != SiteNotice.Kind.REPLACED)
         .map(SiteNotice::clientId)
         .collect(Collectors.toCollection(TreeSet::new));
   }
@@ -118,10 +152,14 @@ public final class SiteNotices implements StateSection {
     // A site may have sent a valid update after a rejected one; a cap matters only if it applied.
     closed =
         open.stream()
-            .filter(notice -> isRefusal(notice) != counted.contains(notice.clientId()))
+            .filter(
+                notice ->
+                    notice.kind() == SiteNotice.Kind.REPLACED
+                        || isRefusal(notice) != counted.contains(notice.clientId()))
             .toList();
     int more = Math.max(0, closed.size() - MAX_IN_NOTE) + dropped;
     open.clear();
+    sessions.closeRound();
     dropped = 0;
     extraAnnouncements = 0;
     unannounced = false;
@@ -149,6 +187,9 @@ public final class SiteNotices implements StateSection {
     out.writeInt(dropped);
     out.writeInt(extraAnnouncements);
     out.writeBoolean(unannounced);
+    if (!sessions.isEmpty()) {
+      sessions.write(out);
+    }
   }
 
   @Override
@@ -158,6 +199,9 @@ public final class SiteNotices implements StateSection {
     dropped = in.readInt();
     extraAnnouncements = in.readInt();
     unannounced = in.readBoolean();
+    if (in.available() > 0) {
+      sessions.read(in);
+    }
   }
 
   private static List<SiteNotice> readList(DataInput in) throws IOException {

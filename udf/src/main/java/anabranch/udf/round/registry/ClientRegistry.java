@@ -37,6 +37,20 @@ public final class ClientRegistry {
   /** The most samples that count for a client, by its id; the roster stores them. */
   private ToLongFunction<String> sampleLimits = client -> Long.MAX_VALUE;
 
+  private SessionListener sessions = (checkIn, registered) -> {};
+
+  /** Is told of each check-in whose session is not the registered one. */
+  public interface SessionListener {
+    /**
+     * @param registered the session until now, or 0
+     */
+    void onOtherSession(ClientCheckIn checkIn, long registered);
+  }
+
+  public void listen(SessionListener listener) {
+    sessions = listener;
+  }
+
   public ClientRegistry() {
     pages.put("", ClientPage.empty(nextPage++));
   }
@@ -49,8 +63,16 @@ public final class ClientRegistry {
 
   /** Returns whether this is a session that was not known. */
   public boolean checkIn(ClientCheckIn checkIn) {
+    ClientCheckIn registered = get(checkIn.clientId());
+    boolean isRegistered = registered != null && registered.session() == checkIn.session();
+    if (!isRegistered) {
+      sessions.onOtherSession(checkIn, registered == null ? 0 : registered.session());
+    }
     if (checkIn.status() == ClientCheckIn.Status.LEAVING) {
-      remove(checkIn.clientId());
+      // A replaced process must not take its successor with it.
+      if (isRegistered) {
+        remove(checkIn.clientId());
+      }
       return false;
     }
     checkIns++;
