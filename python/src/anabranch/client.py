@@ -7,6 +7,7 @@ from typing import Any, Callable, Collection, Iterable, Mapping, NamedTuple, Pro
 import numpy as np
 
 from anabranch import frozen
+from anabranch._session import OwnSession
 from anabranch.block_cache import BlockCache
 from anabranch.budget.errors import TrainAgain
 from anabranch.codec import UpdateEncoder, draws
@@ -136,6 +137,7 @@ class Client:
         topics.observer = self.uplink.observer = self._transfers
         self._download_seconds = 0.0
         self.check_ins = CheckIns()
+        self._session = OwnSession(self.me, state.session)
         self.notices: list[Notice] = []  # about this client
         self.on_notice: Callable[[Notice], None] | None = None
         self.newest: Fields | None = None  # announcement
@@ -172,6 +174,7 @@ class Client:
                         self.take(news.pop(0), superseded=bool(news))
                     self._take_notices(plans.notices.take())
                     self._take_receipts()
+                    self._session.require_not_replaced()
                     if self.newest and self._is_over():
                         left -= 1
                         if not self.state.pending or left == 0:
@@ -257,7 +260,7 @@ class Client:
 
         superseded: a later announcement is already there, so an end in this one is not reported
         """
-        self.newest = announcement
+        self.newest = announcement = self._session.take(announcement)
         receipts, plan = announcement["receipts"], announcement["plan"]
         if self.uplink.signer and self._incarnation != announcement["incarnation"]:
             self.check_ins.missed()  # the new job may have found an old check-in in place of ours
@@ -342,7 +345,7 @@ class Client:
             self._receipts = None
         if update and update.receipts_since:
             self._receipts = self._receipts or self.topics.receipts(self.me, update.receipts_since)
-            for receipt in self._receipts.poll():
+            for receipt in self._session.take_separate(self._receipts.poll()):
                 if self.state.pending and receipt["planId"] == self.state.pending.plan_id:
                     self._settle(receipt["outcome"])
         signer = self.uplink.signer

@@ -7,13 +7,14 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 HEADER = "anabranch-notices"
+_SESSION = "session:"  # before the site's name in a note on its sessions, which is not for the user
 REMEMBERED = 800  # twice what one announcement can hold
 
 
 class Notice(NamedTuple):
     """What happened to one site's update in one round.
 
-    kind: SKIPPED, REJECTED, CLIPPED, CAPPED or OUTLIER
+    kind: SKIPPED, REJECTED, CLIPPED, CAPPED, OUTLIER or REPLACED
     message: the cause, with the tensor and the setting involved
     """
 
@@ -32,18 +33,21 @@ class Inbox:
     def __init__(self) -> None:
         self._taken: dict[Notice, bool] = {}
 
-    def read(self, headers: Mapping[str, bytes | None]) -> None:
-        """Reads the headers of one announcement."""
+    def read(self, headers: Mapping[str, bytes | None]) -> dict[str, str]:
+        """Reads the headers of one announcement. Returns its notes on sessions, by site."""
         try:
             notices = [Notice(int(each["round"]), str(each["clientId"]), str(each["kind"]),
                               str(each["message"]))
                        for each in json.loads(headers.get(HEADER) or b"[]")]
         except (ValueError, KeyError, TypeError):
-            return  # Not written by the job. The announcement itself is still valid.
+            return {}  # Not written by the job. The announcement itself is still valid.
         for notice in notices:
-            self._taken.setdefault(notice, False)
+            if not notice.site.startswith(_SESSION):
+                self._taken.setdefault(notice, False)
         for oldest in list(self._taken)[:-REMEMBERED]:
             del self._taken[oldest]
+        return {notice.site.removeprefix(_SESSION): notice.message for notice in notices
+                if notice.site.startswith(_SESSION)}
 
     def take(self) -> list[Notice]:
         """Returns the notices that have arrived since the last call."""

@@ -9,6 +9,7 @@ from typing import Any, Iterable, Iterator, Mapping
 import numpy as np
 import numpy.typing as npt
 
+from anabranch._session import NOTES
 from anabranch.cluster import Cluster, Reader, Record, Resumable, SlowFetch, partition_of
 from anabranch.download import Download, combined_digest, content_digest, delta_chain
 from anabranch.errors import Away
@@ -167,9 +168,11 @@ class Announcements:
 
     def _decoded(self, records: Iterable[Record]) -> list[Fields]:
         marked = [record for record in records if Records.is_marked(record.value)]
-        for record in marked:
-            self.notices.read(record.headers)
-        return [self._topics.records.decode(record.value or b"") for record in marked]
+        announcements = [self._topics.records.decode(record.value or b"") for record in marked]
+        for record, announcement in zip(marked, announcements, strict=True):
+            if notes := self.notices.read(record.headers):
+                announcement[NOTES] = notes
+        return announcements
 
 
 class Receipts:

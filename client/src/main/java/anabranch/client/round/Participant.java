@@ -43,8 +43,8 @@ import org.slf4j.LoggerFactory;
  * plan that draws it brings its copy of the model up to date, trains, sends, and takes the receipt.
  *
  * <p>It goes on through outages of the cluster until it is closed, and checks in again when the job
- * may have forgotten it. Only a cluster that refuses its credentials or rights stops it, and a disk
- * that does not take its state.
+ * may have forgotten it. Only a cluster that refuses its credentials or rights stops it, a disk
+ * that does not take its state, or another process that joins under its name.
  *
  * <p>With a {@linkplain ParticipantSettings#state() state directory} it is the same client after a
  * crash: it checks in with the same session, sends what the cluster has not acknowledged of an
@@ -178,6 +178,9 @@ public final class Participant implements AutoCloseable {
       }
     } catch (InterruptedException | InterruptException e) {
       Thread.currentThread().interrupt();
+    } catch (OwnSession.ReplacedException e) {
+      LOG.error("{} has stopped: {}", settings.clientId(), e.getMessage());
+      listener.stopped(e);
     } catch (RuntimeException | Error e) {
       Optional<KafkaException> refusal = AccessRefusal.of(e, settings.connection());
       if (refusal.isPresent()) {
@@ -265,8 +268,10 @@ public final class Participant implements AutoCloseable {
       Uplink uplink,
       Membership membership,
       Transfers transfers,
-      RetryBackoff backoff) {
+      RetryBackoff backoff)
+      throws InterruptedException {
     Traffic told = Traffic.NONE;
+    OwnSession session = new OwnSession(settings.clientId(), state.session());
     while (!closing.get()) {
       try {
         List<Announcement> news = run.poll(plans, round.isWaiting() ? POLL : Duration.ZERO);
@@ -275,10 +280,12 @@ public final class Participant implements AutoCloseable {
           break;
         }
         for (Announcement announcement : news) {
-          round.take(announcement);
+          round.take(
+              session.take(announcement, plans.sessionNote(announcement, settings.clientId())));
           membership.take(announcement);
         }
-        takeReceipts(round);
+        takeReceipts(round, session);
+        session.requireNotReplaced();
         if (!news.isEmpty()) {
           plans.takeNotices().forEach(this::tell);
           listener.announced(news.get(news.size() - 1));
@@ -307,6 +314,10 @@ public final class Participant implements AutoCloseable {
           told = traffic();
           listener.traffic(told);
         }
+      } catch (OwnSession.ReplacedException e) {
+        // From this the job learns that two processes were running.
+        uplink.sendLast(checkIn(ClientCheckIn.Status.LEAVING));
+        throw e;
       } catch (AuthenticationException | AuthorizationException e) {
         throw e;
       } catch (InterruptedException | InterruptException e) {
@@ -341,7 +352,7 @@ public final class Participant implements AutoCloseable {
     return Duration.ofMillis((long) (part * plan.restMillis()));
   }
 
-  private void takeReceipts(ClientRound round) {
+  private void takeReceipts(ClientRound round, OwnSession session) {
     OptionalLong since = round.awaitsReceiptSince();
     if (since.isEmpty()) {
       closeReceipts();
@@ -356,7 +367,7 @@ public final class Participant implements AutoCloseable {
               since.getAsLong(),
               down);
     }
-    receipts.poll(Duration.ZERO).forEach(round::take);
+    session.take(receipts.poll(Duration.ZERO)).forEach(round::take);
   }
 
   private void tell(SiteNotice notice) {

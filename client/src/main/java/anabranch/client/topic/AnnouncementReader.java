@@ -6,10 +6,12 @@ import anabranch.client.link.BandwidthLimiter;
 import anabranch.protocol.Topics;
 import anabranch.protocol.avro.Records;
 import anabranch.protocol.message.Announcement;
+import anabranch.protocol.message.SessionNote;
 import anabranch.protocol.message.SiteNotice;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.common.TopicPartition;
@@ -81,6 +83,11 @@ public final class AnnouncementReader implements AutoCloseable {
     return notices.take();
   }
 
+  /** What an announcement of the last poll says about a client's sessions. Internal. */
+  public Optional<SessionNote> sessionNote(Announcement announcement, String clientId) {
+    return notices.sessionNote(announcement.sequence(), clientId);
+  }
+
   private List<Announcement> announcements(Iterable<ConsumerRecord<byte[], byte[]>> records) {
     List<Announcement> announcements = new ArrayList<>();
     for (ConsumerRecord<byte[], byte[]> record : records) {
@@ -88,7 +95,7 @@ public final class AnnouncementReader implements AutoCloseable {
           .ifPresent(
               announcement -> {
                 announcements.add(announcement);
-                notices.read(record);
+                notices.read(announcement.sequence(), record);
               });
     }
     return announcements;

@@ -3,9 +3,12 @@ package anabranch.client.topic;
 
 import anabranch.protocol.avro.UnreadableRecordException;
 import anabranch.protocol.json.JsonRecords;
+import anabranch.protocol.message.SessionNote;
 import anabranch.protocol.message.SiteNotice;
+import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Optional;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.common.header.Header;
 import org.slf4j.Logger;
@@ -18,23 +21,45 @@ final class NoticeInbox {
   /** Twice what one announcement can hold; a reader that never takes notices keeps no more. */
   private static final int CAPACITY = 800;
 
+  /** As many as one poll returns. */
+  private static final int MAX_ANNOUNCEMENTS = 500;
+
   /** Whether each recent notice has been taken, oldest first. */
   private final LinkedHashMap<SiteNotice, Boolean> recent = new LinkedHashMap<>();
 
-  void read(ConsumerRecord<byte[], byte[]> announcement) {
+  /** The session notes of recent announcements by sequence number, oldest first. */
+  private final LinkedHashMap<Long, List<SessionNote>> sessions = new LinkedHashMap<>();
+
+  Optional<SessionNote> sessionNote(long sequence, String clientId) {
+    return sessions.getOrDefault(sequence, List.of()).stream()
+        .filter(note -> note.clientId().equals(clientId))
+        .findFirst();
+  }
+
+  void read(long sequence, ConsumerRecord<byte[], byte[]> announcement) {
+    sessions.remove(sequence);
     Header header = announcement.headers().lastHeader(SiteNotice.HEADER);
     if (header == null) {
       return;
     }
     try {
-      JsonRecords.decodeNotices(header.value())
-          .forEach(notice -> recent.putIfAbsent(notice, false));
+      for (SiteNotice notice : JsonRecords.decodeNotices(header.value())) {
+        Optional<SessionNote> note = SessionNote.of(notice);
+        if (note.isPresent()) {
+          sessions.computeIfAbsent(sequence, none -> new ArrayList<>()).add(note.get());
+        } else {
+          recent.putIfAbsent(notice, false);
+        }
+      }
     } catch (UnreadableRecordException e) {
       LOG.warn(
           "The notices at offset {} of {} cannot be read",
           announcement.offset(),
           announcement.topic(),
           e);
+    }
+    while (sessions.size() > MAX_ANNOUNCEMENTS) {
+      sessions.remove(sessions.keySet().iterator().next());
     }
     while (recent.size() > CAPACITY) {
       recent.remove(recent.keySet().iterator().next());
