@@ -18,9 +18,12 @@ from anabranch.client import Client, Trained, Vectors
 from anabranch.cluster import Record
 from anabranch.codec import UpdateEncoder
 from anabranch.errors import Away
+from anabranch.method_api import PERSONAL
+from anabranch.method_store import MethodStore
+from anabranch.methods import by_name
 from anabranch.notices import Inbox
 from anabranch.records import Fields
-from anabranch.runs import RESTORED
+from anabranch.runs import RESTORED, RunStart
 from anabranch.state import State
 from anabranch.topics import Topics, Vector
 
@@ -200,8 +203,50 @@ class RunsTest(unittest.TestCase):
         federation.sequence, federation.script = 0, []
         first = federation.announce()
         federation.script = [*polls, [first], [first]]
-        with self.assertRaisesRegex(AnabranchError, "replaced by a new federation"):
+        starts = RunStart(1000, False), RunStart(2000, False)
+        with (self.assertRaisesRegex(AnabranchError, "replaced by a new federation"),
+              mock.patch.object(federation, "run_start", side_effect=starts)):
             self.take_part(federation)
+
+    def test_a_restored_server_costs_a_stopped_site_only_what_belongs_to_the_lost_rounds(self) -> None:
+        # The server is behind the site, or it was marked as restored and has passed the site since.
+        for sequence in 0, 1_800_000_000 << 24:
+            with self.subTest(sequence):
+                self.folder = self.root / str(sequence)
+                federation = self.pilot()
+                federation.announce(plan=2)
+                self.take_part(federation, 0, 0, 30)  # leaves a pending update, and the residual of 8
+                (self.folder / "releases").write_text("\n1 2 1;")
+                federation.sequence = sequence
+                federation.announce(plan=2, rollbacks=1)
+                site = self.take_part(federation, 1)
+                self.assertEqual((site.sent, list(site.local_at_start or ())), ([1], ["head"]))
+                self.assertIn("restored from a backup", site.said())
+                self.assertEqual((self.folder / "releases").read_text(), "\n1 2 1;")
+                self.assertEqual(list(self.root.glob("*.earlier-*")), [])
+
+    def test_a_running_site_follows_a_restore_and_answers_a_repeated_plan(self) -> None:
+        federation = Federation(created=1000)
+        first = federation.announce(plan=1)
+        federation.announce(folded=1)
+        federation.script += [[first], [first], [first]]
+        site = self.take_part(federation, 9, 8)
+        self.assertEqual(site.sent, [9, 9])  # with the residual, the second would be 16
+        self.assertEqual(site.said().count("restored from a backup"), 1)
+
+    def test_a_restore_keeps_personal_models_but_no_control_variates(self) -> None:
+        federation, methods = self.pilot(), by_name(())
+        store, before = MethodStore(self.folder), federation.announce(plan=2)
+        for name, entry in ("ditto", PERSONAL + "w"), ("scaffold", "own"):
+            store.stage(methods[name], before, {entry: np.float32([5])})
+            store.settle(2, True)
+        federation.sequence, federation.script = 0, []
+        federation.announce()
+        self.take_part(federation)
+        for count in 0, 1:
+            after = federation.announce(plan=3, rollbacks=count)
+            self.assertEqual(list(store.load(methods["ditto"], after)), [PERSONAL + "w"])
+            self.assertEqual(store.load(methods["scaffold"], after), {})
 
     def test_a_move_that_a_crash_interrupted_is_completed(self) -> None:
         self.pilot()

@@ -2,6 +2,7 @@
 """One client of a federation: follows the plans, answers those that draw it, takes the receipts."""
 from __future__ import annotations
 
+import contextlib
 from typing import Any, Callable, Collection, Iterable, Mapping, NamedTuple, Protocol, runtime_checkable
 
 import numpy as np
@@ -27,6 +28,7 @@ from anabranch.privacy.floor import PrivacyFloor
 from anabranch.privacy.protector import Protector
 from anabranch.privacy.update import ProtectedUpdate
 from anabranch.records import Fields
+from anabranch.runs import RunStart, follows_restore
 from anabranch.schedule import Backoff, CheckIns
 from anabranch.spans import within
 from anabranch.state import State
@@ -165,11 +167,15 @@ class Client:
         backoff, left = Backoff(), AFTER_THE_END
         model_wait = ModelWait(self.topics.federation, self.listener.say)
         news: list[Fields] = []  # announcements that have been read but not taken yet
-        with self.topics.announcements(RING if self.state.pending else 1) as plans:
+        with contextlib.ExitStack() as reading:
+            plans = reading.enter_context(self.topics.announcements(RING if self.state.pending else 1))
             while True:
                 try:
                     news = news or plans.poll(0 if self._open else 0.5)
-                    self._follow_run(news)
+                    if not self._follow_run(news):
+                        reading.close()
+                        plans, news = reading.enter_context(self.topics.announcements()), []
+                        continue
                     while news:
                         self.take(news.pop(0), superseded=bool(news))
                     self._take_notices(plans.notices.take())
@@ -195,23 +201,54 @@ class Client:
                     if backoff.failed():
                         self.listener.say(f"{away}; retrying")
 
-    def _follow_run(self, news: list[Fields]) -> None:
-        """Makes sure that the state belongs to the run that these announcements are from."""
+    def _follow_run(self, news: list[Fields]) -> bool:
+        """Makes sure that the state belongs to the run that these announcements are from.
+
+        Returns False if they are outdated, and reading must start again from the newest.
+        """
         if news and self.newest is None:
-            moved = self.state.enter_run(self.topics.run_start(news[-1]), news[-1])
+            start = self.topics.run_start(news[-1])
+            if self.state.is_restored(start, news[-1]):
+                self._follow_restore(start, news[-1])
+                del news[:-1]
+            moved = self.state.enter_run(start, news[-1])
             if moved:
                 self._older, self._blocks = None, BlockCache(self.state.folder)
                 self.listener.say(
                     f"'{self.topics.federation}' is a new federation, so {self.me} starts with empty state. The state "
                     f"of the earlier one was moved to {moved}; any privacy budget spent there stays spent")
-        elif news and self.newest and news[0]["sequence"] < self.newest["sequence"]:
+        elif news and self.newest and any(
+                follows_restore(each["sequence"], self.newest["sequence"]) for each in news):
             with self.topics.announcements() as plans:  # a reader may also have been reset to old records
                 newest = (plans.poll(0) or news)[-1]
-            if not self.state.run.is_continued_by(self.topics.run_start(newest), newest):
+            start = self.topics.run_start(newest)
+            if not self.state.run.is_continued_by(start, newest):
                 self.newest = None  # so that nothing of the earlier run is fetched on the way out
                 raise AnabranchError(
                     f"'{self.topics.federation}' was replaced by a new federation with the same name: call "
                     "join again with a newly built model")
+            if follows_restore(newest["sequence"], self.newest["sequence"]):
+                self._follow_restore(start, newest)
+                self.newest = None
+                return False
+        return True
+
+    def _follow_restore(self, start: RunStart, newest: Fields) -> None:
+        """Plan ids and version numbers may repeat with other content, so all that rests on them is dropped."""
+        if hasattr(self.trainer, "settle"):
+            self.trainer.settle()  # keeps the local tensors while their plan still counts as answered
+        self._method_store.forget_lost_rounds()
+        self.state.forget_lost_rounds()
+        self.state.enter_run(start, newest)
+        for reader in filter(None, (self._receipts, self._refusals)):
+            reader.close()
+        self._receipts = self._refusals = None
+        self._open = self._awaited = self._sat_out = self._reusable = None
+        self._blocks, self._uploads = BlockCache(self.state.folder), frozen.Uploads()
+        self._session, self.check_ins = OwnSession(self.me, self.state.session), CheckIns()
+        self.uplink.reconnect()
+        self.listener.say("the server was restored from a backup: residuals and any pending update are "
+                          "dropped; local tensors, personal models and the spent privacy budget are kept")
 
     def _take_notices(self, notices: list[Notice]) -> None:
         # The site knows of its own skip, and an outlier is for the operator to judge.
@@ -327,6 +364,8 @@ class Client:
         folded = None if outcome == "LOST" else outcome == "FOLDED"
         self._method_store.settle(update.plan_id, folded)  # first: a crash then repeats the receipt
         self.state.settle(folded)
+        if self.newest:
+            self.state.saw(self.newest)
         if outcome in ("LOST", "NOT LISTED", "REJECTED"):  # perhaps the job does not know this client
             self.check_ins.missed()
         else:

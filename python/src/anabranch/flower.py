@@ -215,8 +215,9 @@ class Site:
         except (pickle.UnpicklingError, EOFError, ValueError) as problem:
             raise AnabranchError(f"{self._file} is damaged ({problem}). To continue without the app's "
                                  "Context.state, delete that file") from None
-        # Rounds count on, unless the federation was begun anew.
-        return cast(Fields, kept["state"]) if kept["round"] <= round_ else {}
+        # Lower round numbers mean a restored server if run.json has identified the run, else a new run.
+        is_same_run = kept["round"] <= round_ or self._file.with_name("run.json").exists()
+        return cast(Fields, kept["state"]) if is_same_run else {}
 
     def _keep_state(self, round_: int, state: Fields) -> None:
         with replacing(self._file) as out:

@@ -13,11 +13,14 @@ import numpy as np
 from anabranch import features
 from anabranch._durable import delete, rename, replacing
 from anabranch.errors import AnabranchError
+from anabranch.method_api import PERSONAL
 from anabranch.methods import ClientMethod
 from anabranch.model import Array
 from anabranch.records import Fields
+from anabranch.runs import AFTER_RESTORE
 
 FORMAT = 1
+_ROLLED_BACK = -2  # a stored rollback count that no plan has
 
 
 class MethodStore:
@@ -44,7 +47,7 @@ class MethodStore:
         if not file.exists():
             return {}
         header, arrays = _read(file)
-        rolled_back = header["rollbacks"] != features.rollbacks(announcement["plan"])
+        rolled_back = header["rollbacks"] not in (features.rollbacks(announcement["plan"]), AFTER_RESTORE)
         if header["manifest"] != announcement["manifest"].hex() or rolled_back and (
                 method.mirrors_server or not method.survives_rollback):
             return {}
@@ -81,6 +84,18 @@ class MethodStore:
         elif header["plan"] == plan_id and aggregated is None and header.get("mirrored"):
             self._forget(self._committed(header["method"]), tuple(header["mirrored"]))
         self._staged.unlink(missing_ok=True)
+
+    def forget_lost_rounds(self) -> None:
+        """Treats a restored server like a rollback, but keeps personal models."""
+        delete(self._staged)
+        for file in list(self._folder.glob("method-*.npz")):
+            header, arrays = _read(file)
+            count = _ROLLED_BACK
+            if any(name.startswith(PERSONAL) for name in arrays):
+                count, mirrored = AFTER_RESTORE, tuple(header.get("mirrored", ()))
+                arrays = {name: array for name, array in arrays.items() if name.startswith(PERSONAL)
+                          or not (header["mirrorsServer"] or name.startswith(mirrored))}
+            self._write(file, {**header, "rollbacks": count}, arrays)
 
     def _forget(self, file: pathlib.Path, prefixes: tuple[str, ...]) -> None:
         if file.exists():

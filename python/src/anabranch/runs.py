@@ -8,6 +8,8 @@ from anabranch.cluster import Record
 from anabranch.records import Fields
 
 RESTORED = "anabranch.restored"  # header of a manifest record that replaces a deleted one
+_RESTORE_SHIFT = 24  # `anabranch mark-restored` raises the bits of the sequence number above these
+AFTER_RESTORE = -1  # a stored rollback count: the next plan's count is taken over without dropping anything
 
 
 class RunStart(NamedTuple):
@@ -34,8 +36,8 @@ class Run(NamedTuple):
 
     started: RunStart.at, or 0 if the state has not been assigned to a run yet
     manifest: SHA-256 of the manifest record, hexadecimal
-    sequence: of an announcement that the client has seen. Sequence numbers never decrease within a run
-    rollbacks: the federation's rollback count when the client last trained
+    sequence: of an announcement that the client has seen. Within a run, only a restore lowers the number
+    rollbacks: the federation's rollback count when the client last trained, or AFTER_RESTORE
     """
 
     started: int = 0
@@ -45,8 +47,13 @@ class Run(NamedTuple):
 
     def is_continued_by(self, start: RunStart, newest: Fields) -> bool:
         """Whether the federation with this start and newest announcement is the same run."""
-        return bool(newest["manifest"].hex() == self.manifest and newest["sequence"] >= self.sequence
-                    and (start.restored or start.at == self.started))
+        return bool(newest["manifest"].hex() == self.manifest and (
+            start.at == self.started or start.restored and newest["sequence"] >= self.sequence))
+
+
+def follows_restore(sequence: int, seen: int) -> bool:
+    """Whether a run's server was restored from a backup between these two announcements."""
+    return sequence < seen or sequence >> _RESTORE_SHIFT != seen >> _RESTORE_SHIFT
 
 
 def has_had_no_round(newest: Fields) -> bool:

@@ -23,7 +23,7 @@ from anabranch.formats import require_format, require_known
 from anabranch.innovation import Expected
 from anabranch.model import Array
 from anabranch.records import Fields
-from anabranch.runs import Run, RunStart, has_had_no_round
+from anabranch.runs import AFTER_RESTORE, Run, RunStart, follows_restore, has_had_no_round
 from anabranch.topics import Vector
 from anabranch.vector_file import (
     FLOAT_BYTES, Draft, SegmentView, VectorFile, byte_chunks, checksum_of, writing_to)
@@ -165,6 +165,30 @@ class State:
         self._keep_run(Run(start.at, newest["manifest"].hex(), newest["sequence"], self.run.rollbacks))
         return moved
 
+    def is_restored(self, start: RunStart, newest: Fields) -> bool:
+        """Whether this is the state's run, on a server that has been restored from a backup since."""
+        seen = max(self.run.sequence, self.pending.sequence if self.pending else 0)
+        return bool(self.run.started and self.run.is_continued_by(start, newest)
+                    and follows_restore(newest["sequence"], seen))
+
+    def forget_lost_rounds(self) -> None:
+        """Drops everything that may come from rounds that a restored server does not have.
+
+        Call `enter_run` afterwards. Until then the restore is detected again after a crash.
+        """
+        self._keep_run(self.run._replace(rollbacks=AFTER_RESTORE))
+        shutil.rmtree(self.folder / "training", ignore_errors=True)
+        for file in [*self.folder.glob("block-*"), *self.folder.glob("download-*.partial")]:
+            with contextlib.suppress(OSError):  # Windows keeps a mapped file, and the cache verifies it
+                file.unlink()
+        self.pending, self._answered, self._residual = None, None, {}
+        self.save()
+
+    def saw(self, announcement: Fields) -> None:
+        """Records how far the run has come, so that a restore to an earlier point is detected."""
+        if self.run.started:
+            self._keep_run(self.run._replace(sequence=max(self.run.sequence, announcement["sequence"])))
+
     def _belongs_to(self, start: RunStart, newest: Fields) -> bool:
         if self.run.started:
             return self.run.is_continued_by(start, newest)
@@ -187,7 +211,7 @@ class State:
         """
         assert not self.pending
         count = features.rollbacks(announcement["plan"])
-        rolled_back = count != self.run.rollbacks and self._answered is not None
+        rolled_back = self.run.rollbacks not in (count, AFTER_RESTORE) and self._answered is not None
         if rolled_back:
             self._residual = {}
             self.save()  # before the count, so that a crash in between cannot keep them

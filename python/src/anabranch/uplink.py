@@ -98,13 +98,17 @@ class Uplink:
         # While connections keep failing, the producer knows of it and reconnects by itself.
         if silent > self._stalled and time.monotonic() > self._cluster.failed_at + STALLED:
             self._stalled *= 2
-            self._producer.purge()
-            self._producer = self._cluster.producer(**PIPELINED)
-            self._under_way, self._unanswered, self._checking_in, self._reporting = {}, [], None, None
-            self._window = 1
+            self.reconnect()
             raise self._cluster.away()
         if silent > PATIENCE and self._cluster.failed_at > self._heard:
             raise self._cluster.away()
+
+    def reconnect(self) -> None:
+        """Gives up what is under way, and continues with a new producer."""
+        self._producer.purge()
+        self._producer = self._cluster.producer(**PIPELINED)
+        self._under_way, self._unanswered, self._checking_in, self._reporting = {}, [], None, None
+        self._window = 1
 
     def check_in(self, check_in: Fields) -> None:
         """Returns when the cluster has the check-in. After Away, calling again waits on."""

@@ -7,6 +7,7 @@ import anabranch.client.topic.AnnouncementReader;
 import anabranch.client.topic.RunStartReader;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.RunStart;
+import anabranch.protocol.storage.Restores;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -31,6 +32,7 @@ final class RunFollower {
   /** Of the announcement that was handed out last, -1 before the first. */
   private long sequence = -1;
 
+  private RunStart start;
   private boolean outdated;
 
   RunFollower(
@@ -51,7 +53,14 @@ final class RunFollower {
       return heldBack;
     }
     Announcement newest = heldBack.get(heldBack.size() - 1);
-    outdated = sequence < 0 ? startsAfresh(newest) : heldBack.get(0).sequence() < sequence;
+    outdated =
+        sequence < 0
+            ? startsAfresh(newest)
+            : heldBack.stream().anyMatch(each -> Restores.follows(each.sequence(), sequence));
+    if (!outdated && state.pending().isPresent()) {
+      // A restore to before the update's receipt must be detected.
+      state.enterRun(start, newest);
+    }
     List<Announcement> news = outdated ? List.of() : heldBack;
     heldBack = List.of();
     sequence = newest.sequence();
@@ -59,8 +68,8 @@ final class RunFollower {
   }
 
   /**
-   * Whether the federation may have been replaced by a new one. Nothing that the participant holds
-   * in memory is valid then, and it has to connect again with a new follower.
+   * Whether the federation may have been replaced by a new one or restored. Nothing that the
+   * participant holds in memory is valid then, and it has to connect again with a new follower.
    */
   boolean isOutdated() {
     return outdated;
@@ -68,13 +77,20 @@ final class RunFollower {
 
   private boolean startsAfresh(Announcement newest) {
     // State in memory cannot be from before this process, so its sequence number is enough.
-    RunStart start =
+    start =
         settings.state() == null
             ? RunStart.UNKNOWN
             : RunStartReader.read(settings.connection(), settings.topics(), downlink, newest);
     if (state.belongsTo(start, newest)) {
+      boolean restored = state.followRestore(newest);
       state.enterRun(start, newest);
-      return false;
+      if (restored) {
+        LOG.warn(
+            "{}: the server was restored from a backup. Residuals and any pending update are"
+                + " dropped; personal models and the spent privacy budget are kept",
+            settings.clientId());
+      }
+      return restored;
     }
     Optional<Path> moved = state.startAfresh();
     state.enterRun(start, newest);

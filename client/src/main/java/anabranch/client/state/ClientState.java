@@ -16,6 +16,7 @@ import anabranch.protocol.message.PlanExtras;
 import anabranch.protocol.message.RunStart;
 import anabranch.protocol.model.Digest;
 import anabranch.protocol.model.ModelManifest;
+import anabranch.protocol.storage.Restores;
 import java.nio.file.Path;
 import java.security.SecureRandom;
 import java.util.ArrayList;
@@ -142,6 +143,28 @@ public final class ClientState implements AutoCloseable {
     return run.continuesWith(start, newest, stored);
   }
 
+  /**
+   * Drops the pending update, residuals and other state of lost rounds if the server was restored
+   * from a backup. Personal models stay. Call this before {@link #enterRun}, for a run that this
+   * state {@linkplain #belongsTo belongs to}.
+   *
+   * @return whether the server was restored
+   */
+  public boolean followRestore(Announcement newest) {
+    long seen = Math.max(run.sequence(), pending == null ? 0 : pending.sequence());
+    if (run.manifest().isEmpty() || !Restores.follows(newest.sequence(), seen)) {
+      return false;
+    }
+    // The old sequence number stays, so that the restore is detected again after a crash.
+    keep(new StoredRun(run.started(), run.manifest(), seen, StoredRun.AFTER_RESTORE));
+    if (directory != null) {
+      directory.deleteProgress();
+    }
+    store(null, null, stored.vectors().afterRestore());
+    pending = null;
+    return true;
+  }
+
   /** Records that this state belongs to the federation with this start and newest announcement. */
   public void enterRun(RunStart start, Announcement newest) {
     keep(new StoredRun(start.at(), newest.manifest().toHex(), newest.sequence(), run.rollbacks()));
@@ -176,7 +199,10 @@ public final class ClientState implements AutoCloseable {
           "the update for plan %d is pending".formatted(pending.planId()));
     }
     long count = PlanExtras.rollbacks(announcement.plan());
-    boolean drops = count != run.rollbacks() && !stored.vectors().all().isEmpty();
+    boolean drops =
+        count != run.rollbacks()
+            && run.rollbacks() != StoredRun.AFTER_RESTORE
+            && !stored.vectors().all().isEmpty();
     if (drops) {
       // Before the count is stored, so that a crash in between cannot keep the vectors.
       store(stored.answered(), null, StoredVectors.NONE);

@@ -10,13 +10,16 @@ import anabranch.protocol.message.RunStart;
  * @param started see {@link RunStart#at}
  * @param manifest SHA-256 of the manifest record, hexadecimal; empty if the state has not been
  *     assigned to a run yet
- * @param sequence of an announcement that the client has seen. Sequence numbers never decrease
- *     within a run
+ * @param sequence of an announcement that the client has seen. Within a run, only a restore lowers
+ *     the number
  * @param rollbacks the federation's rollback count when the client last answered a plan
  */
 record StoredRun(long started, String manifest, long sequence, long rollbacks) {
 
   static final StoredRun NONE = new StoredRun(0, "", 0, 0);
+
+  /** A rollback count: the next plan's count is taken over without dropping anything. */
+  static final long AFTER_RESTORE = -1;
 
   StoredRun {
     if (manifest == null) {
@@ -30,8 +33,9 @@ record StoredRun(long started, String manifest, long sequence, long rollbacks) {
       return couldBeOf(newest, state);
     }
     return manifest.equals(newest.manifest().toHex())
-        && newest.sequence() >= sequence
-        && start.matches(started);
+        && (newest.sequence() >= sequence
+            ? start.matches(started)
+            : started != 0 && start.at() == started);
   }
 
   /** State from before {@code run.json} is kept unless it cannot be from this run. */

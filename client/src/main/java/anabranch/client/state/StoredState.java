@@ -5,6 +5,7 @@ import anabranch.client.state.KeptVector.WhenLost;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.stream.Stream;
 
 /**
@@ -95,6 +96,21 @@ record StoredState(
   record StoredVectors(String model, List<StoredVector> all) {
 
     static final StoredVectors NONE = new StoredVectors("", List.of());
+
+    /** Built-in vectors that outlive a lost receipt, but must agree with the server's rounds. */
+    private static final Set<String> TIED_TO_ROUNDS =
+        Set.of("own-variate", "common-variate", "variate-version", "admm-dual", "momentum");
+
+    /** Keeps the client's own vectors, such as personal models, for any version of the model. */
+    StoredVectors afterRestore() {
+      return new StoredVectors(
+          model,
+          all.stream()
+              .filter(v -> v.whenLost == WhenLost.KEEP_PREVIOUS && !TIED_TO_ROUNDS.contains(v.name))
+              .map(
+                  v -> new StoredVector(v.name, v.block, 0, v.file, v.length, v.crc32c, v.whenLost))
+              .toList());
+    }
 
     StoredVectors {
       all = List.copyOf(all);
