@@ -59,6 +59,7 @@ nav:
       - Clients: docs/clients.md
       - Invitations: docs/invitation.md
       - Operations: docs/operations.md
+      - Backup and restore: docs/backup.md
       - Upgrading: docs/upgrading.md
       - Migrating from 7e029bc: docs/migrating.md
       - Security: docs/security.md

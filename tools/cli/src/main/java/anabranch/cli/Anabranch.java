@@ -43,6 +43,7 @@ public final class Anabranch {
           ControlCommand.StopAfter.class,
           ControlCommand.Limit.class,
           ControlCommand.Rollback.class,
+          MarkRestoredCommand.class,
           EvaluateCommand.class,
           SizeCommand.class);
 
