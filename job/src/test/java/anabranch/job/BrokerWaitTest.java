@@ -34,7 +34,7 @@ class BrokerWaitTest {
   @BeforeEach
   void configure(@TempDir Path storage) {
     cluster.put("high-availability.type", "zookeeper");
-    cluster.put("high-availability.storageDir", storage.toUri().toString());
+    cluster.put("high-availability.storageDir", FlinkPaths.of(storage));
     cluster.put(JOB_ID, "0".repeat(32));
   }
 

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cluster;
 
+import anabranch.cli.doctor.FlinkRest;
+import anabranch.job.FlinkPaths;
 import anabranch.job.testkit.Await;
 import anabranch.kafka.broker.FreePort;
 import java.io.IOException;
@@ -149,16 +151,15 @@ final class FlinkCluster implements AutoCloseable {
     values.put("high-availability.jobmanager.port", Integer.toString(FreePort.find()));
     values.put("high-availability.zookeeper.quorum", zooKeeper.address());
     values.put(
-        "high-availability.storageDir", directory.resolve("high-availability").toUri().toString());
+        "high-availability.storageDir", FlinkPaths.of(directory.resolve("high-availability")));
     values.put("blob.server.port", Integer.toString(FreePort.find()));
     values.put("metrics.reporter.prom.port", prometheus + "-" + (prometheus + PROMETHEUS_PORTS));
     values.put("metrics.fetcher.update-interval", METRICS_INTERVAL.toMillis() + "ms");
     values.put("user.artifacts.base-dir", directory.resolve("artifacts").toString());
     values.put("io.tmp.dirs", directory.resolve("tmp").toString());
-    values.put("execution.checkpointing.dir", directory.resolve("checkpoints").toUri().toString());
+    values.put("execution.checkpointing.dir", FlinkPaths.of(directory.resolve("checkpoints")));
     values.put(
-        "execution.checkpointing.savepoint-dir",
-        directory.resolve("savepoints").toUri().toString());
+        "execution.checkpointing.savepoint-dir", FlinkPaths.of(directory.resolve("savepoints")));
     values.put("jobmanager.memory.process.size", "1g");
     values.put("taskmanager.memory.process.size", "1280m");
     // A busy machine is slow, not broken.

@@ -166,7 +166,7 @@ class DamagedSavepointITCase {
   /** The reason why the job refuses the savepoint, or empty once it has completed a checkpoint. */
   private Optional<String> restore(Damage damage) throws Exception {
     try {
-      federation.submit(JobStart.PLAIN.from(savepoint.toUri().toString()));
+      federation.submit(JobStart.PLAIN.from(FlinkPaths.of(savepoint)));
     } catch (JobInitializationException | IllegalStateException e) {
       return Optional.of(JobFailures.reason(e));
     }

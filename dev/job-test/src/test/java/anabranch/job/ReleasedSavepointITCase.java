@@ -106,7 +106,7 @@ class ReleasedSavepointITCase {
             await(federation, plans, news -> news.plan() != null && news.plan().round() == 3)
                 .plan();
 
-        federation.submit(JobStart.PLAIN.from(stored.toUri().toString()));
+        federation.submit(JobStart.PLAIN.from(FlinkPaths.of(stored)));
         // The savepoint holds all of client 0's update and the first part of client 1's.
         send(federation, open, 1, 1, 2);
         send(federation, open, 2, 0, 1, 2);

@@ -3,6 +3,7 @@ package anabranch.job.doctor;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import anabranch.job.FlinkPaths;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Map;
@@ -19,7 +20,7 @@ class NodeProbeTest {
 
   @Test
   void folderThatTheJobManagerWroteToIsSharedAndLeftClean() throws Exception {
-    NodeProbe probe = new NodeProbe("1", folder.toUri().toString(), NO_KAFKA);
+    NodeProbe probe = new NodeProbe("1", FlinkPaths.of(folder), NO_KAFKA);
     probe.leaveMarker();
 
     NodeReport report = probe.run(0, /* awaitMarker= */ true);
@@ -34,7 +35,7 @@ class NodeProbeTest {
   @Test
   void folderThatAnotherMachineHasUnderTheSameNameIsNotShared() {
     NodeReport report =
-        new NodeProbe("1", folder.toUri().toString(), NO_KAFKA).run(0, /* awaitMarker= */ true);
+        new NodeProbe("1", FlinkPaths.of(folder), NO_KAFKA).run(0, /* awaitMarker= */ true);
 
     assertThat(report.folder().problem()).isNull();
     assertThat(report.folder().shared()).isFalse();
@@ -45,7 +46,7 @@ class NodeProbeTest {
     Path file = Files.createFile(folder.resolve("file"));
 
     NodeReport report =
-        new NodeProbe("1", file.toUri().toString(), NO_KAFKA).run(0, /* awaitMarker= */ false);
+        new NodeProbe("1", FlinkPaths.of(file), NO_KAFKA).run(0, /* awaitMarker= */ false);
 
     assertThat(report.folder().problem()).contains(file.toString());
   }

@@ -2,6 +2,7 @@
 package anabranch.kafka.broker;
 
 import java.nio.file.Path;
+import java.util.List;
 import java.util.Properties;
 
 /** The configuration of a broker that is alone: its own controller, one replica of everything. */
@@ -23,7 +24,8 @@ final class BrokerProperties {
         "PLAINTEXT://localhost:%d,%s://localhost:%d"
             .formatted(port, CONTROLLER_LISTENER, controllerPort));
     p.put("advertised.listeners", "PLAINTEXT://localhost:" + port);
-    p.put("log.dirs", directory.toString());
+    // As text, it would be split at its commas.
+    p.put("log.dirs", List.of(directory.toString()));
 
     // A misspelt topic is an error, not a topic with settings that nobody chose.
     p.put("auto.create.topics.enable", "false");

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cli;
 
+import anabranch.job.FlinkPaths;
 import anabranch.udf.operator.UnreadableStateException;
 import java.io.ByteArrayInputStream;
 import java.io.DataInputStream;
@@ -67,7 +68,7 @@ record CheckpointFiles(Path directory) {
       Checkpoints.loadCheckpointMetadata(
           new DataInputStream(new ByteArrayInputStream(metadata)),
           CheckpointFiles.class.getClassLoader(),
-          directory.toUri().toString());
+          FlinkPaths.of(directory));
     } catch (IOException | RuntimeException | OutOfMemoryError e) {
       // Flink allocates whatever a damaged length asks for.
       String reason = e instanceof EOFException ? "it is truncated" : e.toString();

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cli;
 
+import anabranch.job.FlinkPaths;
 import anabranch.job.Main;
 import anabranch.local.DiskSpace;
 import anabranch.local.JobStart;
@@ -84,6 +85,8 @@ final class ServeStart {
     if (isWithoutState() && rewind) {
       throw usage("--rewind needs a checkpoint, but this start is without state");
     }
+    // Refuses a path that Flink cannot use before anything is stored.
+    FlinkPaths.of(flink);
     Optional<Path> from = withoutJob || isWithoutState() ? Optional.empty() : choose(flink);
     if (rewind && from.isEmpty()) {
       throw usage(
@@ -105,7 +108,7 @@ final class ServeStart {
     return new JobStart(
         JobStart.PLAIN.parallelism(),
         JobStart.PLAIN.stateBackend(),
-        from.map(path -> path.toUri().toString()).orElse(null),
+        from.map(FlinkPaths::of).orElse(null),
         rewind,
         takeOver,
         allowLostRounds);

@@ -3,6 +3,7 @@ package anabranch.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import anabranch.job.FlinkPaths;
 import anabranch.kafka.broker.FreePort;
 import anabranch.kafka.broker.LocalBroker;
 import anabranch.local.LocalFlink;
@@ -77,12 +78,12 @@ class DoctorFlinkITCase {
   void folderThatNobodyCanWriteToFailsForEveryProcess() throws Exception {
     Path file = Files.createTempFile(directory, "no", "folder");
 
-    CommandRun run = doctor(rest, "--set=checkpoint.dir=" + file.toUri());
+    CommandRun run = doctor(rest, "--set=checkpoint.dir=" + FlinkPaths.of(file));
 
     assertThat(run.exitCode()).isEqualTo(1);
     assertThat(run.line("checkpoint folder"))
         .startsWith("FAILED")
-        .contains(file.toUri() + " cannot be used (")
+        .contains(FlinkPaths.of(file) + " cannot be used (")
         .containsPattern(" by JobManager on \\S+ TaskManager \\S+ on \\S+ TaskManager ")
         .contains("to shared storage");
   }

@@ -6,6 +6,7 @@ import static anabranch.cli.ServedFederation.moved;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import anabranch.job.FlinkPaths;
 import anabranch.local.JobStart;
 import anabranch.local.LocalFederation;
 import anabranch.local.RestartWatch;
@@ -188,7 +189,7 @@ class ServeRecoveryITCase {
     Path savepoint = Files.write(directory.resolve("_metadata"), metadata);
 
     try (LocalFederation federation = onSharedCluster("unknown-operator")) {
-      assertThatThrownBy(() -> federation.submit(JobStart.PLAIN.from(savepoint.toUri().toString())))
+      assertThatThrownBy(() -> federation.submit(JobStart.PLAIN.from(FlinkPaths.of(savepoint))))
           .hasMessageContaining("newer release (it has the state of an unknown operator)");
     }
   }

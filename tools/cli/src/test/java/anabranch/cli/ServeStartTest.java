@@ -4,6 +4,7 @@ package anabranch.cli;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import anabranch.job.FlinkPaths;
 import anabranch.job.Main;
 import anabranch.job.config.ConfigException;
 import anabranch.job.config.FederationConfig;
@@ -91,7 +92,7 @@ class ServeStartTest {
     Files.createDirectories(checkpoint.resolveSibling("chk-7.bak"));
     Files.copy(SAVEPOINT, checkpoint.resolveSibling("chk-7.bak/_metadata"));
 
-    assertThat(start()).isEqualTo(JobStart.PLAIN.from(checkpoint.toUri().toString()));
+    assertThat(start()).isEqualTo(JobStart.PLAIN.from(FlinkPaths.of(checkpoint)));
     assertThat(start("--skip-checkpoint")).isEqualTo(JobStart.PLAIN);
   }
 
@@ -104,7 +105,7 @@ class ServeStartTest {
         checkpoint.resolve("anabranch.crc32c"), "%08x _metadata\n".formatted(checksum.getValue()));
 
     assertThat(start("--rewind"))
-        .isEqualTo(JobStart.PLAIN.from(checkpoint.toUri().toString()).rewinding());
+        .isEqualTo(JobStart.PLAIN.from(FlinkPaths.of(checkpoint)).rewinding());
   }
 
   @Test
@@ -195,7 +196,7 @@ class ServeStartTest {
     Files.delete(file);
     assertThat(refusal()).contains("0a1b-2c is missing");
     Files.writeString(file, "weights");
-    assertThat(start().savepoint()).isEqualTo(checkpoint.toUri().toString());
+    assertThat(start().savepoint()).isEqualTo(FlinkPaths.of(checkpoint));
   }
 
   @Test

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.local;
 
+import anabranch.job.FlinkPaths;
+import java.io.File;
 import java.io.IOException;
 import java.net.URI;
 import java.nio.file.Files;
@@ -128,7 +130,10 @@ public final class LocalFlink implements AutoCloseable {
         TaskManagerOptions.NETWORK_MEMORY_MAX,
         MemorySize.ofMebiBytes(NETWORK_MEBIBYTES / Math.max(1, settings.taskManagers())));
     flink.set(TaskManagerOptions.MANAGED_MEMORY_SIZE, MemorySize.ofMebiBytes(MANAGED_MEBIBYTES));
-    flink.set(CoreOptions.TMP_DIRS, directory.toString());
+    // Flink splits this setting into a list, and uses the system's temporary folder without it.
+    if (!directory.toString().contains(",") && !directory.toString().contains(File.pathSeparator)) {
+      flink.set(CoreOptions.TMP_DIRS, directory.toString());
+    }
     flink.set(WebOptions.TMP_DIR, directory.toString());
     flink.set(CheckpointingOptions.CHECKPOINTS_DIRECTORY, checkpoints(directory));
     flink.set(WebOptions.LOG_PATH, logFile(directory).toString());
@@ -144,7 +149,7 @@ public final class LocalFlink implements AutoCloseable {
     return directory.toAbsolutePath().resolve("log").resolve("flink.log");
   }
 
-  /** The newest checkpoint that jobs have left in the directory of a cluster, as a URI. */
+  /** The newest checkpoint that jobs have left in the directory of a cluster, as Flink names it. */
   public static Optional<String> newestCheckpoint(Path directory) throws IOException {
     try (Stream<Path> files =
         Files.walk(Files.createDirectories(directory.resolve("checkpoints")), 3)) {
@@ -156,12 +161,12 @@ public final class LocalFlink implements AutoCloseable {
           .max(
               Comparator.comparingLong(
                   folder -> Long.parseLong(folder.getFileName().toString().replace("chk-", ""))))
-          .map(folder -> folder.toUri().toString());
+          .map(FlinkPaths::of);
     }
   }
 
   private static String checkpoints(Path directory) {
-    return directory.resolve("checkpoints").toUri().toString();
+    return FlinkPaths.of(directory.resolve("checkpoints"));
   }
 
   /** Where the web UI and the REST API answer. */
@@ -180,18 +185,23 @@ public final class LocalFlink implements AutoCloseable {
     return cluster.getConfiguration().getOptional(JobManagerOptions.SCHEDULER_MODE);
   }
 
+  /** Whether its checkpoints outlive it. */
+  boolean isKept() {
+    return !temporary;
+  }
+
   MiniCluster cluster() {
     return cluster;
   }
 
-  /** Where jobs put their checkpoints, as a URI. */
+  /** Where jobs put their checkpoints, as Flink names it. */
   String checkpoints() {
     return checkpoints(directory);
   }
 
-  /** Where jobs put their savepoints, as a URI. */
+  /** Where jobs put their savepoints, as Flink names it. */
   String savepoints() {
-    return directory.resolve("savepoints").toUri().toString();
+    return FlinkPaths.of(directory.resolve("savepoints"));
   }
 
   /** Ends the cluster with all its jobs. */

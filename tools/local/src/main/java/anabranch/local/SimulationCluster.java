@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.local;
 
+import anabranch.job.FlinkPaths;
 import anabranch.job.config.ConfigException;
 import anabranch.job.config.FederationConfig;
 import anabranch.kafka.broker.BrokerLogs;
@@ -9,8 +10,6 @@ import anabranch.kafka.broker.LocalBrokerSettings;
 import anabranch.kafka.topics.TopicSettings;
 import anabranch.protocol.Topics;
 import java.io.IOException;
-import java.net.URI;
-import java.nio.file.Path;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
@@ -90,7 +89,7 @@ final class SimulationCluster implements AutoCloseable {
   void clear() throws Exception {
     stopCleanup();
     admin.deleteTopics(admin.listTopics().names().get()).all().get();
-    FileUtils.deleteDirectoryQuietly(Path.of(URI.create(flink().checkpoints())).toFile());
+    FileUtils.deleteDirectoryQuietly(FlinkPaths.toLocal(flink().checkpoints()).toFile());
   }
 
   private void stopCleanup() {

@@ -3,6 +3,7 @@ package anabranch.udf.choice;
 
 import java.lang.reflect.Modifier;
 import java.lang.reflect.RecordComponent;
+import java.nio.file.Path;
 import java.security.CodeSource;
 import java.util.ArrayList;
 import java.util.LinkedHashSet;
@@ -108,6 +109,11 @@ final class ChoiceRecords {
 
   private static String jar(Class<?> type) {
     CodeSource source = type.getProtectionDomain().getCodeSource();
-    return source == null || source.getLocation() == null ? "" : source.getLocation().getPath();
+    if (source == null || source.getLocation() == null) {
+      return "";
+    }
+    return ChoiceSearch.local(source.getLocation())
+        .map(Path::toString)
+        .orElse(source.getLocation().getPath());
   }
 }

@@ -131,7 +131,7 @@ final class ChoiceSearch {
     return roots;
   }
 
-  private static Optional<Path> local(URL url) {
+  static Optional<Path> local(URL url) {
     try {
       return url.getProtocol().equals("file")
           ? Optional.of(Path.of(url.toURI()))

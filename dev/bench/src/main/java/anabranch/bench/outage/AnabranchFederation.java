@@ -10,6 +10,7 @@ import anabranch.client.topic.AnnouncementReader;
 import anabranch.client.topic.GlobalModelReader;
 import anabranch.client.topic.KafkaConnection;
 import anabranch.client.topic.RoundReportReader;
+import anabranch.job.FlinkPaths;
 import anabranch.job.config.FederationConfig;
 import anabranch.kafka.broker.LocalBrokerProcess;
 import anabranch.kafka.broker.LocalBrokerSettings;
@@ -156,7 +157,7 @@ final class AnabranchFederation implements RunningFederation {
     options.put("high-availability.type", "zookeeper");
     options.put("high-availability.zookeeper.quorum", "localhost:" + zooKeeper.getLocalPort());
     options.put("high-availability.zookeeper.client.session-timeout", "10s");
-    options.put("high-availability.storageDir", kept("high-availability").toUri().toString());
+    options.put("high-availability.storageDir", FlinkPaths.of(kept("high-availability")));
     options.put("heartbeat.interval", "2s");
     options.put("heartbeat.timeout", "20s");
     return options;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.bench.testbed;
 
+import anabranch.job.FlinkPaths;
 import anabranch.job.Main;
 import anabranch.job.config.FederationConfig;
 import java.nio.file.Path;
@@ -45,7 +46,7 @@ public final class RunningJob implements AutoCloseable {
       throws Exception {
     Configuration settings = new Configuration();
     settings.set(StateBackendOptions.STATE_BACKEND, stateBackend);
-    settings.set(CheckpointingOptions.CHECKPOINTS_DIRECTORY, checkpoints.toUri().toString());
+    settings.set(CheckpointingOptions.CHECKPOINTS_DIRECTORY, FlinkPaths.of(checkpoints));
     // The job's classes are on the cluster's class path, so no jar goes with it.
     StreamExecutionEnvironment env =
         StreamExecutionEnvironment.createRemoteEnvironment(
