@@ -14,6 +14,7 @@ import urllib.parse
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from anabranch._java_locale import with_unicode_paths
 from anabranch.errors import AnabranchError
 
 END_SECONDS = 20.0
@@ -67,7 +68,7 @@ class JvmProcess:
                 [java, *launch.flags, f"-Djava.io.tmpdir={self.folder}", *launch.options, main,
                  f"--folder={self.folder}", *arguments],
                 stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self._log, encoding="utf-8",
-                start_new_session=True)  # Ctrl-C is for the sites, which stop first
+                env=with_unicode_paths(os.environ), start_new_session=True)  # Ctrl-C is for the sites, which stop first
             undo.pop_all()
 
     @property

@@ -11,6 +11,7 @@ import sys
 from typing import NoReturn
 
 from anabranch import jvm, signing_key
+from anabranch._java_locale import with_unicode_paths
 from anabranch.errors import AnabranchError
 
 MAIN = "anabranch.cli.Anabranch"
@@ -27,7 +28,8 @@ def main() -> NoReturn:
         signing_key.run_command(name, sys.argv[3:])
         sys.exit(0)
     if os.name == "posix":
-        os.execv(command[0], command)  # same process id, so signals and the exit status need no forwarding
+        # Same process id, so signals and the exit status need no forwarding.
+        os.execve(command[0], command, with_unicode_paths(os.environ))
     # On Windows, exec would return to the shell at once. The console sends Ctrl-C to both processes.
     process = subprocess.Popen(command)
     signal.signal(signal.SIGINT, signal.SIG_IGN)
