@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.kafka.broker;
 
+import anabranch.protocol.storage.Directories;
 import java.io.OutputStream;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
@@ -74,6 +75,11 @@ public final class LocalBroker implements AutoCloseable {
     try {
       format(directory.path());
       Properties properties = BrokerProperties.of(port, FreePort.find(), directory.path());
+      if (!directory.temporary()) {
+        // Kafka leaves durability to the other replicas, and this broker has none.
+        properties.put("log.flush.interval.messages", "1");
+        Directories.syncParents(directory.path());
+      }
       properties.putAll(settings.properties());
       server =
           new KafkaRaftServer(KafkaConfig.fromProps(properties, /* doLog= */ false), Time.SYSTEM);
@@ -90,6 +96,13 @@ public final class LocalBroker implements AutoCloseable {
               .formatted(port, directory.path(), e.getMessage()),
           e);
     }
+  }
+
+  /**
+   * @throws BrokerStartException if a running broker uses this data directory
+   */
+  public static void requireUnused(Path directory) {
+    DirectoryLock.acquire(directory).close();
   }
 
   /** What clients connect to, {@code localhost:port}. */

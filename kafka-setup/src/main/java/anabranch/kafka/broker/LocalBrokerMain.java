@@ -41,6 +41,6 @@ final class LocalBrokerMain {
   private static Map<String, String> properties(String[] arguments) {
     return Arrays.stream(arguments, 2, arguments.length)
         .map(argument -> argument.split("=", 2))
-        .collect(Collectors.toMap(pair -> pair[0], pair -> pair[1]));
+        .collect(Collectors.toMap(pair -> pair[0], pair -> pair[1], (earlier, later) -> later));
   }
 }

@@ -106,6 +106,10 @@ public final class LocalBrokerProcess implements AutoCloseable {
       command.addAll(List.of("-cp", System.getProperty("java.class.path")));
       command.add(LocalBrokerMain.class.getName());
       command.addAll(List.of(Integer.toString(port), directory.path().toString()));
+      if (directory.temporary()) {
+        // The process takes every directory for one that is kept.
+        command.add("log.flush.interval.messages=" + Long.MAX_VALUE);
+      }
       properties.forEach((key, value) -> command.add(key + "=" + value));
       process =
           new ProcessBuilder(command)

@@ -29,6 +29,7 @@ public record LocalBrokerSettings(int port, Path directory, Map<String, String> 
 
   /**
    * A free port, and data that stay: a later broker with the same directory has the same topics.
+   * Each record is synced to disk before it is acknowledged.
    */
   public static LocalBrokerSettings keptIn(Path directory) {
     return new LocalBrokerSettings(0, directory, Map.of());

@@ -4,8 +4,10 @@ package anabranch.protocol.storage;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
 import java.nio.file.AccessDeniedException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
+import java.util.stream.Stream;
 
 /** Syncing a file stores its content but not its name, which belongs to the directory. */
 public final class Directories {
@@ -18,6 +20,21 @@ public final class Directories {
     } catch (AccessDeniedException e) {
       // Windows cannot open a directory.
       return;
+    }
+  }
+
+  /** Stores a directory with all files and directories in it. */
+  public static void syncTree(Path directory) throws IOException {
+    try (Stream<Path> paths = Files.walk(directory)) {
+      for (Path path : (Iterable<Path>) paths::iterator) {
+        if (Files.isDirectory(path)) {
+          sync(path);
+        } else {
+          try (FileChannel channel = FileChannel.open(path, StandardOpenOption.WRITE)) {
+            channel.force(true);
+          }
+        }
+      }
     }
   }
 

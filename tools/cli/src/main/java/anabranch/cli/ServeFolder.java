@@ -6,6 +6,7 @@ import anabranch.job.config.ConfigWarnings;
 import anabranch.job.config.ConvergenceCheck;
 import anabranch.job.config.FederationConfig;
 import anabranch.job.config.HostDefault;
+import anabranch.protocol.storage.Directories;
 import com.fasterxml.jackson.core.JacksonException;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
@@ -182,5 +183,6 @@ record ServeFolder(Path path) {
         StandardOpenOption.TRUNCATE_EXISTING,
         StandardOpenOption.SYNC);
     Files.move(draft, file, StandardCopyOption.ATOMIC_MOVE);
+    Directories.syncParents(file);
   }
 }

@@ -9,6 +9,7 @@ import anabranch.client.topic.KafkaConnection;
 import anabranch.client.topic.ModelInitializer;
 import anabranch.job.Main;
 import anabranch.job.ReactiveMode;
+import anabranch.job.SyncedCheckpoints;
 import anabranch.job.config.ConfigException;
 import anabranch.job.config.FederationConfig;
 import anabranch.job.config.FederationConfigLoader;
@@ -336,6 +337,9 @@ public final class LocalFederation implements AutoCloseable {
     Configuration settings = new Configuration();
     settings.set(StateBackendOptions.STATE_BACKEND, start.stateBackend());
     settings.set(CheckpointingOptions.CHECKPOINTS_DIRECTORY, flink.checkpoints());
+    if (flink.isKept()) {
+      SyncedCheckpoints.enable(settings);
+    }
     flink.schedulerMode().ifPresent(mode -> settings.set(JobManagerOptions.SCHEDULER_MODE, mode));
     StreamExecutionEnvironment env = StreamExecutionEnvironment.getExecutionEnvironment(settings);
     env.setParallelism(start.parallelism());
