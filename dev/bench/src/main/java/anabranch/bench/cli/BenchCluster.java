@@ -2,8 +2,10 @@
 package anabranch.bench.cli;
 
 import anabranch.bench.testbed.ClusterSettings;
+import anabranch.job.SyncedCheckpoints;
 import java.util.List;
 import java.util.Map;
+import org.apache.flink.configuration.Configuration;
 import picocli.CommandLine.Option;
 
 /** Options of the cluster that a benchmark runs on. */
@@ -48,12 +50,21 @@ final class BenchCluster {
       description = "Federation configuration key. Repeatable.")
   List<String> configuration = List.of();
 
+  @Option(
+      names = "--sync",
+      description = "Sync every record and checkpoint to disk, as serve does.")
+  private boolean sync;
+
   ClusterSettings settings() {
+    Configuration flink = Configuration.fromMap(flinkOptions);
+    if (sync) {
+      SyncedCheckpoints.enable(flink);
+    }
     return new ClusterSettings(
         parallelism,
         heap,
         stateBackend.equals("rocksdb") ? ROCKSDB_MEBIBYTES : 0,
         jvmOptions,
-        flinkOptions);
+        flink.toMap());
   }
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.bench.testbed;
 
+import anabranch.job.SyncedCheckpoints;
 import java.util.List;
 import java.util.Map;
 
@@ -24,5 +25,10 @@ public record ClusterSettings(
   public ClusterSettings {
     jvmOptions = List.copyOf(jvmOptions);
     flinkOptions = Map.copyOf(flinkOptions);
+  }
+
+  /** Whether checkpoints are synced to disk. The broker then syncs its records too. */
+  boolean syncs() {
+    return flinkOptions.containsValue(SyncedCheckpoints.class.getName());
   }
 }

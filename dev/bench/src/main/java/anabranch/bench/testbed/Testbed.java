@@ -97,7 +97,11 @@ public final class Testbed implements AutoCloseable {
       if (!listeners.isEmpty()) {
         brokerSettings = withClientListeners(brokerSettings, listeners, taken);
       }
-      broker = LocalBrokerProcess.start(brokerSettings);
+      Map<String, String> properties = new HashMap<>(brokerSettings.properties());
+      if (!settings.syncs()) {
+        properties.put("log.flush.interval.messages", Long.toString(Long.MAX_VALUE));
+      }
+      broker = LocalBrokerProcess.start(brokerSettings.withProperties(properties));
       cluster.awaitTaskManager();
       return new Testbed(
           directory, broker, line, cluster, listeners.stream().map(Listener::advertised).toList());
