@@ -7,10 +7,15 @@ import static anabranch.udf.testkit.PolicyBuilder.policy;
 import static anabranch.udf.testkit.UpdateBuilder.answer;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import anabranch.protocol.Bytes;
+import anabranch.protocol.Topic;
 import anabranch.protocol.message.Noise;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.RoundOutcome;
 import anabranch.protocol.privacy.PrivacyLoss;
+import anabranch.udf.message.Order;
+import anabranch.udf.message.RecordHeader;
+import anabranch.udf.message.RecordId;
 import anabranch.udf.privacy.PrivacyPolicy;
 import anabranch.udf.round.lifecycle.OpenRound;
 import anabranch.udf.round.lifecycle.Phase;
@@ -18,6 +23,7 @@ import anabranch.udf.round.trigger.FedBuff;
 import anabranch.udf.testkit.ControlPlane;
 import anabranch.udf.testkit.PolicyBuilder;
 import java.io.IOException;
+import java.lang.reflect.RecordComponent;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
@@ -189,6 +195,32 @@ class PrivacyBudgetTest {
         p.memory(),
         p.average(),
         p.privacy());
+  }
+
+  @Test
+  void otherUpdatesAtTheSameOffsetsGetOtherNoise() throws ReflectiveOperationException {
+    start(budget(policy().cohort(3), Noise.By.JOB, 8));
+
+    assertThat(noiseAfterRestore(7))
+        .isEqualTo(noiseAfterRestore(7))
+        .isNotEqualTo(noiseAfterRestore(8));
+  }
+
+  /** Completes the open round in a restored job, with records that have this checksum. */
+  private Bytes noiseAfterRestore(int checksum) throws ReflectiveOperationException {
+    ControlPlane restored = plane.twin();
+    RecordComponent[] components = RecordHeader.Update.class.getRecordComponents();
+    Class<?>[] types = Stream.of(components).map(RecordComponent::getType).toArray(Class[]::new);
+    for (String client : CLIENTS) {
+      RecordHeader.Update update = answer(client, plane.plan()).header(CLIENTS.indexOf(client));
+      Object[] values = new Object[components.length];
+      for (int i = 1; i < values.length; i++) {
+        values[i] = components[i].getAccessor().invoke(update);
+      }
+      values[0] = new RecordId(Topic.UPDATES, 0, update.id().offset(), checksum);
+      restored.receive(RecordHeader.Update.class.getConstructor(types).newInstance(values));
+    }
+    return restored.output.orders(Order.Step.class).get(0).noise().key();
   }
 
   private void start(FederationPolicy policy) {

@@ -126,7 +126,13 @@ public final class JobNoise implements StateSection {
         update ->
             update
                 .received()
-                .forEach(part -> records.add(part.id().partition()).add(part.id().offset())));
+                .forEach(
+                    part ->
+                        records
+                            .add(part.id().partition())
+                            .add(part.id().offset())
+                            // After a power loss or a restore, other records get the same offsets.
+                            .add(part.id().checksum())));
     return KeyStream.derive(secret, "records", records.build().toArray());
   }
 
