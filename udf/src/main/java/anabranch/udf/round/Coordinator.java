@@ -213,7 +213,9 @@ public final class Coordinator {
     } else if (header instanceof RecordHeader.Committed committed) {
       takeProof(committed.proof(), now);
     } else if (header instanceof RecordHeader.Commanded commanded) {
-      obey(commanded.command(), now);
+      if (state.control.admit(commanded.command(), commanded.id().offset())) {
+        obey(commanded.command(), now);
+      }
     } else if (header instanceof RecordHeader.Missing missing) {
       reckonWithLoss(missing.record(), now);
     }
@@ -511,9 +513,6 @@ public final class Coordinator {
   }
 
   private void obey(RunCommand command, long now) {
-    if (!state.control.isFor(command)) {
-      return;
-    }
     state.control.take(command, policy.round(), state.modelVersion());
     boolean loading = state.rounds.phase() == Phase.LOADING;
     boolean back = command.action() == RunCommand.Action.ROLLBACK && !loading;

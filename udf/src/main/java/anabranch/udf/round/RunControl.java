@@ -56,6 +56,11 @@ final class RunControl implements StateSection {
   /** What the newest command has done, for an answer that has nothing else to say. */
   private String effect = "";
 
+  /** The offset of the last admitted command, and the highest sequence number of any. */
+  private long lastOffset = -1;
+
+  private long lastSequence = -1;
+
   private final RollbackCount rollbacks;
 
   RunControl(RollbackCount rollbacks) {
@@ -75,8 +80,17 @@ final class RunControl implements StateSection {
     replaced = replaced == policy.limit() ? replaced : -1;
   }
 
-  boolean isFor(RunCommand command) {
-    return command.sequence() >= since;
+  /**
+   * Whether a command is for this incarnation and has not been applied. A control topic that has
+   * lost its end is read again from its beginning.
+   */
+  boolean admit(RunCommand command, long offset) {
+    if (command.sequence() < since || offset <= lastOffset && command.sequence() <= lastSequence) {
+      return false;
+    }
+    lastOffset = offset;
+    lastSequence = Math.max(lastSequence, command.sequence());
+    return true;
   }
 
   void take(RunCommand command, RoundPolicy policy, long modelVersion) {
@@ -246,6 +260,8 @@ final class RunControl implements StateSection {
     out.writeLong(evaluatedVersion);
     out.writeLong(judgedVersion);
     out.writeBoolean(reversed);
+    out.writeLong(lastOffset);
+    out.writeLong(lastSequence);
   }
 
   @Override
@@ -265,5 +281,9 @@ final class RunControl implements StateSection {
     evaluatedVersion = in.readLong();
     judgedVersion = in.readLong();
     reversed = in.available() > 0 && in.readBoolean();
+    if (in.available() > 0) {
+      lastOffset = in.readLong();
+      lastSequence = in.readLong();
+    }
   }
 }

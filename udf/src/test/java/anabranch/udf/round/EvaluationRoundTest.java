@@ -42,7 +42,8 @@ class EvaluationRoundTest {
   private static void command(ControlPlane plane, RunCommand.Action action) {
     plane.receive(
         new RecordHeader.Commanded(
-            new RecordId(Topic.CONTROL, 0, 0, 0), new RunCommand(0, action, 0, List.of())));
+            new RecordId(Topic.CONTROL, 0, 0, 0),
+            new RunCommand(plane.announcement().sequence(), action, 0, List.of())));
   }
 
   private static ControlPlane waitingForOneOfTwo(int mostStaleness) {

@@ -65,6 +65,20 @@ class RollbackTest {
   }
 
   @Test
+  void commandThatIsReadAgainDoesNotApplyAgain() {
+    RecordHeader stopAfterTwo =
+        new RecordHeader.Commanded(
+            new RecordId(Topic.CONTROL, 0, 5, 0),
+            new RunCommand(
+                plane.announcement().sequence(), RunCommand.Action.STOP_AFTER, 2, List.of()));
+    plane.receive(stopAfterTwo);
+    completeRound();
+    plane.restart(Duration.ZERO);
+    plane.receive(stopAfterTwo);
+    assertThat(completeRemainingRounds()).isEqualTo(1);
+  }
+
+  @Test
   void stopAfterCountsFromTheRollback() {
     rollBackAfterOneRound();
     command(RunCommand.Action.STOP_AFTER, 5);
