@@ -59,7 +59,13 @@ public final class GroupLease implements FederationLease {
       }
       List<Announcement> heads = heads();
       RunStart start = TopicSnapshot.runStart(topics(), clientProperties, heads);
+      TopicLossWatch losses = new TopicLossWatch(topics(), clientProperties);
       return new Held() {
+        @Override
+        public boolean hasLostRecords(long announced, long proven) {
+          return losses.takeLoss(announced, proven);
+        }
+
         @Override
         public RunStart runStart() {
           return start;
@@ -89,6 +95,7 @@ public final class GroupLease implements FederationLease {
 
         @Override
         public void close() {
+          losses.close();
           holder.close();
         }
       };

@@ -146,7 +146,7 @@ public record TopicSnapshot(
     }
   }
 
-  private static KafkaConsumer<byte[], byte[]> consumer(Properties clientProperties) {
+  static KafkaConsumer<byte[], byte[]> consumer(Properties clientProperties) {
     Properties properties = new Properties();
     properties.putAll(clientProperties);
     properties.setProperty("isolation.level", "read_committed");
@@ -292,7 +292,7 @@ public record TopicSnapshot(
   }
 
   /** Reads a partition to its committed end, or until the reader has enough. */
-  private static void read(
+  static void read(
       KafkaConsumer<byte[], byte[]> consumer,
       TopicPartition partition,
       long from,

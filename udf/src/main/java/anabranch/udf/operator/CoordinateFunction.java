@@ -362,6 +362,7 @@ public final class CoordinateFunction extends KeyedProcessFunction<Integer, Reco
     } catch (ModelMissingException e) {
       throw new SuppressRestartsException(e);
     }
+    republishIfLost();
     progress
         .take(now, new RoundReporter(policy, coordinator.state())::progress)
         .ifPresent(value -> output.tell(Topic.RECEIPTS, RoundProgress.KEY, value));
@@ -392,6 +393,18 @@ public final class CoordinateFunction extends KeyedProcessFunction<Integer, Reco
     unsigned.forEach(client -> coordinator.receive(new RecordHeader.Expelled(null, client), now));
     if (policy.signed()) {
       readRoster(now);
+    }
+  }
+
+  private void republishIfLost() {
+    boolean lost;
+    try {
+      lost = held.hasLostRecords(state().sequence(), state().provenSequence());
+    } catch (IllegalStateException e) {
+      throw new SuppressRestartsException(e);
+    }
+    if (lost) {
+      coordinator.publishAgain();
     }
   }
 

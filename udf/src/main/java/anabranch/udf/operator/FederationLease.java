@@ -52,6 +52,18 @@ public interface FederationLease extends Serializable {
      */
     void require() throws FederationTakenException;
 
+    /**
+     * Whether the brokers were found to have lost records that the job published, since the last
+     * call. It does not block.
+     *
+     * @param announced sequence number of the newest announcement
+     * @param proven that of the newest one that was readable
+     * @throws IllegalStateException if publishing again would not help; it names the remedy
+     */
+    default boolean hasLostRecords(long announced, long proven) {
+      return false;
+    }
+
     /** Who waits for the federation to be handed over, for people; empty if nobody does. */
     Optional<String> successor();
 

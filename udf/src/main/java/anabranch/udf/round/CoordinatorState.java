@@ -255,6 +255,10 @@ public final class CoordinatorState {
     return rounds.number();
   }
 
+  public long provenSequence() {
+    return model.commits().proven();
+  }
+
   public long sequence() {
     return model.sequence();
   }

@@ -103,6 +103,11 @@ public final class CommitWatch {
     return sequence <= proven;
   }
 
+  /** The newest announcement that {@linkplain #isProven is proven}. */
+  public long proven() {
+    return proven;
+  }
+
   /** A checkpoint is complete: what was announced before it should be readable now. */
   public void expect(long sequence, long now) {
     if (sequence > proven && dueAt == 0) {

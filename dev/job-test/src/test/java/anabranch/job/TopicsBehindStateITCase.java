@@ -1,0 +1,153 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.job;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import anabranch.client.topic.GlobalModel;
+import anabranch.client.topic.GlobalModelReader;
+import anabranch.client.topic.ModelIncompleteException;
+import anabranch.job.testkit.Await;
+import anabranch.job.testkit.Participants;
+import anabranch.job.testkit.RecordedFederation;
+import anabranch.job.testkit.RecordedModel;
+import anabranch.kafka.broker.LocalBrokerProcess;
+import anabranch.kafka.broker.LocalBrokerSettings;
+import anabranch.local.JobStart;
+import anabranch.local.LocalFederation;
+import anabranch.local.LocalFlink;
+import anabranch.local.RemoteControl;
+import anabranch.protocol.message.RunCommand;
+import java.io.IOException;
+import java.nio.channels.FileChannel;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
+import java.time.Duration;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Random;
+import java.util.TreeMap;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
+import org.apache.kafka.common.KafkaException;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.MethodSource;
+
+/** A broker that does not sync loses the ends of its logs, while the job's state is intact. */
+@Timeout(900)
+class TopicsBehindStateITCase {
+
+  private static final int MARKER_BYTES = 78;
+  private static final Duration PATIENCE = Duration.ofMinutes(3);
+
+  /** How much of each log is left. */
+  private interface Loss {
+    long keptBytes(String partition, long earlier, long last);
+  }
+
+  @Test
+  void lostRoundsAndAHangingTransactionAreRepairedByARestoredJob() throws Exception {
+    loseAndRecover(
+        (partition, earlier, last) ->
+            partition.equals("demo.model-0") ? last - MARKER_BYTES : earlier,
+        true);
+  }
+
+  @Test
+  void modelAloneIsRepairedByARunningJob() throws Exception {
+    loseAndRecover(
+        (partition, earlier, last) -> partition.startsWith("demo.model") ? earlier : last, false);
+  }
+
+  static IntStream seeds() {
+    return IntStream.rangeClosed(1, 8);
+  }
+
+  @Tag("endurance")
+  @EnabledIfSystemProperty(named = "endurance", matches = "true")
+  @ParameterizedTest
+  @MethodSource("seeds")
+  void logsThatEndAnywhereAreRepaired(int seed) throws Exception {
+    Random random = new Random(seed);
+    loseAndRecover((partition, earlier, last) -> random.nextLong(earlier, last + 1), seed % 2 == 0);
+  }
+
+  private static void loseAndRecover(Loss loss, boolean restored) throws Exception {
+    try (LocalBrokerProcess broker = LocalBrokerProcess.start(LocalBrokerSettings.temporary());
+        LocalFederation federation =
+            LocalFederation.of(RecordedFederation.settings("round.limit=4"))
+                .model(
+                    ring -> RecordedModel.THREE_BLOCKS.manifest(),
+                    RecordedModel.THREE_BLOCKS.initial())
+                .on(broker.bootstrapServers())
+                .on(LocalFlink.shared())
+                .start()) {
+      Map<Path, Long> earlier;
+      try (Participants participants = new Participants(federation, 1)) {
+        participants.play(2, PATIENCE);
+        earlier = logs(broker);
+        participants.play(4, PATIENCE);
+      }
+      GlobalModel last = newest(federation).orElseThrow();
+      String savepoint = restored ? federation.stopWithSavepoint() : null;
+
+      broker.kill();
+      for (Map.Entry<Path, Long> log : logs(broker).entrySet()) {
+        String partition = log.getKey().getParent().getFileName().toString();
+        try (FileChannel file = FileChannel.open(log.getKey(), StandardOpenOption.WRITE)) {
+          file.truncate(
+              loss.keptBytes(partition, earlier.getOrDefault(log.getKey(), 0L), log.getValue()));
+        }
+      }
+      broker.restart();
+      if (restored) {
+        federation.submit(JobStart.PLAIN.from(savepoint));
+      }
+
+      Await.until(
+          "version 4 is readable again",
+          PATIENCE,
+          () -> {
+            federation.requireHealth();
+            Thread.sleep(500);
+            return newest(federation).filter(model -> model.version() == 4).isPresent();
+          });
+      assertThat(newest(federation).orElseThrow().weights())
+          .usingRecursiveComparison()
+          .isEqualTo(last.weights());
+
+      new RemoteControl(federation.connection(), RecordedFederation.TOPICS)
+          .send(RunCommand.Action.LIMIT, 5);
+      try (Participants participants = new Participants(federation, 2)) {
+        participants.watch(
+            "round 5", PATIENCE, each -> each.modelVersion() == 4 && each.plan() != null);
+        participants.play(5, PATIENCE);
+      }
+    }
+  }
+
+  private static Optional<GlobalModel> newest(LocalFederation federation) {
+    try (GlobalModelReader reader =
+        GlobalModelReader.ofAllBlocks(federation.connection(), RecordedFederation.TOPICS)) {
+      return reader.newest(Duration.ZERO);
+    } catch (ModelIncompleteException | KafkaException e) {
+      return Optional.empty();
+    }
+  }
+
+  /** The sizes of the topics' log files. The controller syncs its own. */
+  private static Map<Path, Long> logs(LocalBrokerProcess broker) throws IOException {
+    Map<Path, Long> sizes = new TreeMap<>();
+    try (Stream<Path> files = Files.walk(broker.log().getParent())) {
+      files
+          .filter(file -> file.getFileName().toString().matches("\\d+\\.log"))
+          .filter(file -> !file.getParent().endsWith("__cluster_metadata-0"))
+          .forEach(file -> sizes.put(file, file.toFile().length()));
+    }
+    return sizes;
+  }
+}
