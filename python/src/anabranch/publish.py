@@ -44,7 +44,7 @@ def publish(model: Any, where: str | os.PathLike[str] | Invitation, *, local: Co
     model: a torch.nn.Module, a dict of NumPy arrays, or a function that builds one; its weights are version 0
     where: the federation, with an operator's permissions. Its topics must exist
     local: names of tensors that stay with each client, such as ["head.*"]; their shapes may differ by client
-    ring: the number of versions that the model topic keeps, as in `model.ring`
+    ring: the least number of versions that the model topic keeps; a larger `model.ring` takes precedence
     example: a batch of at least two of the module's inputs, or a Dataset or DataLoader. It is used to measure
         training memory, so that clients with a memory limit can train the blocks that fit. Its values are
         not published

@@ -9,6 +9,7 @@ import anabranch.job.kafka.KafkaPayloadLog;
 import anabranch.job.kafka.KafkaUpdateDeleter;
 import anabranch.job.kafka.PublishSink;
 import anabranch.job.kafka.TopicSnapshot;
+import anabranch.protocol.model.ModelManifest;
 import anabranch.udf.message.ConsumedRecord;
 import anabranch.udf.message.Order;
 import anabranch.udf.message.OutputRecord;
@@ -30,6 +31,7 @@ import anabranch.udf.operator.ValidateUpdatesFunction;
 import anabranch.udf.payload.PayloadLog;
 import anabranch.udf.roster.SignatureCheck;
 import anabranch.udf.round.FederationPolicy;
+import anabranch.udf.version.VersionRing;
 import java.util.Properties;
 import java.util.Set;
 import org.apache.flink.api.common.eventtime.WatermarkStrategy;
@@ -88,6 +90,7 @@ public final class FederatedLearningJob {
     FederationPolicy policy = config.policy();
     PayloadLog log =
         new KafkaPayloadLog(config.topics(), client, head.manifest(), policy.updates());
+    ModelManifest keyed = VersionRing.widen(head.manifest(), config.modelRing());
     SegmentPlacement placement = new SegmentPlacement(head.manifest().segments().size());
     SignatureCheck signatures =
         policy.signed() ? new SignatureCheck(config.federation()) : SignatureCheck.NONE;
@@ -188,7 +191,7 @@ public final class FederatedLearningJob {
                 MessageType.PUBLICATION,
                 RestoreGuard.of(
                     new AggregateOperatorFactory(
-                        head.manifest(),
+                        keyed,
                         head.modelPartitions(),
                         head.deltasPartitions(),
                         ExecutionSettings.foldsAtOnce(env),
@@ -211,7 +214,7 @@ public final class FederatedLearningJob {
             .transform(
                 "seal versions",
                 MessageType.PUBLICATION,
-                RestoreGuard.of(new SealFunction(head.manifest(), policy.schedule().freeze())))
+                RestoreGuard.of(new SealFunction(keyed, policy.schedule().freeze())))
             .uid("seal")
             .setDescription("seal versions: announces a version once all its segments are written")
             .setParallelism(1)

@@ -114,7 +114,8 @@ final class FederationKeys {
           new WholeNumber(2, 1_000),
           "4",
           "versions",
-          "Number of recent versions of a segment that compaction keeps on `<f>.model`.");
+          "Number of recent versions that stay on `<f>.model`, for a rollback or an export. A"
+              + " larger `ring` in `publish` takes precedence.");
   static final ConfigKey<Long> MODEL_MAX_EXPONENT_PARAMETERS =
       TABLE.key(
           "model.max-exponent.parameters",

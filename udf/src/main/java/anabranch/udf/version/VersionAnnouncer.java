@@ -185,6 +185,9 @@ public final class VersionAnnouncer {
             now,
             /* awaited= */ true,
             draft.notices().isEmpty() ? null : JsonRecords.encodeNotices(draft.notices())));
+    if (!draft.awaited().isEmpty() || sequence == 1) {
+      VersionRing.index(announcement, manifest.ring(), now, out);
+    }
     proofs.announced(sequence, now, out);
     if (draft.report() != null) {
       StageMovement movement = judge(draft.report(), moved);
