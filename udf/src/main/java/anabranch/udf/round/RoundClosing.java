@@ -269,7 +269,7 @@ final class RoundClosing {
   private String settle(OpenRound round) {
     NormNotices notices = new NormNotices(state.notices);
     if (policy.aggregation().isUnguarded()) {
-      notices.addOutliers(round, state.pulls);
+      notices.addOutliers(round, state.pulls, state.modelVersion());
     }
     int tooLarge = admission.settle(round.complete());
     // The job's noise does not cover who was clipped.

@@ -17,8 +17,12 @@ import java.util.stream.Stream;
 public record NormNotices(SiteNotices notices) {
   private static final Relative OUT_OF_LINE = new Relative(30);
 
-  /** Reports what relative clipping would have scaled down. */
-  public void addOutliers(OpenRound round, RecentPulls pulls) {
+  /**
+   * Reports what relative clipping would have scaled down.
+   *
+   * @param modelVersion the version before the round
+   */
+  public void addOutliers(OpenRound round, RecentPulls pulls, long modelVersion) {
     NormLimits limits = NormLimits.of(OUT_OF_LINE, round.complete(), pulls);
     round
         .submissions()
@@ -33,8 +37,8 @@ public record NormNotices(SiteNotices notices) {
                     round,
                     client,
                     SiteNotice.Kind.OUTLIER,
-                    "sample count × update norm is %s times the round's 75th percentile. The update was aggregated unchanged, which is right for a large site. If the site is not trusted, set aggregation.clipping or round.max-weight-ratio, or use invite --max-samples"
-                        .formatted(rounded(OUT_OF_LINE.factor() / scale)));
+                    "sample count × update norm is %s times the round's 75th percentile. The update was aggregated unchanged, which is right for a large site. If the site is not trusted, set aggregation.clipping or round.max-weight-ratio, or use invite --max-samples. To undo the round, the operator runs 'anabranch rollback %d'"
+                        .formatted(rounded(OUT_OF_LINE.factor() / scale), modelVersion));
               }
             });
   }
