@@ -43,7 +43,7 @@ public final class CompactedTopic {
   }
 
   /** Hands over all records that are there, tombstones too; it fails as {@link #read} does. */
-  static void forEach(
+  public static void forEach(
       KafkaConnection connection, String topic, Consumer<ConsumerRecord<byte[], byte[]>> reader) {
     try (Fetcher fetcher =
         new Fetcher(
