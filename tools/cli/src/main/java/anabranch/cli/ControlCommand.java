@@ -4,11 +4,17 @@ package anabranch.cli;
 import anabranch.job.config.ConfigException;
 import anabranch.job.config.FederationConfig;
 import anabranch.local.RemoteControl;
+import anabranch.local.versions.StoredVersions;
 import anabranch.protocol.message.RunCommand;
+import anabranch.protocol.privacy.ModelKey;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Option;
 import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Parameters;
 import picocli.CommandLine.Spec;
@@ -19,10 +25,10 @@ abstract class ControlCommand implements Callable<Integer> {
   @Spec private CommandSpec spec;
   @Mixin private FederationOptions options;
 
-  abstract String tell(RemoteControl job);
+  abstract String tell(RemoteControl job) throws IOException;
 
   @Override
-  public Integer call() throws ConfigException {
+  public Integer call() throws ConfigException, IOException {
     FederationConfig config = options.load();
     spec.commandLine()
         .getOut()
@@ -94,12 +100,27 @@ abstract class ControlCommand implements Callable<Integer> {
       name = "rollback",
       description = "Pause, and republish an earlier version's weights as the next version.")
   static final class Rollback extends ControlCommand {
-    @Parameters(paramLabel = "VERSION", description = "A recent version number, or best.")
+    @Parameters(
+        paramLabel = "VERSION",
+        description = "The number of a kept version, best, or a safetensors or .npz file.")
     private String version;
 
+    @Option(
+        names = "--model-key",
+        paramLabel = "FILE",
+        description = "Model key of an encrypted federation, for a rollback to a file.")
+    private Path modelKey;
+
     @Override
-    String tell(RemoteControl job) {
-      return job.rollBack(version);
+    String tell(RemoteControl job) throws IOException {
+      if (StoredVersions.isName(version)) {
+        return job.rollBack(version);
+      }
+      if (!Files.exists(Path.of(version))) {
+        throw new IllegalStateException(
+            "'%s' is not a version number, best, or an existing file".formatted(version));
+      }
+      return job.rollBack(Path.of(version), ModelKey.read(modelKey));
     }
   }
 }

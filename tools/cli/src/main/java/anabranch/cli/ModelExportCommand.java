@@ -9,12 +9,14 @@ import anabranch.client.topic.GlobalModel;
 import anabranch.client.topic.GlobalModelReader;
 import anabranch.job.config.ConfigException;
 import anabranch.job.config.FederationConfig;
+import anabranch.local.versions.StoredVersions;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Tensor;
 import anabranch.protocol.privacy.ModelKey;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -23,6 +25,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
+import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Spec;
 
 /** {@code anabranch model export}. */
@@ -35,6 +38,9 @@ import picocli.CommandLine.Spec;
       "Exits with status 1 if there is no model."
     })
 final class ModelExportCommand implements Callable<Integer> {
+
+  private static final String NEWEST = "newest";
+  private static final String AVERAGE = "average";
 
   @Spec private CommandSpec spec;
   @Mixin private FederationOptions options;
@@ -59,19 +65,14 @@ final class ModelExportCommand implements Callable<Integer> {
       description = "Export the personal model from the state directory of a stopped client.")
   private Path personal;
 
-  /** Which model is written. */
-  enum Version {
-    NEWEST,
-    BEST,
-    AVERAGE
-  }
-
   @Option(
       names = "--version",
       paramLabel = "WHICH",
-      defaultValue = "newest",
-      description = "Version to export: newest (default), best, or average (see average.decay).")
-  private Version version;
+      defaultValue = NEWEST,
+      description =
+          "Version to export: newest (default), the number of a kept version, best, or average (see"
+              + " average.decay).")
+  private String version;
 
   /** The standard options are not inherited beside a --version of its own. */
   @Option(
@@ -85,11 +86,18 @@ final class ModelExportCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws ConfigException, IOException {
+    if (!StoredVersions.isName(version)
+        && !List.of(NEWEST, AVERAGE).contains(version.toLowerCase(Locale.ROOT))) {
+      throw new ParameterException(
+          spec.commandLine(),
+          "--version must be a number, newest, best or average, not '%s'".formatted(version));
+    }
     ModelKey key = ModelKey.read(modelKey);
     FederationConfig config = options.load();
     try (GlobalModelReader reader =
         GlobalModelReader.ofDeployedBlocks(FederationOptions.reach(config), config.topics(), key)) {
-      GlobalModel model = personal == null ? read(reader, config) : own(read(reader, config));
+      GlobalModel model =
+          personal == null ? read(reader, config, key) : own(read(reader, config, key));
       String name = output.toString().toLowerCase(Locale.ROOT);
       if (name.endsWith(".npz")) {
         NpzFile.write(model, output);
@@ -101,7 +109,7 @@ final class ModelExportCommand implements Callable<Integer> {
           .getOut()
           .printf(
               "%s %d of %s is in %s%n",
-              version == Version.AVERAGE ? "the average up to version" : "version",
+              version.equalsIgnoreCase(AVERAGE) ? "the average up to version" : "version",
               model.version(),
               config.federation(),
               output);
@@ -138,18 +146,22 @@ final class ModelExportCommand implements Callable<Integer> {
     return new GlobalModel(common.announcement(), common.manifest(), weights, common.version());
   }
 
-  private GlobalModel read(GlobalModelReader reader, FederationConfig config) {
-    if (version == Version.NEWEST) {
+  private GlobalModel read(GlobalModelReader reader, FederationConfig config, ModelKey key) {
+    if (version.equalsIgnoreCase(NEWEST)) {
       return NewestModel.read(reader, config, true);
     }
-    if (version == Version.BEST) {
-      return reader
-          .best()
-          .orElseThrow(
-              () ->
-                  new IllegalStateException(
-                      "no version is kept as the best: that requires stop.metric, clients"
-                          + " that report it, and a model that is not encrypted"));
+    if (!version.equalsIgnoreCase(AVERAGE)) {
+      ModelManifest manifest =
+          reader.newestManifest(Duration.ZERO).orElseThrow(() -> NewestModel.missing(config));
+      StoredVersions stored =
+          new StoredVersions(FederationOptions.connection(config), config.topics(), manifest);
+      GlobalModel model = stored.read(version, key);
+      if (version.equalsIgnoreCase(StoredVersions.BEST) && config.round().stop().metric() == null) {
+        stored
+            .scoreOf(model.version())
+            .ifPresent(score -> spec.commandLine().getOut().printf("the best has %s%n", score));
+      }
+      return model;
     }
     String remedy =
         config.average().isOn()

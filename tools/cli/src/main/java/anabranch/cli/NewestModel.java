@@ -19,18 +19,17 @@ final class NewestModel {
    */
   static GlobalModel read(GlobalModelReader reader, FederationConfig config, boolean deployedOnly) {
     try {
-      return reader
-          .newest(Duration.ZERO)
-          .orElseThrow(
-              () ->
-                  new IllegalStateException(
-                      "federation '%s' has no model: run 'anabranch model init'"
-                          .formatted(config.federation())));
+      return reader.newest(Duration.ZERO).orElseThrow(() -> missing(config));
     } catch (UnreadableRecordException e) {
       LegacyFederation old =
           LegacyFederation.find(FederationOptions.connection(config), config.topics())
               .orElseThrow(() -> e);
       return deployedOnly ? old.model(old.manifest().deployedBlocks()) : old.model();
     }
+  }
+
+  static IllegalStateException missing(FederationConfig config) {
+    return new IllegalStateException(
+        "federation '%s' has no model: run 'anabranch model init'".formatted(config.federation()));
   }
 }

@@ -1,34 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.local;
 
-import anabranch.client.link.Bandwidth;
-import anabranch.client.link.BandwidthLimiter;
+import anabranch.client.file.StateDict;
 import anabranch.client.topic.AnnouncementReader;
-import anabranch.client.topic.CompactedTopic;
 import anabranch.client.topic.KafkaConnection;
 import anabranch.client.topic.ModelCache;
 import anabranch.client.topic.RoundReportReader;
-import anabranch.protocol.Topic;
+import anabranch.local.versions.StoredVersions;
+import anabranch.local.versions.StoredVersions.Located;
 import anabranch.protocol.Topics;
 import anabranch.protocol.avro.Records;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.ControlRecord;
-import anabranch.protocol.message.ModelSegment;
 import anabranch.protocol.message.RoundReport;
 import anabranch.protocol.message.RunCommand;
-import anabranch.protocol.model.Digest;
 import anabranch.protocol.model.ModelManifest;
-import anabranch.udf.message.RecordId;
-import java.nio.charset.StandardCharsets;
+import anabranch.protocol.privacy.ModelKey;
+import java.io.IOException;
+import java.nio.file.Path;
 import java.time.Duration;
-import java.util.Comparator;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
-import java.util.Map;
 import java.util.concurrent.ExecutionException;
 import java.util.function.Predicate;
-import java.util.stream.Collectors;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.errors.InterruptException;
@@ -38,10 +32,6 @@ public record RemoteControl(KafkaConnection connection, Topics topics) {
 
   private static final Duration POLL = Duration.ofMillis(200);
   private static final Duration PATIENCE = Duration.ofSeconds(60);
-
-  /** A segment's record without its values. */
-  private record Found(
-      int segment, long version, long timestamp, Digest digest, RunCommand.Place place) {}
 
   /**
    * Returns the job's answer, for people.
@@ -64,39 +54,71 @@ public record RemoteControl(KafkaConnection connection, Topics topics) {
    * @throws IllegalStateException if the topics do not hold it
    */
   public String rollBack(String version) {
-    try (AnnouncementReader plans = new AnnouncementReader(connection, topics);
-        ModelCache model = new ModelCache(connection, topics)) {
-      Announcement head =
-          send(
-              plans, new RunCommand(head(plans).sequence(), RunCommand.Action.PAUSE, 0, List.of()));
-      if (head.plan() != null) {
-        head = await(plans, news -> news.plan() == null, forTwoRounds(head));
+    try (AnnouncementReader plans = new AnnouncementReader(connection, topics)) {
+      Announcement head = pause(plans, head(plans));
+      ModelManifest manifest = manifest(head);
+      Located found;
+      try {
+        found = new StoredVersions(connection, topics, manifest).locate(version, head);
+      } catch (IllegalStateException e) {
+        throw new IllegalStateException(e.getMessage() + "; the federation is paused", e);
       }
-      ModelManifest manifest = model.manifest(head);
-      Map<String, List<Found>> held = versions(manifest);
-      List<Found> segments = held.get(version);
-      if (segments == null) {
-        throw new IllegalStateException(
-            "the topics do not hold version %s, only %s; the federation is paused"
-                .formatted(version, String.join(", ", held.keySet())));
-      }
-      long number = version.equals("best") ? segments.get(0).version() : Long.parseLong(version);
-      Announcement answer =
-          send(
-              plans,
-              new RunCommand(
-                  head.sequence(),
-                  RunCommand.Action.ROLLBACK,
-                  number,
-                  segments.stream().map(Found::place).toList()));
-      if (answer.stateReason().contains(RunCommand.REFUSED) || !isOf(answer, segments, manifest)) {
-        throw new IllegalStateException(
-            "the newest version does not have the weights of %d: %s"
-                .formatted(number, answer.stateReason()));
-      }
-      return "the weights of version %d are restored; %s"
-          .formatted(number, words(answer, RunCommand.Action.ROLLBACK));
+      return restore(plans, head, manifest, found, "version " + found.number());
     }
+  }
+
+  /**
+   * The same with the weights in a safetensors or {@code .npz} file.
+   *
+   * @param key of an encrypted model, or {@link ModelKey#NONE}
+   * @throws IllegalArgumentException if the file does not fit the model; the run is not paused then
+   */
+  public String rollBack(Path file, ModelKey key) throws IOException {
+    StateDict weights = StateDict.read(file);
+    try (AnnouncementReader plans = new AnnouncementReader(connection, topics)) {
+      Announcement head = head(plans);
+      ModelManifest manifest = manifest(head);
+      Located staged = new StoredVersions(connection, topics, manifest).stage(weights, key, head);
+      return restore(plans, pause(plans, head), manifest, staged, file.toString());
+    }
+  }
+
+  /** Returns the newest announcement once no round is open. */
+  private Announcement pause(AnnouncementReader plans, Announcement seen) {
+    Announcement head =
+        send(plans, new RunCommand(seen.sequence(), RunCommand.Action.PAUSE, 0, List.of()));
+    return head.plan() == null
+        ? head
+        : await(plans, news -> news.plan() == null, forTwoRounds(head));
+  }
+
+  private ModelManifest manifest(Announcement head) {
+    try (ModelCache model = new ModelCache(connection, topics)) {
+      return model.manifest(head);
+    }
+  }
+
+  private String restore(
+      AnnouncementReader plans,
+      Announcement head,
+      ModelManifest manifest,
+      Located weights,
+      String name) {
+    Announcement answer =
+        send(
+            plans,
+            new RunCommand(
+                head.sequence(),
+                RunCommand.Action.ROLLBACK,
+                weights.number(),
+                weights.segments().stream().map(StoredVersions.Found::place).toList()));
+    if (answer.stateReason().contains(RunCommand.REFUSED) || !weights.isOf(answer, manifest)) {
+      throw new IllegalStateException(
+          "the newest version does not have the weights of %s: %s"
+              .formatted(name, answer.stateReason()));
+    }
+    return "the weights of %s are restored; %s"
+        .formatted(name, words(answer, RunCommand.Action.ROLLBACK));
   }
 
   /**
@@ -131,79 +153,6 @@ public record RemoteControl(KafkaConnection connection, Topics topics) {
   /** The one that is open, and an evaluation behind it. */
   private static Duration forTwoRounds(Announcement head) {
     return PATIENCE.plusMillis(head.plan() == null ? 0 : 2 * head.plan().durationMillis());
-  }
-
-  /** All segments of each version that is whole on the topics, by its name. */
-  private Map<String, List<Found>> versions(ModelManifest manifest) {
-    Map<String, List<Found>> versions = new LinkedHashMap<>();
-    Map<String, Found> ring = found(Topic.MODEL);
-    try (AnnouncementReader plans =
-        new AnnouncementReader(
-            connection,
-            topics,
-            new BandwidthLimiter(Bandwidth.UNLIMITED),
-            Announcement.RING * manifest.ring())) {
-      for (Announcement old : plans.poll(Duration.ZERO)) {
-        List<Found> segments =
-            manifest.segments().stream()
-                .map(
-                    segment ->
-                        ring.get(
-                            manifest.ringKey(segment, old.blocks().get(segment.block()).version())))
-                .toList();
-        if (!segments.contains(null) && isOf(old, segments, manifest)) {
-          versions.put(Long.toString(old.modelVersion()), segments);
-        }
-      }
-    }
-    found(Topic.AVERAGE).entrySet().stream()
-        .filter(each -> each.getKey().startsWith(ModelSegment.BEST))
-        .map(Map.Entry::getValue)
-        .sorted(Comparator.comparingInt(Found::segment))
-        .collect(Collectors.groupingBy(each -> List.of(each.version(), each.timestamp())))
-        .values()
-        .stream()
-        .filter(segments -> segments.size() == manifest.segments().size())
-        .max(Comparator.comparingLong(segments -> segments.get(0).place().offset()))
-        .ifPresent(best -> versions.put("best", best));
-    return versions;
-  }
-
-  private static boolean isOf(
-      Announcement announcement, List<Found> segments, ModelManifest manifest) {
-    return announcement.blocks().stream()
-        .allMatch(
-            block ->
-                block
-                    .digest()
-                    .equals(
-                        Digest.ofBlock(
-                            manifest.segmentsOf(block.block()).stream()
-                                .map(segment -> segments.get(segment.index()).digest())
-                                .toList())));
-  }
-
-  private Map<String, Found> found(Topic topic) {
-    return CompactedTopic.read(
-        connection,
-        topics.of(topic),
-        record -> {
-          if (ModelManifest.KEY.equals(new String(record.key(), StandardCharsets.UTF_8))) {
-            return null;
-          }
-          ModelSegment read = Records.decodeModelSegment(record.value());
-          RecordId id =
-              RecordId.of(
-                  topic, record.partition(), record.offset(), record.timestamp(), record.value());
-          return new Found(
-              read.segment(),
-              read.version(),
-              record.timestamp(),
-              Digest.ofContent(
-                  read.values().array(), read.values().offset(), read.values().length()),
-              new RunCommand.Place(
-                  topic == Topic.AVERAGE, id.partition(), id.offset(), id.checksum()));
-        });
   }
 
   private Announcement head(AnnouncementReader plans) {
