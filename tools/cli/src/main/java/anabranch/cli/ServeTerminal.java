@@ -2,6 +2,7 @@
 package anabranch.cli;
 
 import anabranch.client.topic.RoundReportReader;
+import anabranch.local.versions.OutlierStreaks;
 import anabranch.protocol.avro.UnreadableRecordException;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.Deliveries;
@@ -13,10 +14,8 @@ import anabranch.protocol.message.RoundReport;
 import anabranch.protocol.message.SiteNotice;
 import java.io.PrintWriter;
 import java.time.Duration;
-import java.util.HashSet;
 import java.util.List;
 import java.util.Locale;
-import java.util.Set;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
 
@@ -27,8 +26,7 @@ final class ServeTerminal {
   private final PrintWriter out;
   private final int minAvailable;
 
-  /** A large site is an outlier in every round; once on the terminal is enough. */
-  private final Set<String> outliers = new HashSet<>();
+  private final OutlierStreaks outliers = new OutlierStreaks();
 
   private long lastFailed;
 
@@ -48,8 +46,9 @@ final class ServeTerminal {
   }
 
   void show(List<Announcement> news, List<SiteNotice> notices) {
+    List<SiteNotice> onsets = outliers.onsets(news, notices);
     for (SiteNotice notice : notices) {
-      if (notice.kind() != SiteNotice.Kind.OUTLIER || outliers.add(notice.clientId())) {
+      if (notice.kind() != SiteNotice.Kind.OUTLIER || onsets.contains(notice)) {
         out.printf("notice   round %d, %s%n", notice.round(), notice.describe());
       }
     }

@@ -7,8 +7,13 @@ import anabranch.protocol.Bytes;
 import anabranch.protocol.codec.EncodingSettings;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.Assignment;
+import anabranch.protocol.message.Outcome;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.Protection;
+import anabranch.protocol.message.Receipt;
+import anabranch.protocol.message.RoundOutcome;
+import anabranch.protocol.message.RoundReceipts;
+import anabranch.protocol.message.SiteNotice;
 import anabranch.protocol.message.Ticket;
 import anabranch.protocol.message.TrainingSettings;
 import anabranch.protocol.model.Digest;
@@ -66,6 +71,26 @@ class ServeTerminalTest {
         .containsExactly(
             "privacy  round 4, updates are masked (secure aggregation)",
             "privacy  round 6, updates are not protected from the job");
+  }
+
+  @Test
+  void outlierIsPrintedAgainAfterAnOrdinaryRound() {
+    StringWriter text = new StringWriter();
+    ServeTerminal terminal = new ServeTerminal(new PrintWriter(text), 2);
+
+    for (long round = 1; round <= 5; round++) {
+      RoundReceipts receipts =
+          new RoundReceipts(
+              round, round, RoundOutcome.COMPLETED, List.of(new Receipt("north", Outcome.FOLDED)));
+      terminal.show(
+          List.of(round(round + 1, null).withReceipts(receipts)),
+          round == 3
+              ? List.of()
+              : List.of(new SiteNotice(round, "north", SiteNotice.Kind.OUTLIER, "large")));
+    }
+
+    assertThat(text.toString().lines().filter(line -> line.startsWith("notice")))
+        .containsExactly("notice   round 1, north: large", "notice   round 4, north: large");
   }
 
   private static Announcement round(long round, Protection protection) {
