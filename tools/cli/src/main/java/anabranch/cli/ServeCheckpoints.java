@@ -1,17 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cli;
 
+import anabranch.job.FlinkPaths;
 import anabranch.job.SubmissionException;
+import anabranch.job.config.FederationConfig;
+import anabranch.job.kafka.TopicSnapshot;
 import anabranch.local.DiskSpace;
 import anabranch.local.JobFailures;
 import anabranch.local.JobStart;
 import anabranch.local.LocalFederation;
 import anabranch.local.RestartWatch;
+import anabranch.protocol.storage.Directories;
 import anabranch.udf.operator.ForeignStateException;
 import anabranch.udf.operator.UnreadableStateException;
 import java.io.IOException;
 import java.io.PrintWriter;
-import java.net.URI;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -75,7 +78,7 @@ final class ServeCheckpoints {
   }
 
   /** A checkpoint that has checksums was complete, even if it has lost its metadata since. */
-  private static Optional<Path> newestOf(List<Path> jobs) throws IOException {
+  static Optional<Path> newestOf(List<Path> jobs) throws IOException {
     List<Path> directories = new ArrayList<>();
     for (Path job : jobs) {
       directories.addAll(list(job));
@@ -93,6 +96,7 @@ final class ServeCheckpoints {
   }
 
   void submit() throws Exception {
+    requireStateOrConsent();
     if (federation.job() == null) {
       StaleFiles.delete(flink);
       // Folders of earlier releases keep the checkpoints of every start, as they always have.
@@ -106,6 +110,26 @@ final class ServeCheckpoints {
     } catch (JobInitializationException e) {
       throw ServeStart.withRemedies(
           "the job cannot start: " + JobFailures.reason(e), startedFrom(), e);
+    }
+  }
+
+  /** A start without state changes the results of a run that has begun. */
+  private void requireStateOrConsent() {
+    if (start.savepoint() != null || replacing || start.allowLostRounds()) {
+      return;
+    }
+    FederationConfig config = federation.config();
+    TopicSnapshot topics = TopicSnapshot.read(config.topics(), config.kafka().clientProperties());
+    // Only a job announces after the model's own announcement, and only after a checkpoint.
+    if (topics.newestSequence() > 0) {
+      throw ServeStart.withRemedies(
+          ("%s has no checkpoint of this run, which has reached version %d. Restore it from a"
+                  + " backup, or pass --skip-checkpoint to continue from that version without the"
+                  + " optimizer's state and the averaged model")
+              .formatted(
+                  flink.resolve("checkpoints"), topics.announcements().get(0).modelVersion()),
+          Optional.empty(),
+          null);
     }
   }
 
@@ -132,7 +156,7 @@ final class ServeCheckpoints {
     if (foreign && !replacing && !start.rewind()) {
       out.printf(
           "state    the checkpoints belong to an earlier federation with this name: moved to %s%n",
-          moveAside(otherJobs(), "earlier").orElseThrow());
+          moveAside(flink, otherJobs(), "earlier").orElseThrow());
       deleteIfUnused();
       start = start.from(null);
       submit();
@@ -155,7 +179,7 @@ final class ServeCheckpoints {
    */
   private void replaceIfSucceeded() throws IOException {
     if (replacing && (announced || start.savepoint() != null) && hasCheckpoint()) {
-      moveAside(otherJobs(), "earlier")
+      moveAside(flink, otherJobs(), "earlier")
           .ifPresent(to -> out.printf("state    the earlier checkpoints were moved to %s%n", to));
       replacing = false;
     }
@@ -180,7 +204,7 @@ final class ServeCheckpoints {
     }
     new CheckpointFiles(own.get()).writeChecksums();
     if (replacing && !otherJobs().isEmpty()) {
-      moveAside(List.of(ownDirectory()), "abandoned");
+      moveAside(flink, List.of(ownDirectory()), "abandoned");
     }
   }
 
@@ -190,7 +214,7 @@ final class ServeCheckpoints {
   }
 
   private Optional<Path> startedFrom() {
-    return Optional.ofNullable(start.savepoint()).map(uri -> Path.of(URI.create(uri)));
+    return Optional.ofNullable(start.savepoint()).map(FlinkPaths::toLocal);
   }
 
   private Path ownDirectory() {
@@ -214,7 +238,7 @@ final class ServeCheckpoints {
     }
   }
 
-  private Optional<Path> moveAside(List<Path> jobs, String kind) throws IOException {
+  static Optional<Path> moveAside(Path flink, List<Path> jobs, String kind) throws IOException {
     if (jobs.isEmpty()) {
       return Optional.empty();
     }
@@ -225,12 +249,15 @@ final class ServeCheckpoints {
         for (Path job : jobs) {
           Files.move(job, target.resolve(job.getFileName()));
         }
+        Directories.sync(target);
+        Directories.sync(flink);
+        Directories.sync(flink.resolve("checkpoints"));
         return Optional.of(target);
       }
     }
   }
 
-  private static List<Path> list(Path directory) throws IOException {
+  static List<Path> list(Path directory) throws IOException {
     if (!Files.isDirectory(directory)) {
       return List.of();
     }
