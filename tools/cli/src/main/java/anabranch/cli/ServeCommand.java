@@ -8,6 +8,7 @@ import anabranch.kafka.broker.LocalBrokerSettings;
 import anabranch.local.JobStart;
 import anabranch.local.LocalFederation;
 import anabranch.local.LocalFlinkSettings;
+import anabranch.local.versions.VersionKeeper;
 import anabranch.protocol.message.Announcement;
 import anabranch.quickstart.page.FederationPage;
 import anabranch.quickstart.report.ProgressReader;
@@ -79,11 +80,12 @@ final class ServeCommand implements Callable<Integer> {
         webUi.availablePort(port, address.resolve(port).map(to -> to.bind().port()).orElse(port));
     ServeSecurity security = new ServeSecurity(folder, port, address);
     FederationConfig config = options.reloadWith(folder.defaults(), security.login());
+    PrintWriter out = spec.commandLine().getOut();
+    new EncodedCheckpoints(folder).adopt(out);
     JobStart start = how.resolve(folder.flink());
-    folder.checkConvergence(config, options.source(), spec.commandLine().getOut());
+    folder.checkConvergence(config, options.source(), out);
     folder.createIfNew();
     FatalFailureFilter.install();
-    PrintWriter out = spec.commandLine().getOut();
     folder.restrict(out);
     security.prepare();
     StopSignal stop = StopSignal.interruptCurrentThread();
@@ -140,6 +142,7 @@ final class ServeCommand implements Callable<Integer> {
   private void follow(
       LocalFederation federation, ServeFolder folder, JobStart start, PrintWriter out)
       throws Exception {
+    VersionKeeper keeper = null;
     try (AnnouncementReader plans =
             new AnnouncementReader(federation.connection(), federation.config().topics());
         RoundReportReader reports =
@@ -155,6 +158,11 @@ final class ServeCommand implements Callable<Integer> {
         news = next(plans);
       }
       int incarnation = news.get(news.size() - 1).incarnation();
+      keeper =
+          VersionKeeper.start(
+              federation.connection(),
+              federation.config(),
+              text -> out.printf("warning  %s%n", text));
       job = new ServeCheckpoints(federation, folder.flink(), start, how.replacesCheckpoints(), out);
       job.submit();
       out.printf(
@@ -173,6 +181,10 @@ final class ServeCommand implements Callable<Integer> {
           folder.mark();
         }
         news = next(plans);
+      }
+    } finally {
+      if (keeper != null) {
+        keeper.close();
       }
     }
   }
