@@ -90,6 +90,9 @@
     <flink.jvm.opens>--add-opens=java.base/java.lang=ALL-UNNAMED --add-opens=java.base/java.net=ALL-UNNAMED --add-opens=java.base/java.io=ALL-UNNAMED --add-opens=java.base/java.nio=ALL-UNNAMED --add-opens=java.base/sun.nio.ch=ALL-UNNAMED --add-opens=java.base/java.lang.reflect=ALL-UNNAMED --add-opens=java.base/java.text=ALL-UNNAMED --add-opens=java.base/java.time=ALL-UNNAMED --add-opens=java.base/java.util=ALL-UNNAMED --add-opens=java.base/java.util.concurrent=ALL-UNNAMED --add-opens=java.base/java.util.concurrent.atomic=ALL-UNNAMED --add-opens=java.base/java.util.concurrent.locks=ALL-UNNAMED</flink.jvm.opens>
     <!-- Of JVMs that live for a minute: the second compiler would cost more than it saves. -->
     <test.jvm>-Xmx1g -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:+UnlockExperimentalVMOptions -XX:SymbolTableSize=524288 -XX:MetaspaceSize=192m</test.jvm>
+    <!-- The tests' temporary folder has the characters that URIs and shells treat specially. -->
+    <test.letter></test.letter>
+    <test.folder>${java.io.tmpdir}/FL ${user.name} 100% #1 ${test.letter}'a'</test.folder>
     <!-- JVMs of a module that run its test classes at the same time. -->
     <test.forks>2</test.forks>
     <!-- Some tests do more of the same with -Pendurance. -->
@@ -535,7 +538,10 @@
           <version>${maven-surefire-plugin.version}</version>
           <configuration>
             <forkCount>${test.forks}</forkCount>
-            <argLine>${test.jvm} ${flink.jvm.opens}</argLine>
+            <argLine>${test.jvm} ${flink.jvm.opens} "-Djava.io.tmpdir=${test.folder}"</argLine>
+            <environmentVariables>
+              <TMPDIR>${test.folder}</TMPDIR>
+            </environmentVariables>
             <trimStackTrace>false</trimStackTrace>
             <redirectTestOutputToFile>true</redirectTestOutputToFile>
             <systemPropertyVariables>
@@ -548,7 +554,10 @@
           <version>${maven-failsafe-plugin.version}</version>
           <configuration>
             <forkCount>${test.forks}</forkCount>
-            <argLine>${test.jvm} ${flink.jvm.opens}</argLine>
+            <argLine>${test.jvm} ${flink.jvm.opens} "-Djava.io.tmpdir=${test.folder}"</argLine>
+            <environmentVariables>
+              <TMPDIR>${test.folder}</TMPDIR>
+            </environmentVariables>
             <trimStackTrace>false</trimStackTrace>
             <redirectTestOutputToFile>true</redirectTestOutputToFile>
             <systemPropertyVariables>
@@ -562,6 +571,31 @@
       </plugins>
     </pluginManagement>
     <plugins>
+      <plugin>
+        <artifactId>maven-resources-plugin</artifactId>
+        <executions>
+          <!-- Copying a file is the portable way to create a folder. -->
+          <execution>
+            <id>create-test-folder</id>
+            <phase>process-test-resources</phase>
+            <goals>
+              <goal>copy-resources</goal>
+            </goals>
+            <configuration>
+              <skip>${maven.test.skip}</skip>
+              <outputDirectory>${test.folder}</outputDirectory>
+              <resources>
+                <resource>
+                  <directory>${maven.multiModuleProjectDirectory}/.mvn</directory>
+                  <includes>
+                    <include>maven.config</include>
+                  </includes>
+                </resource>
+              </resources>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
       <plugin>
         <artifactId>maven-failsafe-plugin</artifactId>
         <executions>
@@ -657,6 +691,19 @@
   </build>
 
   <profiles>
+    <!-- In other locales, Java may be unable to name such a folder. -->
+    <profile>
+      <id>non-ascii-paths</id>
+      <activation>
+        <property>
+          <name>sun.jnu.encoding</name>
+          <value>UTF-8</value>
+        </property>
+      </activation>
+      <properties>
+        <test.letter>ü</test.letter>
+      </properties>
+    </profile>
     <!-- The tests with this tag, and no others, with larger numbers. -->
     <profile>
       <id>endurance</id>

@@ -23,7 +23,7 @@ class Day(contextlib.ExitStack):
 
     def __init__(self, settings=""):
         super().__init__()
-        self.folder = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory()))
+        self.folder = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory(prefix="FL study 100% ü #")))
         with socket.create_server(("localhost", 0)) as free:
             config = re.search(r"```yaml\n(.*?)```", PAGE, re.S)[1].replace("9092", str(free.getsockname()[1]))
         (self.folder / "federation.yaml").write_text(config + settings)

@@ -137,7 +137,7 @@ class Firewall(socketserver.ThreadingTCPServer):
 
 class InstallationTest(unittest.TestCase):
     def setUp(self) -> None:
-        self.folder = pathlib.Path(tempfile.mkdtemp(prefix="anabranch-install-"))
+        self.folder = pathlib.Path(tempfile.mkdtemp(prefix="FL study 100% ü #"))
         self.addCleanup(shutil.rmtree, self.folder)
         (self.folder / "anabranch").symlink_to(ROOT)
         self.operator = Machine(self, self.folder / "operator")

@@ -12,6 +12,11 @@
   <artifactId>cluster-test</artifactId>
   <description>The shaded job on a cluster of separate processes, with everything killed.</description>
 
+  <properties>
+    <!-- Flink's own start scripts do not support spaces in a path. -->
+    <test.folder>${java.io.tmpdir}/anabranch-${user.name}</test.folder>
+  </properties>
+
   <dependencies>
     <!-- Scope runtime is Flink's lib/ and nothing else: what a cluster of separate processes runs
          on. The job comes to it as its shaded jar. Everything of ours has scope test. -->

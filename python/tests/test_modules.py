@@ -42,7 +42,8 @@ class WrapperTest(unittest.TestCase):
 
     def test_distributed_data_parallel(self):
         with tempfile.TemporaryDirectory() as folder:
-            torch.distributed.init_process_group("gloo", f"file://{folder}/store", rank=0, world_size=1)
+            store = torch.distributed.FileStore(f"{folder}/store", 1)
+            torch.distributed.init_process_group("gloo", store=store, rank=0, world_size=1)
             try:
                 self.check(nn.parallel.DistributedDataParallel)
             finally:
