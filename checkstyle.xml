@@ -69,6 +69,11 @@
       <property name="format" value="^package .*\.(utils?|common|impl|helpers?|misc|managers?)\b"/>
       <property name="message" value="Name the package after what lives in it."/>
     </module>
+    <!-- On a cluster the job logs through Flink's SLF4J 1.7. -->
+    <module name="RegexpSinglelineJava">
+      <property name="format" value="\.at(Trace|Debug|Info|Warn|Error|Level)\("/>
+      <property name="message" value="SLF4J 1.7 has no fluent API: call info, warn or error."/>
+    </module>
     <!-- Results must not depend on the machine's language. -->
     <module name="RegexpSinglelineJava">
       <property name="format" value="\.to(Lower|Upper)Case\(\)"/>

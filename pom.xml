@@ -51,15 +51,19 @@
     <djl.version>0.35.1</djl.version>
     <pytorch.version>2.7.1</pytorch.version>
     <commons-rng.version>1.6</commons-rng.version>
-    <jackson.version>2.19.2</jackson.version>
-    <snakeyaml.version>2.4</snakeyaml.version>
+    <jackson.version>2.22.1</jackson.version>
+    <snakeyaml.version>2.5</snakeyaml.version>
     <picocli.version>4.7.7</picocli.version>
     <progressbar.version>0.10.1</progressbar.version>
     <jline.version>3.24.1</jline.version>
     <commons-math3.version>3.6.1</commons-math3.version>
+    <commons-codec.version>1.19.0</commons-codec.version>
+    <commons-compress.version>1.28.0</commons-compress.version>
+    <commons-io.version>2.20.0</commons-io.version>
+    <commons-lang3.version>3.18.0</commons-lang3.version>
     <d3.version>7.9.0</d3.version>
-    <slf4j.version>1.7.36</slf4j.version>
-    <log4j.version>2.25.1</log4j.version>
+    <slf4j.version>2.0.18</slf4j.version>
+    <log4j.version>2.25.5</log4j.version>
     <junit.version>5.13.4</junit.version>
     <assertj.version>3.27.6</assertj.version>
     <json-schema-validator.version>1.5.9</json-schema-validator.version>
@@ -406,6 +410,27 @@
         <artifactId>commons-math3</artifactId>
         <version>${commons-math3.version}</version>
       </dependency>
+      <!-- Flink, Avro, ND4J and DJL ask for different versions of these four. -->
+      <dependency>
+        <groupId>commons-codec</groupId>
+        <artifactId>commons-codec</artifactId>
+        <version>${commons-codec.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>org.apache.commons</groupId>
+        <artifactId>commons-compress</artifactId>
+        <version>${commons-compress.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>commons-io</groupId>
+        <artifactId>commons-io</artifactId>
+        <version>${commons-io.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>org.apache.commons</groupId>
+        <artifactId>commons-lang3</artifactId>
+        <version>${commons-lang3.version}</version>
+      </dependency>
       <dependency>
         <groupId>org.webjars.npm</groupId>
         <artifactId>d3</artifactId>
@@ -423,10 +448,9 @@
         <artifactId>slf4j-api</artifactId>
         <version>${slf4j.version}</version>
       </dependency>
-      <!-- The binding for SLF4J 1.7, which Flink 2.2 ships with. -->
       <dependency>
         <groupId>org.apache.logging.log4j</groupId>
-        <artifactId>log4j-slf4j-impl</artifactId>
+        <artifactId>log4j-slf4j2-impl</artifactId>
         <version>${log4j.version}</version>
       </dependency>
       <dependency>
@@ -628,6 +652,8 @@
                   <message>Anabranch builds and runs on JDK 17 (or 21): Flink 2.2 supports these two.</message>
                 </requireJavaVersion>
                 <requirePluginVersions/>
+                <!-- A version older than the one a library was built with may lack its security fixes. -->
+                <requireUpperBoundDeps/>
               </rules>
             </configuration>
           </execution>

@@ -41,7 +41,7 @@ class ComposeFileTest {
             .getSchema(
                 SchemaLocation.of("https://compose-spec.io/"),
                 JSON.readTree(
-                    ComposeFileTest.class.getResource("/compose-spec/compose-spec.json")));
+                    ComposeFileTest.class.getResourceAsStream("/compose-spec/compose-spec.json")));
   }
 
   @Test

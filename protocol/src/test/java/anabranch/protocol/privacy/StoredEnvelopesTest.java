@@ -23,7 +23,8 @@ class StoredEnvelopesTest {
   @Test
   void storedEnvelopesOpen() throws IOException {
     JsonNode stored =
-        new ObjectMapper().readTree(StoredEnvelopesTest.class.getResource("/envelopes.json"));
+        new ObjectMapper()
+            .readTree(StoredEnvelopesTest.class.getResourceAsStream("/envelopes.json"));
     ExchangeKey key = new ExchangeKey(HEX.parseHex(stored.get("secret").asText()));
 
     assertThat(key.publicKey().toHex()).isEqualTo(stored.get("public").asText());

@@ -216,6 +216,6 @@ class DoctorFlinkITCase {
   }
 
   private static JsonNode get(String path) throws Exception {
-    return new ObjectMapper().readTree(URI.create(rest + path).toURL());
+    return new ObjectMapper().readTree(URI.create(rest + path).toURL().openStream());
   }
 }
