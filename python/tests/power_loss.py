@@ -123,8 +123,9 @@ class Federation:
             stack.callback(self.sites[-1].close)
         self.machines = [self.server, *self.sites]
         (self.server.folder / "federation.yaml").write_text(
-            f"kafka.bootstrap-servers: localhost:{free_port()}\ncohort: {{size: 2, min-available: 2}}\n"
-            f"round: {{limit: {rounds}, deadline: 1h}}\naggregation.optimizer: momentum(1, 0.5)\n"
+            f"federation: default\nkafka.bootstrap-servers: localhost:{free_port()}\n"
+            f"cohort: {{size: 2, min-available: 2}}\nround: {{limit: {rounds}, deadline: 1h}}\n"
+            "aggregation.optimizer: momentum(1, 0.5)\n"
             "encoding: {preset: top-k(0.2), error-feedback: true}\n")
         self.server.sync()
         self.server.start()

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.kafka.broker;
 
+import java.util.stream.Stream;
+import org.apache.kafka.metadata.bootstrap.BootstrapDirectory;
 import anabranch.protocol.storage.Directories;
 import java.io.OutputStream;
 import java.io.PrintStream;
@@ -73,7 +75,7 @@ public final class LocalBroker implements AutoCloseable {
     DirectoryLock lock = DirectoryLock.acquire(directory.path());
     KafkaRaftServer server = null;
     try {
-      format(directory.path());
+      format(directory);
       Properties properties = BrokerProperties.of(port, FreePort.find(), directory.path());
       if (!directory.temporary()) {
         // Kafka leaves durability to the other replicas, and this broker has none.
@@ -154,10 +156,16 @@ public final class LocalBroker implements AutoCloseable {
   }
 
   /** Gives a new directory its cluster id; leaves one that has it as it is. */
-  private static void format(Path directory) throws Exception {
-    if (Files.exists(directory.resolve(MetaPropertiesEnsemble.META_PROPERTIES_NAME))) {
-      return;
+  private static void format(DataDirectory data) throws Exception {
+    Path directory = data.path();
+    Path identity = directory.resolve(MetaPropertiesEnsemble.META_PROPERTIES_NAME);
+    try (Stream<Path> entries = Files.list(directory)) {
+      if (Files.exists(identity) && entries.anyMatch(Files::isDirectory)) {
+        return;
+      }
     }
+    // Without any log, a power loss may have interrupted the first start.
+    Files.deleteIfExists(identity);
     new Formatter()
         .setClusterId(Uuid.randomUuid().toString())
         .setNodeId(BrokerProperties.NODE_ID)
@@ -167,5 +175,9 @@ public final class LocalBroker implements AutoCloseable {
         .setPrintStream(
             new PrintStream(OutputStream.nullOutputStream(), false, StandardCharsets.UTF_8))
         .run();
+    if (!data.temporary()) {
+      // Kafka does not sync the bootstrap file, and cannot start without it.
+      Directories.syncFile(directory.resolve(BootstrapDirectory.BINARY_BOOTSTRAP_FILENAME));
+    }
   }
 }

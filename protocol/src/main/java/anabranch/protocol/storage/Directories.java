@@ -30,11 +30,16 @@ public final class Directories {
         if (Files.isDirectory(path)) {
           sync(path);
         } else {
-          try (FileChannel channel = FileChannel.open(path, StandardOpenOption.WRITE)) {
-            channel.force(true);
-          }
+          syncFile(path);
         }
       }
+    }
+  }
+
+  /** Stores the content of a file that other code has written. */
+  public static void syncFile(Path file) throws IOException {
+    try (FileChannel channel = FileChannel.open(file, StandardOpenOption.WRITE)) {
+      channel.force(true);
     }
   }
 
