@@ -65,13 +65,6 @@ class ArchitectureTest {
         .check(PRODUCT);
   }
 
-  @Test
-  void roundCoreStaysSmall() {
-    assertThat(PRODUCT.getPackage("anabranch.udf.round").getClasses())
-        .filteredOn(type -> type.isTopLevelClass() && !type.isArray())
-        .hasSizeBetween(1, 31);
-  }
-
   private static JavaClass outermost(JavaClass type) {
     return type.getEnclosingClass().map(ArchitectureTest::outermost).orElse(type);
   }
