@@ -103,3 +103,4 @@ nav:
   - Development:
       - Contributing: CONTRIBUTING.md
       - Changelog: CHANGELOG.md
+      - Security policy: SECURITY.md
