@@ -37,6 +37,9 @@ public final class LocalBroker implements AutoCloseable {
   private final DirectoryLock lock;
   private boolean closed;
 
+  /** Null without a public listener. */
+  private SiteRequests sites;
+
   private LocalBroker(
       KafkaRaftServer server, int port, DataDirectory directory, DirectoryLock lock) {
     this.server = server;
@@ -86,7 +89,11 @@ public final class LocalBroker implements AutoCloseable {
       server =
           new KafkaRaftServer(KafkaConfig.fromProps(properties, /* doLog= */ false), Time.SYSTEM);
       server.startup();
-      return new LocalBroker(server, port, directory, lock);
+      LocalBroker broker = new LocalBroker(server, port, directory, lock);
+      if (properties.getProperty("listeners").contains(SiteRequests.LISTENER + "://")) {
+        broker.sites = SiteRequests.install(server, directory.path());
+      }
+      return broker;
     } catch (Exception e) {
       if (server != null) {
         server.shutdown();
@@ -133,6 +140,9 @@ public final class LocalBroker implements AutoCloseable {
       return;
     }
     closed = true;
+    if (sites != null) {
+      sites.close();
+    }
     Thread shutdown = new Thread(this::shutDown, "local-broker-shutdown");
     shutdown.setDaemon(true);
     shutdown.start();

@@ -33,6 +33,12 @@ public record SecuredBroker(
   /** The broker buffers each request, and shares its heap with the job. Kafka allows 100 MiB. */
   private static final int MAX_REQUEST_BYTES = 32 << 20;
 
+  /** Each holds TLS buffers on the shared heap. */
+  private static final int MAX_CONNECTIONS = 4_096;
+
+  /** Many sites may be behind one NAT address, but one address cannot take every connection. */
+  private static final int MAX_CONNECTIONS_PER_ADDRESS = MAX_CONNECTIONS / 2;
+
   /** Returns the settings with the loopback listeners only. Their port must not be 0. */
   public LocalBrokerSettings closed(LocalBrokerSettings settings) {
     int controller = FreePort.find();
@@ -76,6 +82,10 @@ public record SecuredBroker(
     Map<String, String> all = new HashMap<>(closed(settings).properties());
     all.merge("listeners", ",SITES://" + bind, String::concat);
     all.merge("advertised.listeners", ",SITES://" + address, String::concat);
+    all.put("listener.name.sites.max.connections", Integer.toString(MAX_CONNECTIONS));
+    all.put("max.connections.per.ip", Integer.toString(MAX_CONNECTIONS_PER_ADDRESS));
+    // That limit spans all listeners, and tunnelled sites must not lock the job out.
+    all.put("max.connections.per.ip.overrides", "127.0.0.1:" + Integer.MAX_VALUE);
     all.put("listener.name.sites.sasl.enabled.mechanisms", Logins.MECHANISM.mechanismName());
     all.put(
         "listener.name.sites.scram-sha-512.sasl.jaas.config",

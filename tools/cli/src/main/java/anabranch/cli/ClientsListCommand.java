@@ -5,11 +5,15 @@ import anabranch.client.invitation.LocalLogin;
 import anabranch.client.topic.RosterTopic;
 import anabranch.job.config.ConfigException;
 import anabranch.job.config.FederationConfig;
+import anabranch.kafka.broker.LoginTraffic;
 import anabranch.kafka.security.Logins;
 import anabranch.protocol.message.Enrolment;
+import java.io.IOException;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
+import java.util.Map;
 import java.util.concurrent.Callable;
+import org.apache.kafka.clients.admin.Admin;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Model.CommandSpec;
@@ -26,11 +30,12 @@ final class ClientsListCommand implements Callable<Integer> {
 
   @Option(
       names = "--logins",
-      description = "List the logins of 'serve --address', including followers and openers.")
+      description =
+          "List the logins of 'serve --address', including followers and openers, with the bytes that each has sent.")
   private boolean logins;
 
   @Override
-  public Integer call() throws ConfigException {
+  public Integer call() throws ConfigException, IOException, InterruptedException {
     FederationConfig config = options.load();
     if (logins) {
       printLogins(config);
@@ -50,15 +55,25 @@ final class ClientsListCommand implements Callable<Integer> {
     return 0;
   }
 
-  private void printLogins(FederationConfig config) {
+  private void printLogins(FederationConfig config) throws IOException, InterruptedException {
     if (LocalLogin.find(config.kafka().bootstrapServers()).isEmpty()) {
       throw new ParameterException(
           spec.commandLine(), "--logins requires a running 'serve --address'");
     }
-    TextTable table = new TextTable("name", "role", "user");
+    TextTable table = new TextTable("name", "role", "user", "bytes sent", "refused");
+    Map<String, LoginTraffic> traffic;
+    try (Admin admin = Admin.create(config.kafka().clientProperties())) {
+      traffic = LoginTraffic.read(admin);
+    }
     try (Logins all = new Logins(config.kafka().clientProperties(), config.topics())) {
       for (Logins.Login login : all.list()) {
-        table.row(login.name(), login.role() == null ? "revoked" : login.role(), login.user());
+        LoginTraffic bytes = traffic.getOrDefault(login.user(), LoginTraffic.NONE);
+        table.row(
+            login.name(),
+            login.role() == null ? "revoked" : login.role(),
+            login.user(),
+            bytes.sent(),
+            bytes.refused());
       }
     }
     table.print(spec.commandLine().getOut());

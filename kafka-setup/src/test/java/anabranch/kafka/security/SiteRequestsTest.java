@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.kafka.security;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import anabranch.kafka.broker.FreePort;
+import anabranch.kafka.broker.LocalBroker;
+import anabranch.kafka.broker.LocalBrokerSettings;
+import anabranch.kafka.broker.LoginTraffic;
+import anabranch.protocol.Topics;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Properties;
+import org.apache.kafka.clients.admin.Admin;
+import org.apache.kafka.clients.admin.NewTopic;
+import org.apache.kafka.clients.producer.KafkaProducer;
+import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.common.InvalidRecordException;
+import org.apache.kafka.common.serialization.ByteArraySerializer;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+class SiteRequestsTest {
+
+  private final CertificateAuthority authority = CertificateAuthority.create();
+  private final Topics topics = new Topics("f");
+
+  @Test
+  @Timeout(180)
+  void loginIsCountedAndItsCompressedBatchesAndJunkAreRefused(@TempDir Path folder)
+      throws Exception {
+    String password = Logins.newPassword();
+    String user = Logins.newUser(topics, "st.mary");
+    Endpoint bind = new Endpoint("localhost", FreePort.find());
+    LocalBrokerSettings settings =
+        new SecuredBroker(authority, password, List.of(), Duration.ofDays(1))
+            .open(LocalBrokerSettings.keptIn(folder).withPort(FreePort.find()), bind, bind);
+    Properties site = login(bind.port(), "SCRAM-SHA-512", "scram.Scram", user, password);
+    Properties operator = login(settings.port(), "PLAIN", "plain.Plain", "operator", password);
+    LocalBroker broker = LocalBroker.start(settings);
+    try (broker;
+        Admin admin = Admin.create(operator);
+        Logins logins = new Logins(operator, topics)) {
+      for (String topic : List.of(topics.clients(), topics.updates())) {
+        admin.createTopics(List.of(new NewTopic(topic, 1, (short) 1))).all().get();
+      }
+      logins.create(user, password, Role.SITE, 1e9);
+
+      for (String codec : List.of("zstd", "gzip", "lz4", "snappy")) {
+        assertThatThrownBy(() -> send(site, codec, topics.updates(), "st.mary"))
+            .hasCauseInstanceOf(InvalidRecordException.class);
+      }
+      send(site, "none", topics.updates(), "st.mary");
+      send(site, "none", topics.clients(), "junk-1");
+      assertThatThrownBy(() -> send(site, "none", topics.clients(), "junk-2"))
+          .hasCauseInstanceOf(InvalidRecordException.class);
+      send(site, "none", topics.clients(), "st.mary");
+      while (LoginTraffic.read(admin).isEmpty()) {
+        Thread.sleep(50);
+      }
+    }
+
+    LoginTraffic traffic = LoginTraffic.read(broker.directory()).get(user);
+    assertThat(traffic.sent() - traffic.refused()).isBetween(1_800_000L, 1_801_000L);
+    assertThat(traffic.foreign()).isBetween(600_000L, 600_200L);
+  }
+
+  private static void send(Properties site, String codec, String topic, String key)
+      throws Exception {
+    site.put("compression.type", codec);
+    try (KafkaProducer<byte[], byte[]> producer =
+        new KafkaProducer<>(site, new ByteArraySerializer(), new ByteArraySerializer())) {
+      producer
+          .send(
+              new ProducerRecord<>(topic, key.getBytes(StandardCharsets.UTF_8), new byte[600_000]))
+          .get();
+    }
+  }
+
+  private Properties login(int port, String mechanism, String module, String user, String secret) {
+    Properties all = new Properties();
+    all.put("bootstrap.servers", "localhost:" + port);
+    all.put("security.protocol", "SASL_SSL");
+    all.put("sasl.mechanism", mechanism);
+    all.put(
+        "sasl.jaas.config",
+        "org.apache.kafka.common.security.%sLoginModule required username=\"%s\" password=\"%s\";"
+            .formatted(module, user, secret));
+    all.put("ssl.truststore.type", "PEM");
+    all.put("ssl.truststore.certificates", authority.certificate());
+    return all;
+  }
+}
