@@ -2,6 +2,7 @@
 package anabranch.protocol.message;
 
 import com.fasterxml.jackson.annotation.JsonFormat;
+import com.fasterxml.jackson.annotation.JsonInclude;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -40,6 +41,7 @@ import java.util.OptionalDouble;
  * @param deliveries what had arrived from whom at the close; null if the round was abandoned or had
  *     no plan, and in reports of earlier releases
  * @param aggregation the methods in effect; null in reports of earlier releases
+ * @param settings protection and training; null without a plan, and in reports of earlier releases
  */
 public record RoundReport(
     String federation,
@@ -63,7 +65,8 @@ public record RoundReport(
     Ledger total,
     PrivacyClaim privacy,
     Deliveries deliveries,
-    AggregationSummary aggregation) {
+    AggregationSummary aggregation,
+    @JsonInclude(JsonInclude.Include.NON_NULL) RoundSettings settings) {
 
   /**
    * What the plan said.
@@ -164,6 +167,56 @@ public record RoundReport(
     }
     metrics = Map.copyOf(metrics);
     contributions = List.copyOf(contributions);
+  }
+
+  /** A report without settings. */
+  public RoundReport(
+      String federation,
+      int incarnation,
+      long round,
+      int stage,
+      RoundOutcome outcome,
+      long modelVersion,
+      String note,
+      PlanSummary plan,
+      Cohort cohort,
+      Timing timing,
+      Traffic traffic,
+      Map<String, Double> metrics,
+      List<Contribution> contributions,
+      Mixing mixing,
+      Double deltaNorm,
+      StageMovement movement,
+      Double epsilon,
+      Ledger ledger,
+      Ledger total,
+      PrivacyClaim privacy,
+      Deliveries deliveries,
+      AggregationSummary aggregation) {
+    this(
+        federation,
+        incarnation,
+        round,
+        stage,
+        outcome,
+        modelVersion,
+        note,
+        plan,
+        cohort,
+        timing,
+        traffic,
+        metrics,
+        contributions,
+        mixing,
+        deltaNorm,
+        movement,
+        epsilon,
+        ledger,
+        total,
+        privacy,
+        deliveries,
+        aggregation,
+        null);
   }
 
   /** A report without deliveries and aggregation. */
@@ -308,7 +361,8 @@ public record RoundReport(
         total,
         privacy,
         deliveries,
-        aggregation);
+        aggregation,
+        settings);
   }
 
   /** The same report with other deliveries and aggregation. */
@@ -335,7 +389,8 @@ public record RoundReport(
         total,
         privacy,
         deliveries,
-        aggregation);
+        aggregation,
+        settings);
   }
 
   /** What an operator does about this round; empty if it did not fail. */

@@ -14,6 +14,7 @@ import anabranch.protocol.message.RoundReport;
 import anabranch.protocol.message.RoundReport.Cohort;
 import anabranch.protocol.message.RoundReport.PlanSummary;
 import anabranch.protocol.message.RoundReport.Timing;
+import anabranch.protocol.message.RoundSettings;
 import anabranch.protocol.model.Role;
 import anabranch.udf.aggregation.optimizer.ServerOptimizer;
 import anabranch.udf.aggregation.optimizer.ServerOptimizers;
@@ -167,7 +168,8 @@ public record RoundReporter(FederationPolicy policy, CoordinatorState state) {
         state.ledger.toLedger(),
         claim,
         null,
-        aggregation(policy, List.of()));
+        aggregation(policy, List.of()),
+        plan == null ? null : RoundSettings.of(plan, state.features.masking().answered(plan)));
   }
 
   private static Instant ifKnown(long millis) {

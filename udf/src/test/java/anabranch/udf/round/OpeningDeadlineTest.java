@@ -5,9 +5,12 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import anabranch.protocol.Bytes;
 import anabranch.protocol.codec.TransformCode;
+import anabranch.protocol.json.JsonRecords;
 import anabranch.protocol.message.Openers;
 import anabranch.protocol.message.Protection;
 import anabranch.protocol.message.RoundOutcome;
+import anabranch.protocol.message.RoundReport;
+import anabranch.protocol.message.RoundSettings;
 import anabranch.protocol.message.Ticket;
 import anabranch.protocol.privacy.MaskedBuffers;
 import anabranch.protocol.privacy.Tickets;
@@ -50,6 +53,21 @@ class OpeningDeadlineTest {
   @Test
   void deadlineWithoutAMaximumIsFixed() {
     assertThat(outcome(null, 0, 1, 2)).isEqualTo(RoundOutcome.NOT_OPENED);
+  }
+
+  @Test
+  void reportRecordsTheProtectionTheServersThatAnsweredAndTheTraining() {
+    outcome(HOUR, 0, 1, 2);
+    RoundReport report = plane.reports().get(0);
+    assertThat(report.settings().protection()).isEqualTo("masked");
+    assertThat(report.settings().unmasking())
+        .isEqualTo(new RoundSettings.Unmasking(1, 1, List.of(1)));
+    assertThat(report.settings().training().learningRate())
+        .isEqualTo(plane.plan().training().learningRate());
+    assertThat(JsonRecords.decodeRoundReport(JsonRecords.encode(report))).isEqualTo(report);
+
+    outcome(null, 0, 1, 2);
+    assertThat(plane.reports().get(0).settings().unmasking().answered()).isEmpty();
   }
 
   private RoundOutcome outcome(Duration max, int... parts) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cli.size;
 
+import anabranch.protocol.message.RoundSettings;
 import anabranch.client.link.StoredRecord;
 import anabranch.job.config.FederationConfig;
 import anabranch.protocol.Bytes;
@@ -284,8 +285,7 @@ final class SampleRecords {
                         : new StageMovement(MEASURED, MEASURED, false),
                     null,
                     ledger,
-                    ledger)
-                .with(deliveries(now), aggregation()));
+                    ledger, null, deliveries(now), aggregation(), RoundSettings.of(plan(), null)));
     return StoredRecord.bytes(ROUND_DIGITS, report.length);
   }
 

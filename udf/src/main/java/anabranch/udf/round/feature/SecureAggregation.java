@@ -2,6 +2,7 @@
 package anabranch.udf.round.feature;
 
 import anabranch.protocol.message.ClientFeature;
+import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.Protection;
 import anabranch.protocol.message.RoundOutcome;
 import anabranch.protocol.message.Ticket;
@@ -15,6 +16,7 @@ import java.io.DataOutput;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 
 /** Makes a masked round wait until the unmasking servers have removed the masks from its sum. */
@@ -32,6 +34,9 @@ public final class SecureAggregation implements DeferringFeature, StateSection {
    * they do not, so that upgrading the job first costs no round.
    */
   private boolean wideBuffers;
+
+  /** Not stored: a round is reported in the same step in which it closes. */
+  private Map<Long, List<Integer>> answeredByPlan = Map.of();
 
   SecureAggregation(FeatureContext context) {
     this.context = context;
@@ -58,6 +63,11 @@ public final class SecureAggregation implements DeferringFeature, StateSection {
   /** The tickets of the sum that the servers are asked to unmask; otherwise empty. */
   public List<Ticket> tickets() {
     return unmasking == null ? List.of() : unmasking.tickets();
+  }
+
+  /** The servers that answered for a round that has just closed; null if none was asked. */
+  public List<Integer> answered(Plan plan) {
+    return answeredByPlan.get(plan.planId());
   }
 
   /** Takes a part of a server's answer, and returns whether it is needed. */
@@ -123,6 +133,7 @@ public final class SecureAggregation implements DeferringFeature, StateSection {
       wideBuffers = true;
       return Optional.empty();
     }
+    answeredByPlan = Map.of(round.plan().planId(), unmasking.answered());
     wideBuffers = unmasking.showsWideSupport().orElse(wideBuffers);
     Failure failure =
         unmasking.isOpened() ? null : new Failure(RoundOutcome.NOT_OPENED, unmasking.note());

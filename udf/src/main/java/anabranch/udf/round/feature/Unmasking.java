@@ -117,7 +117,7 @@ final class Unmasking {
         && (answer.covers(round.answers()) || answer.covers(Set.of(round.uploaded())));
   }
 
-  private List<Integer> answered() {
+  List<Integer> answered() {
     return hasWideBuffers()
         ? answered(true)
         : Stream.concat(answered(true).stream(), answered(false).stream()).sorted().toList();
