@@ -55,7 +55,7 @@ record DiagnosticTopics(
         while (true) {
           progress.poll(POLL, this::takeProgress);
           committed.poll(Duration.ZERO).forEach(record -> take(record, rejections));
-          fields.accept("rejections", List.copyOf(rejections));
+          fields.accept("rejections", rejections.stream().map(sites::attribute).toList());
         }
       } catch (InterruptException e) {
         throw Follower.interrupted(e);

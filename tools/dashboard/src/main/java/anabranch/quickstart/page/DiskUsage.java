@@ -2,6 +2,7 @@
 package anabranch.quickstart.page;
 
 import anabranch.client.topic.KafkaConnection;
+import anabranch.kafka.broker.LoginTraffic;
 import anabranch.protocol.Topics;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -11,6 +12,8 @@ import java.nio.file.Path;
 import java.nio.file.SimpleFileVisitor;
 import java.nio.file.attribute.BasicFileAttributes;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -37,12 +40,17 @@ final class DiskUsage {
    * @param free on the fullest disk of any broker; null if none reports it
    * @param problem why there are no figures; otherwise null
    */
-  record Figures(Map<String, Long> bytes, Long free, String problem) {
+  record Figures(Map<String, Long> bytes, Long free, String problem, List<Login> logins) {
 
     static Figures unknown(String problem) {
-      return new Figures(Map.of(), null, problem);
+      return new Figures(Map.of(), null, problem, List.of());
     }
   }
+
+  /** What a login of {@code serve --address} has sent, in bytes. */
+  record Login(String user, long sent, long refused) {}
+
+  private static final int MAX_LOGINS = 20;
 
   private final KafkaConnection connection;
   private final String prefix;
@@ -73,10 +81,12 @@ final class DiskUsage {
 
   private Figures measure(Admin admin) throws InterruptedException {
     List<LogDirDescription> disks;
+    List<String> directories = new ArrayList<>();
     try {
       List<Integer> brokers = admin.describeCluster().nodes().get().stream().map(Node::id).toList();
       disks =
           admin.describeLogDirs(brokers).allDescriptions().get().values().stream()
+              .peek(ofBroker -> directories.addAll(ofBroker.keySet()))
               .flatMap(ofBroker -> ofBroker.values().stream())
               .toList();
     } catch (ExecutionException e) {
@@ -105,7 +115,25 @@ final class DiskUsage {
             .flatMap(disk -> disk.usableBytes().stream().boxed())
             .min(Long::compare)
             .orElse(null);
-    return new Figures(bytes, free, null);
+    return new Figures(bytes, free, null, logins(directories));
+  }
+
+  /** Only the broker of {@code serve} keeps these figures. The largest senders come first. */
+  private List<Login> logins(List<String> directories) {
+    List<Login> logins = new ArrayList<>();
+    try {
+      for (String directory : directories) {
+        LoginTraffic.read(Path.of(directory))
+            .forEach((user, of) -> logins.add(new Login(user, of.sent(), of.refused())));
+      }
+    } catch (IOException e) {
+      throw new UncheckedIOException(e);
+    }
+    return logins.stream()
+        .filter(login -> login.user().startsWith(prefix))
+        .sorted(Comparator.comparingLong(Login::sent).reversed())
+        .limit(MAX_LOGINS)
+        .toList();
   }
 
   private static long sizeOf(Path folder) {

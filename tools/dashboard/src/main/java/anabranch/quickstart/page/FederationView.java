@@ -16,6 +16,7 @@ import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.RoundProgress;
 import anabranch.protocol.message.RoundReport;
 import anabranch.protocol.model.ModelManifest;
+import anabranch.protocol.signature.RecordSignature;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import com.fasterxml.jackson.databind.node.ArrayNode;
@@ -35,6 +36,7 @@ import java.util.concurrent.ConcurrentSkipListMap;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.common.errors.InterruptException;
+import org.apache.kafka.common.header.Header;
 
 /** What the page shows, as it is read from Kafka. Safe for several threads. */
 final class FederationView {
@@ -87,6 +89,7 @@ final class FederationView {
         fields.remove("trouble");
         while (true) {
           plans.poll(POLL).forEach(news -> take(news, model.manifest(news)));
+          plans.takeNotices().forEach(sites::notice);
           reports.poll(Duration.ZERO).forEach(this::take);
           clients.poll(Duration.ZERO).forEach(this::take);
         }
@@ -190,7 +193,8 @@ final class FederationView {
             client,
             checkIn,
             DiagnosticTopics.place(record.partition(), record.offset()),
-            Math.min(record.timestamp(), System.currentTimeMillis()));
+            Math.min(record.timestamp(), System.currentTimeMillis()),
+            signature(record));
       }
       if (checkIn == null || checkIn.status() != ClientCheckIn.Status.READY) {
         samples.remove(client);
@@ -200,6 +204,20 @@ final class FederationView {
     } catch (MalformedUpdateException e) {
       // The job tells of it on the rejected topic.
     }
+  }
+
+  /** Null unless the record has a signature that fits it. */
+  private static RecordSignature signature(ConsumerRecord<byte[], byte[]> record) {
+    Header header = record.headers().lastHeader(RecordSignature.HEADER);
+    byte[] bytes = header == null ? null : header.value();
+    if (bytes == null
+        || bytes.length != RecordSignature.BYTES
+        || record.key() == null
+        || record.value() == null) {
+      return null;
+    }
+    RecordSignature signature = RecordSignature.read(bytes);
+    return signature.fits(record.topic(), record.key(), record.value()) ? signature : null;
   }
 
   void put(String field, Object value) {

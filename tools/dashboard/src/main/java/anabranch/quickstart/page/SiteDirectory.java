@@ -1,23 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.quickstart.page;
 
+import anabranch.protocol.Bytes;
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.Deliveries;
 import anabranch.protocol.message.Enrolment;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.RoundProgress;
 import anabranch.protocol.message.RoundReport;
+import anabranch.protocol.message.SiteNotice;
+import anabranch.protocol.signature.RecordSignature;
 import com.fasterxml.jackson.annotation.JsonValue;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.EnumMap;
 import java.util.HashMap;
+import java.util.HexFormat;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Set;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 
 /** The status of every site, from check-ins, the roster, reports and progress. Thread-safe. */
 final class SiteDirectory {
@@ -25,10 +31,17 @@ final class SiteDirectory {
   private static final int MAX_SITES = 100_000;
   private static final int MAX_ROWS = 100;
   private static final int MAX_REFUSED_CHECK_INS = 2_000;
+  private static final int MAX_SIGNERS = 4;
+
+  /** An outlier's effect outlasts its round, and the operator may not be watching. */
+  private static final int OUTLIER_ROUNDS = 100;
+
+  private static final Pattern SIGNER = Pattern.compile("; signed by key ([0-9a-f]{64})$");
 
   /** In the order in which sites are listed: those that need attention come first. */
   enum Status {
     REJECTED,
+    OUTLIER,
     SKIPPED,
     MISSING,
     NEVER_JOINED,
@@ -60,10 +73,19 @@ final class SiteDirectory {
 
   private record Answer(Status status, String detail) {}
 
+  /**
+   * @param signer {@link Bytes#EMPTY} without a valid signature
+   */
+  private record CheckIn(
+      String name, Bytes signer, long number, boolean ready, String place, long time) {}
+
   private static final class Site {
     private Enrolment enrolment;
-    private boolean ready;
-    private String checkIn;
+
+    /** The newest check-in under this name by each signer. The roster may be read later. */
+    private final Map<Bytes, CheckIn> checkIns = new LinkedHashMap<>();
+
+    private SiteNotice outlier;
     private long lastSeen;
     private int rounds;
 
@@ -73,6 +95,8 @@ final class SiteDirectory {
 
   private final Map<String, Site> sites = new HashMap<>();
   private final Map<String, String> refusedCheckIns = new LinkedHashMap<>();
+  private final Map<Bytes, String> owners = new HashMap<>();
+  private final Map<Bytes, CheckIn> newestByKey = new HashMap<>();
   private Map<String, Answer> answers = Map.of();
   private long answeredPlan;
   private Long openPlan;
@@ -92,15 +116,69 @@ final class SiteDirectory {
   /**
    * @param checkIn null for a tombstone
    * @param place the record's partition and offset
+   * @param signature null unless it fits the record
    */
-  synchronized void checkIn(String name, ClientCheckIn checkIn, String place, long time) {
-    if (checkIn != null) {
-      Site site = site(name);
-      site.ready = checkIn.status() == ClientCheckIn.Status.READY;
-      site.checkIn = place;
-      site.lastSeen = Math.max(site.lastSeen, time);
-    } else if (sites.containsKey(name)) {
-      sites.get(name).ready = false;
+  synchronized void checkIn(
+      String name, ClientCheckIn checkIn, String place, long time, RecordSignature signature) {
+    if (checkIn == null && !sites.containsKey(name)) {
+      return;
+    }
+    Site site = site(name);
+    Bytes signer = signature == null ? Bytes.EMPTY : signature.key();
+    CheckIn before = site.checkIns.get(signer);
+    if (signature != null && before != null && signature.number() <= before.number()) {
+      // Anyone can replay a signed record.
+      return;
+    }
+    boolean ready = checkIn != null && checkIn.status() == ClientCheckIn.Status.READY;
+    CheckIn next =
+        new CheckIn(name, signer, signature == null ? 0 : signature.number(), ready, place, time);
+    site.checkIns.remove(signer);
+    site.checkIns.put(signer, next);
+    if (site.checkIns.size() > MAX_SIGNERS) {
+      site.checkIns.remove(
+          site.checkIns.keySet().stream()
+              .filter(key -> !owns(key, name))
+              .findFirst()
+              .orElseThrow());
+    }
+    if (signature != null && (newestByKey.size() < MAX_SITES || owners.containsKey(signer))) {
+      newestByKey.merge(signer, next, (old, now) -> now.number() > old.number() ? now : old);
+    }
+  }
+
+  private boolean owns(Bytes key, String name) {
+    Site site = sites.get(name);
+    return site != null && site.enrolment != null && site.enrolment.key().equals(key);
+  }
+
+  /** For an enrolled site, only what its own key signed. */
+  private static CheckIn checkInOf(Site site) {
+    return site.enrolment != null
+        ? site.checkIns.get(site.enrolment.key())
+        : site.checkIns.values().stream().reduce((first, second) -> second).orElse(null);
+  }
+
+  /** Puts a rejected record down to the owner of the key that signed it, if that is another. */
+  synchronized DiagnosticTopics.Rejection attribute(DiagnosticTopics.Rejection rejection) {
+    Matcher signer = SIGNER.matcher(String.valueOf(rejection.detail()));
+    String owner =
+        Set.of("FOREIGN_KEY", "NOT_ENROLLED").contains(rejection.reason()) && signer.find()
+            ? owners.get(Bytes.of(HexFormat.of().parseHex(signer.group(1))))
+            : null;
+    return owner == null || owner.equals(rejection.clientId())
+        ? rejection
+        : new DiagnosticTopics.Rejection(
+            rejection.time(),
+            owner,
+            rejection.reason(),
+            "%s's key signed it as %s: %s"
+                .formatted(owner, rejection.clientId(), rejection.detail()));
+  }
+
+  synchronized void notice(SiteNotice notice) {
+    if (notice.kind() == SiteNotice.Kind.OUTLIER) {
+      site(notice.clientId()).outlier = notice;
     }
   }
 
@@ -116,8 +194,14 @@ final class SiteDirectory {
    */
   synchronized void enrol(String name, Enrolment enrolment) {
     Site site = site(name);
+    if (site.enrolment != null) {
+      owners.remove(site.enrolment.key(), name);
+    }
+    if (enrolment != null) {
+      owners.put(enrolment.key(), name);
+    }
     site.enrolment = enrolment;
-    if (enrolment == null && site.lastSeen == 0) {
+    if (enrolment == null && site.lastSeen == 0 && site.checkIns.isEmpty()) {
       sites.remove(name);
     }
   }
@@ -225,7 +309,9 @@ final class SiteDirectory {
           counts.merge(answer.status(), 1, Integer::sum);
           if (name.toLowerCase(Locale.ROOT).contains(wanted)
               || answer.status().label().contains(wanted)) {
-            Long lastSeen = site.lastSeen == 0 ? null : site.lastSeen;
+            CheckIn own = checkInOf(site);
+            long seen = Math.max(site.lastSeen, own == null ? 0 : own.time());
+            Long lastSeen = seen == 0 ? null : seen;
             rows.add(new Row(name, answer.status(), answer.detail(), lastSeen, site.rounds));
           }
         });
@@ -249,17 +335,28 @@ final class SiteDirectory {
     if (site.enrolment != null && site.enrolment.revokedAt() != null) {
       return new Answer(Status.REVOKED, "");
     }
-    if (site.enrolment != null && site.lastSeen == 0) {
+    CheckIn own = checkInOf(site);
+    CheckIn signed = site.enrolment == null ? null : newestByKey.get(site.enrolment.key());
+    if (signed != null && !owns(signed.signer(), signed.name())) {
+      return new Answer(
+          Status.REJECTED, "its key signed a check-in under the name " + signed.name());
+    }
+    if (site.enrolment != null && own == null && site.lastSeen == 0) {
       return new Answer(Status.NEVER_JOINED, "");
     }
-    if (refusedCheckIns.containsKey(site.checkIn)) {
-      return new Answer(Status.REJECTED, "check-in rejected " + refusedCheckIns.get(site.checkIn));
+    if (own != null && refusedCheckIns.containsKey(own.place())) {
+      return new Answer(Status.REJECTED, "check-in rejected " + refusedCheckIns.get(own.place()));
+    }
+    if (site.outlier != null && newestRound - site.outlier.round() < OUTLIER_ROUNDS) {
+      return new Answer(
+          Status.OUTLIER, "round " + site.outlier.round() + ": " + site.outlier.message());
     }
     Answer open = openPlan != null && openPlan == answeredPlan ? answers.get(name) : null;
     if (open != null && open.status() != Status.SELECTED) {
       return open;
     }
-    if (!site.ready) {
+    // Compaction may have replaced an enrolled site's check-in with a forged one.
+    if (own == null ? site.enrolment == null : !own.ready()) {
       return new Answer(Status.LEFT, site.problem == null ? "" : site.problem.detail());
     }
     if (site.problem != null) {

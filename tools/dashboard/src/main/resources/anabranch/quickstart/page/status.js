@@ -3,6 +3,7 @@
 // Names and reasons come from clients: they are only ever set as text.
 
 const FILTER_FROM = 10; // clients
+const SILENT_AFTER = 3; // rounds
 const REVOKED = "its key was revoked during the round"; // Deliveries.REVOKED
 let clockOffset = 0;
 
@@ -137,7 +138,33 @@ function drawDisk() {
   setText(d3.select("#disk-note"), problem ?? (free == null ? "" : `${bytes(free)} free on the fullest broker disk.`));
 }
 
+/** A round closes with the first answers that suffice, so one missed round says little. */
+function drawProtection() {
+  const settings = view.rounds.findLast(round => round.settings)?.settings;
+  const asked = settings?.protection === "masked" ? view.rounds.filter(round => round.settings?.unmasking) : [];
+  const { servers = 0, threshold, answered } = asked.at(-1)?.settings.unmasking ?? {};
+  d3.select("#protection").node().parentNode.hidden = !settings;
+  setText(d3.select("#protection"), settings && [`Updates are ${settings.protection}.`,
+    settings.noise && `Noise is added by: ${words(settings.noise.by)}.`,
+    servers && `Unmasking needs ${threshold} of ${servers} servers.`].filter(Boolean).join(" "));
+  drawList("#unmasking", d3.range(1, servers + 1).map(server => {
+    const missed = asked.length - 1 - asked.findLastIndex(round => round.settings.unmasking.answered.includes(server));
+    const silent = missed >= SILENT_AFTER || missed > 0 && answered.length < threshold;
+    return [`unmasking server ${server}`, silent ? "silent" : missed ? "not needed" : "answered", silent ? "missing" : "delivered",
+      silent ? `No answer before the last ${missed === 1 ? "round" : `${count(missed)} rounds`} closed. It is down, or slower than the others.` : ""];
+  }));
+}
+
+function drawLogins() {
+  const logins = view.disk?.logins ?? [];
+  d3.select("#logins").node().parentNode.hidden = !logins.length;
+  drawList("#logins", logins.map(({ user, sent, refused }) =>
+    [user, bytes(sent), refused ? "rejected" : null, refused ? `${bytes(refused)} refused by the broker` : ""]));
+}
+
 function drawStatus() {
+  drawProtection();
+  drawLogins();
   drawFailedRound();
   drawOpenRound();
   drawClients();

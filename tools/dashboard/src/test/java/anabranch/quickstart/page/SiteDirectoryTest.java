@@ -10,9 +10,13 @@ import anabranch.protocol.message.Enrolment;
 import anabranch.protocol.message.Ledger;
 import anabranch.protocol.message.RoundOutcome;
 import anabranch.protocol.message.RoundReport;
+import anabranch.protocol.message.SiteNotice;
+import anabranch.protocol.signature.RecordSignature;
 import anabranch.quickstart.page.SiteDirectory.Row;
 import anabranch.quickstart.page.SiteDirectory.Status;
+import java.nio.charset.StandardCharsets;
 import java.time.Instant;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.IntStream;
@@ -25,11 +29,17 @@ class SiteDirectoryTest {
   private final SiteDirectory sites = new SiteDirectory();
 
   private void checkIn(String name, ClientCheckIn.Status status) {
-    sites.checkIn(name, new ClientCheckIn(name, 1, status, 10, 0, ""), "0@" + name, 1_000);
+    sites.checkIn(
+        name, new ClientCheckIn(name, 1, status, 10, 0, ""), "0@" + name, 1_000, signedBy(name, 1));
+  }
+
+  private static RecordSignature signedBy(String owner, long number) {
+    byte[] key = Arrays.copyOf(owner.getBytes(StandardCharsets.UTF_8), 32);
+    return new RecordSignature(Bytes.of(key), number, Bytes.EMPTY);
   }
 
   private void invite(String name, Instant revokedAt) {
-    sites.enrol(name, new Enrolment(name, Bytes.of(new byte[32]), Instant.EPOCH, revokedAt));
+    sites.enrol(name, new Enrolment(name, signedBy(name, 0).key(), Instant.EPOCH, revokedAt));
   }
 
   private static Deliveries.Group group(String... names) {
@@ -67,6 +77,36 @@ class SiteDirectoryTest {
 
   private Row row(String name) {
     return sites.list(name).rows().get(0);
+  }
+
+  @Test
+  void forgedCheckInCountsAgainstTheOwnerOfItsKey() {
+    checkIn("north", ClientCheckIn.Status.READY);
+    ClientCheckIn forged = new ClientCheckIn("north", 2, ClientCheckIn.Status.LEAVING, 10, 0, "");
+    sites.checkIn("north", forged, "0@2", 2_000, signedBy("west", 5));
+    sites.checkIn("north", forged, "0@3", 3_000, null);
+    sites.checkIn("north", forged, "0@4", 4_000, signedBy("north", 0));
+    List.of("0@2", "0@3", "0@4").forEach(place -> sites.checkInRefused(place, "refused"));
+    List.of("north", "west").forEach(name -> invite(name, null));
+
+    assertThat(row("north")).isEqualTo(new Row("north", Status.IDLE, "", 1_000L, 0));
+    assertThat(row("west").status()).isEqualTo(Status.REJECTED);
+    String detail = "another key; signed by key " + signedBy("west", 0).key().toHex();
+    assertThat(
+            sites
+                .attribute(new DiagnosticTopics.Rejection(0, "north", "FOREIGN_KEY", detail))
+                .clientId())
+        .isEqualTo("west");
+  }
+
+  @Test
+  void outlierStaysFlaggedAfterItDeliversAgain() {
+    checkIn("anna", ClientCheckIn.Status.READY);
+    sites.notice(new SiteNotice(1, "anna", SiteNotice.Kind.OUTLIER, "1000 times"));
+    sites.take(failed(2, DEADLINE, "anna", "bert"));
+
+    assertThat(row("anna").status()).isEqualTo(Status.OUTLIER);
+    assertThat(row("anna").detail()).isEqualTo("round 1: 1000 times");
   }
 
   @Test
