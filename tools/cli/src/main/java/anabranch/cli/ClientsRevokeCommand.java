@@ -7,7 +7,10 @@ import anabranch.job.config.ConfigException;
 import anabranch.job.config.FederationConfig;
 import anabranch.protocol.message.Enrolment;
 import java.time.Instant;
+import java.util.Set;
 import java.util.concurrent.Callable;
+import java.util.concurrent.ExecutionException;
+import java.util.stream.Collectors;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Model.CommandSpec;
@@ -32,7 +35,7 @@ final class ClientsRevokeCommand implements Callable<Integer> {
   private String id;
 
   @Override
-  public Integer call() throws ConfigException {
+  public Integer call() throws ConfigException, InterruptedException, ExecutionException {
     FederationConfig config = options.load();
     RosterTopic roster = new RosterTopic(FederationOptions.reach(config), config.topics());
     Enrolment enrolment = roster.read().get(id);
@@ -50,6 +53,14 @@ final class ClientsRevokeCommand implements Callable<Integer> {
     spec.commandLine()
         .getOut()
         .printf("%s is revoked%s%n", id, hadLogin ? ", and its login has lost all access" : "");
+    if (hadLogin) {
+      Set<String> active =
+          roster.read().values().stream()
+              .filter(each -> each.revokedAt() == null)
+              .map(Enrolment::clientId)
+              .collect(Collectors.toSet());
+      StrayCheckIns.remove(config.kafka().clientProperties(), config.topics().clients(), active);
+    }
     return 0;
   }
 }
