@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cli.size;
 
-import anabranch.protocol.message.RoundSettings;
 import anabranch.client.link.StoredRecord;
 import anabranch.job.config.FederationConfig;
 import anabranch.protocol.Bytes;
@@ -40,6 +39,7 @@ import anabranch.protocol.message.RoundReport.Cohort;
 import anabranch.protocol.message.RoundReport.PlanSummary;
 import anabranch.protocol.message.RoundReport.Timing;
 import anabranch.protocol.message.RoundReport.Traffic;
+import anabranch.protocol.message.RoundSettings;
 import anabranch.protocol.message.StageMovement;
 import anabranch.protocol.model.Digest;
 import anabranch.protocol.model.ModelManifest;
@@ -256,36 +256,40 @@ final class SampleRecords {
     byte[] report =
         JsonRecords.encode(
             new RoundReport(
-                    config.federation(),
-                    1,
-                    LATE,
-                    1,
-                    RoundOutcome.COMPLETED,
-                    LATE,
-                    "",
-                    new PlanSummary(IDENTITY, 0, 0, workload.trained()),
-                    new Cohort(
-                        workload.clients(),
-                        config.round().quorum(),
-                        CohortLimits.reportable(cohort()),
-                        0),
-                    new Timing(now, now, now, now, now),
-                    new Traffic(
-                        payload * workload.drawn(),
-                        payload * workload.folded(),
-                        payload * workload.folded()),
-                    METRICS,
-                    JsonRecords.size(contributions) <= CohortLimits.CONTRIBUTION_BYTES
-                        ? contributions
-                        : List.of(),
-                    Mixing.MEAN,
-                    MEASURED,
-                    config.schedule().freeze() == null
-                        ? null
-                        : new StageMovement(MEASURED, MEASURED, false),
-                    null,
-                    ledger,
-                    ledger, null, deliveries(now), aggregation(), RoundSettings.of(plan(), null)));
+                config.federation(),
+                1,
+                LATE,
+                1,
+                RoundOutcome.COMPLETED,
+                LATE,
+                "",
+                new PlanSummary(IDENTITY, 0, 0, workload.trained()),
+                new Cohort(
+                    workload.clients(),
+                    config.round().quorum(),
+                    CohortLimits.reportable(cohort()),
+                    0),
+                new Timing(now, now, now, now, now),
+                new Traffic(
+                    payload * workload.drawn(),
+                    payload * workload.folded(),
+                    payload * workload.folded()),
+                METRICS,
+                JsonRecords.size(contributions) <= CohortLimits.CONTRIBUTION_BYTES
+                    ? contributions
+                    : List.of(),
+                Mixing.MEAN,
+                MEASURED,
+                config.schedule().freeze() == null
+                    ? null
+                    : new StageMovement(MEASURED, MEASURED, false),
+                null,
+                ledger,
+                ledger,
+                null,
+                deliveries(now),
+                aggregation(),
+                RoundSettings.of(plan(), null)));
     return StoredRecord.bytes(ROUND_DIGITS, report.length);
   }
 
