@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.kafka.broker;
 
-import java.util.stream.Stream;
-import org.apache.kafka.metadata.bootstrap.BootstrapDirectory;
 import anabranch.protocol.storage.Directories;
 import java.io.OutputStream;
 import java.io.PrintStream;
@@ -10,10 +8,12 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Properties;
+import java.util.stream.Stream;
 import kafka.server.KafkaConfig;
 import kafka.server.KafkaRaftServer;
 import org.apache.kafka.common.Uuid;
 import org.apache.kafka.common.utils.Time;
+import org.apache.kafka.metadata.bootstrap.BootstrapDirectory;
 import org.apache.kafka.metadata.properties.MetaPropertiesEnsemble;
 import org.apache.kafka.metadata.storage.Formatter;
 
