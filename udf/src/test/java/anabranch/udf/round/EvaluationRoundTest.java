@@ -22,10 +22,12 @@ import anabranch.udf.testkit.UpdateBuilder;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.Test;
 
 /** Rounds in which clients measure the model. */
 class EvaluationRoundTest {
+  private static final AtomicLong OFFSETS = new AtomicLong();
 
   private static final String LOSS = "heldOutLoss";
 
@@ -42,8 +44,8 @@ class EvaluationRoundTest {
   private static void command(ControlPlane plane, RunCommand.Action action) {
     plane.receive(
         new RecordHeader.Commanded(
-            new RecordId(Topic.CONTROL, 0, 0, 0),
-            new RunCommand(plane.announcement().sequence(), action, 0, List.of())));
+            new RecordId(Topic.CONTROL, 0, OFFSETS.getAndIncrement(), 0),
+            new RunCommand(0, action, 0, List.of())));
   }
 
   private static ControlPlane waitingForOneOfTwo(int mostStaleness) {
