@@ -17,7 +17,7 @@ import org.apache.kafka.common.KafkaException;
  *
  * @param sent all records, including refused ones
  * @param foreign check-ins that the broker let through under another name than the login's
- * @param refused compressed batches, and foreign check-ins beyond the limit
+ * @param refused records beyond a limit, and malformed batches
  */
 public record LoginTraffic(long sent, long foreign, long refused) {
 

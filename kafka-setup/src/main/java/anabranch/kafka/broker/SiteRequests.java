@@ -21,7 +21,6 @@ import org.apache.kafka.common.message.ProduceRequestData.TopicProduceData;
 import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.record.MemoryRecords;
 import org.apache.kafka.common.record.Record;
-import org.apache.kafka.common.record.RecordBatch;
 import org.apache.kafka.common.requests.ProduceRequest;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -43,10 +42,14 @@ final class SiteRequests extends ArrayBlockingQueue<Object> implements AutoClose
   /** Compaction keeps one record of every key, so only a login's own name bounds itself. */
   static final int MAX_FOREIGN_BYTES = 1 << 20;
 
+  /** Of all compressed batches in one request. */
+  private static final int MAX_EXPANDED_BYTES = 16 << 20;
+
   private static final Logger LOG = LoggerFactory.getLogger(SiteRequests.class);
 
   private final BrokerServer broker;
   private final Path directory;
+  private final UpdateAllowance updates;
   private final Map<String, LoginTraffic> traffic;
   private final CountDownLatch closed = new CountDownLatch(1);
   private Map<String, LoginTraffic> stored = Map.of();
@@ -55,6 +58,7 @@ final class SiteRequests extends ArrayBlockingQueue<Object> implements AutoClose
     super(broker.config().queuedMaxRequests());
     this.broker = broker;
     this.directory = directory;
+    this.updates = new UpdateAllowance(broker);
     this.traffic = new ConcurrentHashMap<>(LoginTraffic.read(directory));
   }
 
@@ -95,51 +99,55 @@ final class SiteRequests extends ArrayBlockingQueue<Object> implements AutoClose
         && request.context().listenerName().equals(LISTENER)
         && request.header().apiKey() == ApiKeys.PRODUCE) {
       ProduceRequest produce = request.body(ClassTag.apply(ProduceRequest.class));
+      int room = MAX_EXPANDED_BYTES;
       for (TopicProduceData topic : produce.data().topicData()) {
         // Newer clients identify a topic only by its id.
         String name = broker.metadataCache().getTopicName(topic.topicId()).orElse(topic.name());
         for (PartitionProduceData partition : topic.partitionData()) {
-          screen(request.context().principal().getName(), name, partition);
+          room -= screen(request.context().principal().getName(), name, partition, room);
         }
       }
     }
     super.put(queued);
   }
 
-  private void screen(String user, String topic, PartitionProduceData partition) {
-    if (!(partition.records() instanceof MemoryRecords records)) {
-      return;
+  /** Returns how much of the request's room for decompression it has used. */
+  private int screen(String user, String topic, PartitionProduceData partition, int room) {
+    if (!(partition.records() instanceof MemoryRecords sent)) {
+      return 0;
     }
-    int size = records.sizeInBytes();
-    long foreign = foreignBytes(user, topic, records);
+    int limit = Math.max(0, Math.min(room, broker.config().messageMaxBytes()));
+    MemoryRecords records = CompressedBatches.expand(sent, limit).orElse(null);
+    int size = (records == null ? sent : records).sizeInBytes();
+    long foreign = records == null ? -1 : foreignBytes(user, topic, records);
     traffic.compute(
         user,
         (unused, known) -> {
           LoginTraffic before = known == null ? LoginTraffic.NONE : known;
-          if (foreign >= 0 && before.foreign() + foreign <= MAX_FOREIGN_BYTES) {
+          if (foreign >= 0
+              && before.foreign() + foreign <= MAX_FOREIGN_BYTES
+              && updates.take(user, topic, size)) {
+            partition.setRecords(records);
             return before.plus(new LoginTraffic(size, foreign, 0));
           }
           if (before.refused() == 0) {
             LOG.warn(
-                "Refusing records of the login {}: they are compressed or malformed, or it has"
-                    + " written too many check-ins under other names. See 'clients list --logins'",
+                "Refusing records of the login {}: they are malformed or too large, or it has"
+                    + " written too many updates in one round, or check-ins under other names. See"
+                    + " 'clients list --logins'",
                 user);
           }
           partition.setRecords(MemoryRecords.EMPTY);
           return before.plus(new LoginTraffic(size, 0, size));
         });
+    return records == sent ? 0 : records == null ? limit : size;
   }
 
-  /** Returns -1 for records that must not be opened. A user is FEDERATION.NAME.RANDOM. */
+  /** Returns -1 for malformed records. A user is FEDERATION.NAME.RANDOM. */
   private static long foreignBytes(String user, String topic, MemoryRecords records) {
     String name = user.replaceFirst("^[^.]*\\.(.+)\\.[^.]*$", "$1");
     ByteBuffer own = StandardCharsets.UTF_8.encode(name);
     try {
-      for (RecordBatch batch : records.batches()) {
-        if (batch.isCompressed()) {
-          return -1;
-        }
-      }
       if (topic.endsWith("." + Topic.CLIENTS.suffix())) {
         for (Record record : records.records()) {
           if (!own.equals(record.key())) {

@@ -31,7 +31,7 @@ class SiteRequestsTest {
 
   @Test
   @Timeout(180)
-  void loginIsCountedAndItsCompressedBatchesAndJunkAreRefused(@TempDir Path folder)
+  void loginIsCountedAndItsOversizedBatchesAndJunkAreRefused(@TempDir Path folder)
       throws Exception {
     String password = Logins.newPassword();
     String user = Logins.newUser(topics, "st.mary");
@@ -45,13 +45,14 @@ class SiteRequestsTest {
     try (broker;
         Admin admin = Admin.create(operator);
         Logins logins = new Logins(operator, topics)) {
-      for (String topic : List.of(topics.clients(), topics.updates())) {
+      for (String topic : List.of(topics.clients(), topics.updates(), topics.rounds())) {
         admin.createTopics(List.of(new NewTopic(topic, 1, (short) 1))).all().get();
       }
       logins.create(user, password, Role.SITE, 1e9);
 
       for (String codec : List.of("zstd", "gzip", "lz4", "snappy")) {
-        assertThatThrownBy(() -> send(site, codec, topics.updates(), "st.mary"))
+        send(site, codec, topics.updates(), "st.mary");
+        assertThatThrownBy(() -> send(site, codec, topics.updates(), "st.mary", 20 << 20, 1))
             .hasCauseInstanceOf(InvalidRecordException.class);
       }
       send(site, "none", topics.updates(), "st.mary");
@@ -59,25 +60,40 @@ class SiteRequestsTest {
       assertThatThrownBy(() -> send(site, "none", topics.clients(), "junk-2"))
           .hasCauseInstanceOf(InvalidRecordException.class);
       send(site, "none", topics.clients(), "st.mary");
+
+      // 256 MiB hold 447 such records, and five are there.
+      send(site, "zstd", topics.updates(), "st.mary", 600_000, 442);
+      assertThatThrownBy(() -> send(site, "none", topics.updates(), "st.mary"))
+          .hasCauseInstanceOf(InvalidRecordException.class);
+      send(operator, "none", topics.rounds(), "1");
+      send(site, "none", topics.updates(), "st.mary");
       while (LoginTraffic.read(admin).isEmpty()) {
         Thread.sleep(50);
       }
     }
 
     LoginTraffic traffic = LoginTraffic.read(broker.directory()).get(user);
-    assertThat(traffic.sent() - traffic.refused()).isBetween(1_800_000L, 1_801_000L);
+    assertThat(traffic.sent() - traffic.refused()).isBetween(450 * 600_000L, 450 * 600_200L);
     assertThat(traffic.foreign()).isBetween(600_000L, 600_200L);
   }
 
   private static void send(Properties site, String codec, String topic, String key)
       throws Exception {
+    send(site, codec, topic, key, 600_000, 1);
+  }
+
+  private static void send(
+      Properties site, String codec, String topic, String key, int size, int count)
+      throws Exception {
     site.put("compression.type", codec);
+    site.put("max.request.size", Integer.toString(30 << 20));
     try (KafkaProducer<byte[], byte[]> producer =
         new KafkaProducer<>(site, new ByteArraySerializer(), new ByteArraySerializer())) {
-      producer
-          .send(
-              new ProducerRecord<>(topic, key.getBytes(StandardCharsets.UTF_8), new byte[600_000]))
-          .get();
+      for (int i = 0; i < count; i++) {
+        producer
+            .send(new ProducerRecord<>(topic, key.getBytes(StandardCharsets.UTF_8), new byte[size]))
+            .get();
+      }
     }
   }
 
