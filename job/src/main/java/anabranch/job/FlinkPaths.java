@@ -26,6 +26,6 @@ public final class FlinkPaths {
 
   /** The inverse of {@link #of}. */
   public static Path toLocal(String text) {
-    return Path.of(new org.apache.flink.core.fs.Path(text).toUri());
+    return Path.of(new org.apache.flink.core.fs.Path(text).getPath());
   }
 }

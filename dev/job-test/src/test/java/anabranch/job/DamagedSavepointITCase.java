@@ -150,7 +150,7 @@ class DamagedSavepointITCase {
     send("a", 1, 2);
     long sent = checkpoints();
     await(() -> checkpoints() > sent + 1);
-    savepoint = Path.of(new org.apache.flink.core.fs.Path(federation.stopWithSavepoint()).toUri());
+    savepoint = FlinkPaths.toLocal(federation.stopWithSavepoint());
   }
 
   private void finishRound() throws Exception {
