@@ -27,7 +27,9 @@ public enum ClientFeature {
   /** Names the tensors that it trained, and sends only the segments that a plan needs. */
   TENSOR_LISTS,
   /** Trains from the published weights plus most of its residual when a plan asks for that. */
-  LOOKAHEAD;
+  LOOKAHEAD,
+  /** With noise, its data decides neither its tensors, its sample count nor whether it answers. */
+  FIXED_UPLOADS;
 
   private static final String MARKER = " features=";
   private static final int MAX_AGENT_LENGTH = 256;

@@ -32,7 +32,19 @@ public final class UploadTerms {
   private static final String REOPENS = PlanExtras.PREFIX + "reopens";
   private static final String REOPENINGS = PlanExtras.PREFIX + "reopenings";
 
+  private static final String FIXED = PlanExtras.PREFIX + "fixed-tensors";
+
   private UploadTerms() {}
+
+  /** Whether the round changes exactly the assigned tensors outside the frozen blocks. */
+  public static boolean hasFixedTensors(Plan plan) {
+    return "true".equals(plan.training().extra().get(FIXED));
+  }
+
+  /** Declares that tensor lists do not decide which tensors change. */
+  public static TrainingSettings withFixedTensors(TrainingSettings training) {
+    return training.withExtra(FIXED, "true");
+  }
 
   /** Empty if the plan accepts no lists. */
   public static Optional<Mode> mode(Plan plan) {

@@ -23,7 +23,11 @@ public enum PrivacyCaveat {
   ROUNDS_WITHOUT_NOISE(true, "earlier rounds trained the model without noise"),
   MIXED_UNITS(
       true,
-      "noise.by changed between protecting records (training) and whole clients (job, clients)");
+      "noise.by changed between protecting records (training) and whole clients (job, clients)"),
+  OLDER_SITES(
+      true,
+      "a site without the client feature fixed-uploads was selected, and its data can decide what"
+          + " it sends");
 
   /** The part of a federation's policy from which caveats follow. */
   public interface Settings {

@@ -54,6 +54,7 @@ import org.junit.jupiter.api.Named;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Rounds in which clients name the tensors that they trained, from validation to publication. */
 class UntrainedTensorsTest {
@@ -227,12 +228,13 @@ class UntrainedTensorsTest {
         .sum();
   }
 
-  @Test
-  void jobAddsNoiseToTrainedTensorsOnly() {
+  @ParameterizedTest
+  @ValueSource(booleans = {true, false})
+  void jobAddsNoiseToAllButFrozenBlocksWhateverWasTrained(boolean current) {
     ModelManifest parameters =
         Segmenter.manifest(
             "partial",
-            Map.of(),
+            MANIFEST.settings(),
             4,
             MANIFEST.blocks().stream()
                 .map(
@@ -252,14 +254,16 @@ class UntrainedTensorsTest {
             parameters,
             ReleasedCoordinatorStateTest.released(five(), PrivacyPolicy.NONE, noise),
             true);
-    CLIENTS.forEach(client -> federation.checkIn(client, true, 0));
+    CLIENTS.forEach(client -> federation.checkIn(client, current, 0));
     Map<String, Bytes> before = federation.bits();
 
-    round(federation, everyone("a"), true);
+    round(federation, everyone("a", "base.w"), current);
 
+    assertThat(federation.plane.lastReport().privacy().status())
+        .isEqualTo(current ? "enforced" : "withdrawn");
     assertThat(PartialFederation.TENSORS)
         .filteredOn(tensor -> !federation.bits().get(tensor).equals(before.get(tensor)))
-        .containsExactly("a");
+        .containsExactly("a", "b", "c", "mean", "mask", "head");
     float[] noised = federation.values("a");
     assertThat(IntStream.range(0, noised.length).filter(i -> Math.abs(noised[i]) > 10))
         .hasSizeGreaterThan(24);

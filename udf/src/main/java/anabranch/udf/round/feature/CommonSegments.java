@@ -40,8 +40,14 @@ public final class CommonSegments implements RoundFeature, StateSection {
     ModelManifest manifest = context.manifest();
     this.context = context;
     this.contents = new UpdateContents(manifest, new TensorIndex(manifest));
-    segments = manifest.segmentSet(FrozenBlocks.of(manifest).stream().boxed().toList());
-    segments.flip(0, manifest.segments().size());
+    segments = unfrozen(manifest);
+  }
+
+  /** The segments outside the frozen blocks, in a new set. */
+  static BitSet unfrozen(ModelManifest manifest) {
+    BitSet unfrozen = manifest.segmentSet(FrozenBlocks.of(manifest).stream().boxed().toList());
+    unfrozen.flip(0, manifest.segments().size());
+    return unfrozen;
   }
 
   public UpdateContents contents() {
@@ -59,6 +65,21 @@ public final class CommonSegments implements RoundFeature, StateSection {
    */
   public TrainingSettings declare(
       TrainingSettings training, List<String> cohort, AggregationRule rule) {
+    if (training.noise() == null) {
+      return withLists(training, cohort, rule, segments);
+    }
+    TrainingSettings fixed = UploadTerms.withFixedTensors(training);
+    // An older client lists what its data has trained. Without terms for lists it sends everything.
+    boolean listsByData =
+        cohort.stream()
+            .map(context.registry()::get)
+            .filter(ClientFeature.TENSOR_LISTS::isDeclaredBy)
+            .anyMatch(client -> !ClientFeature.FIXED_UPLOADS.isDeclaredBy(client));
+    return listsByData ? fixed : withLists(fixed, cohort, rule, unfrozen(context.manifest()));
+  }
+
+  private TrainingSettings withLists(
+      TrainingSettings training, List<String> cohort, AggregationRule rule, BitSet named) {
     long able =
         cohort.stream()
             .map(context.registry()::get)
@@ -76,9 +97,9 @@ public final class CommonSegments implements RoundFeature, StateSection {
       return UploadTerms.withMode(training, Mode.ALL);
     }
     TrainingSettings common = UploadTerms.withMode(training, Mode.COMMON);
-    return segments.cardinality() == context.manifest().segments().size()
+    return named.cardinality() == context.manifest().segments().size()
         ? common
-        : UploadTerms.withSegments(common, segments);
+        : UploadTerms.withSegments(common, named);
   }
 
   /** The segments with which a round has to be reopened; empty if no client has asked for that. */

@@ -128,6 +128,12 @@ public final class RoundVersions {
 
   /** The tensors that the round changes. */
   private BitSet trained(OpenRound round) {
+    if (UploadTerms.hasFixedTensors(round.plan())) {
+      // Whether a tensor gets noise must not reveal whether any client's data has reached it.
+      BitSet unfrozen = CommonSegments.unfrozen(manifest);
+      unfrozen.and(round.segments());
+      return contents.index().tensorsIn(unfrozen);
+    }
     List<Submission> updates = round.complete();
     if (UploadTerms.mode(round.plan()).isEmpty()
         || updates.stream().allMatch(update -> update.tensors() == null)

@@ -59,6 +59,7 @@ public record UpdateContents(ModelManifest manifest, TensorIndex index) {
   public boolean isRequest(Submission update, RoundView round) {
     if (update.tensors() == null
         || !update.segments().isEmpty()
+        || UploadTerms.hasFixedTensors(round.plan())
         || UploadTerms.mode(round.plan()).orElse(null) != UploadTerms.Mode.COMMON) {
       return false;
     }

@@ -6,6 +6,7 @@ import anabranch.protocol.message.ClientFeature;
 import anabranch.protocol.message.MethodTerms;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.PlanExtras;
+import anabranch.protocol.message.UploadTerms;
 import anabranch.protocol.model.FrozenBlocks;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Role;
@@ -47,10 +48,15 @@ public record OlderClients(
     boolean frozen =
         !FrozenBlocks.of(manifest).isEmpty()
             || round.submissions().values().stream().anyMatch(update -> update.tensors() != null);
+    boolean fixed = UploadTerms.hasFixedTensors(plan);
     return Notes.join(
         lacking(
+            ClientFeature.FIXED_UPLOADS,
+            fixed ? everyone : Set.of(),
+            "their data can decide what those sites send"),
+        lacking(
             ClientFeature.TENSOR_LISTS,
-            frozen ? everyone : Set.of(),
+            frozen && !fixed ? everyone : Set.of(),
             "those sites upload frozen tensors, which the round may then change"),
         lacking(
             ClientFeature.BUFFER_RANGE,
