@@ -94,6 +94,14 @@ public record PrivacyFloor(
     if (epsilon > 0) {
       caveats.add("ε = %s is %s".formatted(epsilon, basis()));
     }
+    if (kind == Protection.Kind.MASKED) {
+      caveats.add(
+          "masks hide a tensor only among the sites that train it: if only this site does, the"
+              + " sum shows its whole change, unless sites add noise");
+      caveats.add(
+          "in a sparse round, a position that no site or every site votes for shows this site's"
+              + " vote, and a sum of equal signs from all sites shows its sign");
+    }
     return caveats;
   }
 

@@ -165,8 +165,8 @@ public final class Protector {
     if (mode == SparseSum.Mode.SIGNS && !warnedOfSigns) {
       warnedOfSigns = true;
       LOG.warn(
-          "With top-binary, the job sees the sign at each position that only one site chose, though"
-              + " not which site it was");
+          "With top-binary, the job sees the sign at each position that only one site chose, and"
+              + " every site's sign where all sites agree");
     }
   }
 
@@ -216,7 +216,7 @@ public final class Protector {
   /**
    * Counts a training that is about to be sent.
    *
-   * @return the same without metrics that the noise does not cover
+   * @return the same without metrics that the noise does not cover, and with the declared samples
    * @throws Refused if the trainer was to add noise and does not say that it has
    */
   public TrainingResult release(Plan plan, long samples, TrainingResult trained) {
@@ -234,10 +234,14 @@ public final class Protector {
     journal.append(release.toString());
     spent = spent.plus(release.loss());
     Map<String, Double> metrics = new HashMap<>(trained.metrics());
+    if (noise.by() == Noise.By.CLIENTS) {
+      // The noise is added after training, so it covers nothing that the trainer reports.
+      metrics.clear();
+    }
     metrics
         .keySet()
         .removeIf(name -> noise.by() != Noise.By.JOB && !HARMLESS_METRICS.contains(name));
-    return new TrainingResult(trained.blocks(), trained.samples(), metrics);
+    return new TrainingResult(trained.blocks(), samples, metrics);
   }
 
   /** Begins an update for the plan of an announcement, with secrets of its own. */

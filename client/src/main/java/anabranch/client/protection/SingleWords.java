@@ -37,10 +37,12 @@ record SingleWords(Plan plan, ModelManifest manifest, long weight) {
     boolean fine = new Masks(plan.protection().bits()).bound(plan.cohort().size()) >= FINE;
     long[] numbers = new long[values.length];
     for (int i = 0; i < numbers.length; i++) {
-      if (!(Math.abs(values[i]) <= bound)) {
+      // The job's noise would not hide a skipped round, and clamping only shortens the update.
+      double value = staysClipped ? Math.max(-bound, Math.min(bound, values[i])) : values[i];
+      if (!(Math.abs(value) <= bound)) {
         throw outsideGrid(segment, i, values[i], grid.maxExponent());
       }
-      double units = factor * values[i];
+      double units = factor * value;
       numbers[i] =
           (long)
               (staysClipped

@@ -399,10 +399,11 @@ public final class ClientRound {
     PeakMemory memory = PeakMemory.begin();
     UpdateEncoder encoder = new UpdateEncoder(clientId, plan, task.manifest());
     TrainingResult trained =
-        asked.train(
+        ZeroFallback.train(
+            plan,
             task.withSubspace(encoder.subspace().orElse(null))
                 .withProgress(state.progress(open, trainer.samples(), task.trainBlocks())),
-            trainer);
+            prepared -> asked.train(prepared, trainer));
     TrainingResult result =
         protector.release(plan, trainer.samples(), reported(trained, memory.bytes()));
     try (EncodedSegments segments = state.newUpdate(head(plan, result))) {

@@ -54,16 +54,18 @@ class SitePrivacyStatementsTest {
   void protectionWithoutPinnedKeysIsAcceptedButNotClaimed(
       Protection.Kind kind, String jobKey, String openers, String missing) {
     assertThat(new PrivacyFloor(kind, jobKey, openers, null, null, 0, 0).caveats())
-        .singleElement()
+        .first()
         .asString()
         .contains("is not guaranteed")
         .endsWith("with " + missing);
   }
 
   @Test
-  void pinnedKeysNeedNoCaveat() {
+  void pinnedKeysLeaveOnlyWhatASumReveals() {
     assertThat(new PrivacyFloor(Protection.Kind.MASKED, "ab", "cd", null, null, 0, 0).caveats())
-        .isEmpty();
+        .satisfiesExactly(
+            caveat -> assertThat(caveat).contains("if only this site does"),
+            caveat -> assertThat(caveat).contains("vote", "sign"));
   }
 
   @Test
