@@ -114,6 +114,23 @@ class PartialUploadTest(unittest.TestCase):
         self.assertEqual([(each["indexCode"][0], each["count"]) for each in update["segments"]],
                          [(SEEDED, 64)] * 2)
 
+    def test_with_noise_the_data_decides_neither_tensors_nor_samples(self) -> None:
+        for number, by in enumerate(("JOB", "CLIENTS"), 1):
+            update = self.answer(number, "a", noise={**NOISE, "by": by}, extra={frozen.MODE: frozen.OWN})
+            self.state.settle(True)
+            self.assertEqual(([(each["segment"], each["count"]) for each in update["segments"]],
+                              update["samples"]), ([(0, 64), (1, 64)], 60))
+
+    def test_with_noise_a_diverged_update_is_sent_as_zeros(self) -> None:
+        for number, value in enumerate((np.nan, 1e30, 9), 1):
+            def train(*given: Any, value: float = value) -> Trained:
+                return Trained(given[2], {0: given[2][0][:] + np.float32(value)}, {})
+
+            with mock.patch.object(self.trainer, "train", train), self.assertLogs("anabranch"):
+                update = self.answer(number, "abc", noise={**NOISE, "by": "JOB"})
+            self.state.settle(True)
+            self.assertEqual([each["values"] for each in update["segments"]], [bytes(256)] * 2)
+
     def test_a_job_without_tensor_lists_gets_every_segment(self) -> None:
         self.assertEqual([each["count"] for each in self.answer(1, "b")["segments"]], [64, 64])
 
@@ -126,7 +143,7 @@ class PartialUploadTest(unittest.TestCase):
             sent.append([each["segment"] for each in update["segments"]])
         self.assertEqual(sent, [[0, 1], [-1, 0, 1], [-1, 0]])
 
-    def test_noise_is_not_encrypted_for_untrained_tensors(self) -> None:
+    def test_noise_is_encrypted_for_untrained_tensors_too(self) -> None:
         self.topics.model = {**MANIFEST, "encryption": {"cipher": "lwe", "publicKey": "", "maxExponent": 3}}
         key = self.topics.model_key = mock.Mock(secret=None)
         self.client.download({"manifest": bytes(32), "blocks": [self.topics.named(0)]}, [0])
@@ -135,7 +152,7 @@ class PartialUploadTest(unittest.TestCase):
             self.answer(1, "a", protected=protection("ENCRYPTED"), noise=NOISE,
                         extra={frozen.MODE: frozen.OWN})
         numbers, = key.secret.encrypt.call_args.args
-        self.assertEqual((numbers[:32].any(), numbers[32:].any()), (True, False))
+        self.assertEqual((numbers[:32].any(), numbers[32:].any()), (True, True))
 
     def test_a_trainer_can_ask_to_narrow_the_plan_and_train_again(self) -> None:
         narrow = mock.Mock(side_effect=[TrainAgain("too large"), announcement_of(MANIFEST)["plan"]])

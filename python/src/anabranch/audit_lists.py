@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping
 
 import numpy as np
 
+from anabranch._noised import FIXED, unfrozen
 from anabranch.codec import Transform, UpdateEncoder, decode_segment
 from anabranch.codec.ranges import saturated
 from anabranch.codec.segments import encode_segment
@@ -28,6 +29,9 @@ class TrainedTensors:
         """updates: None for one that is no longer on its topic, which may have trained anything"""
         self._index, found, frozen = index, list(updates), marked(manifest)
         self._tensors: set[int] | None = None
+        if FIXED in plan["training"]["extra"]:
+            self._tensors = set(index.within(unfrozen(manifest, manifest["segments"]))) if frozen else None
+            return
         has_lists = any(update and SEGMENT in update for update in found)
         if MODE not in plan["training"]["extra"] or None in found or not (frozen or has_lists):
             return

@@ -100,6 +100,8 @@ class RowGradients(contextlib.AbstractContextManager["RowGradients"]):
 
     def _single(self, position: int) -> list[Any]:
         loss = self._total(np.array([position]))
+        if not loss.requires_grad:  # the row's branch of the model is frozen
+            return [None] * len(self.parameters)
         found = self._torch.autograd.grad(loss, self.parameters, allow_unused=True)
         return [None if each is None else each.to_dense()[None] for each in found]
 

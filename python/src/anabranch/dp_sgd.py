@@ -112,6 +112,9 @@ def _add_clipped(sums: Sequence[Any], gradients: Sequence[Any], clip: float) -> 
     device = used[0][1].device
     norms = torch.stack([each.reshape(len(each), -1).norm(dim=1).to(device) for _, each in used]).norm(dim=0)
     factors = (clip / norms).clamp(max=1) if clip else torch.ones_like(norms)
+    finite = norms.isfinite()
+    if clip and not finite.all():  # such a row counts as zero: a failed round would reveal it
+        factors, used = factors[finite], [(total, each[finite.to(each.device)]) for total, each in used]
     for total, each in used:
         total += torch.tensordot(factors.to(each), each, dims=1)
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from anabranch.records import Fields
 
-FEATURES = "skip-reports", "rollback", "buffer-range", "schemas", "tensor-lists", "lookahead"
+FEATURES = "skip-reports", "rollback", "buffer-range", "schemas", "tensor-lists", "lookahead", "fixed-uploads"
 PREFIX = "anabranch."  # of the keys in a plan's training.extra that are reserved for the protocol
 
 

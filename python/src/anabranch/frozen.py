@@ -9,6 +9,7 @@ from collections.abc import Collection
 
 import numpy as np
 
+from anabranch._noised import change_limit, has_noise, unfrozen
 from anabranch.codec.indices import DENSE, choose_index, encode_index
 from anabranch.codec.transform import PLAIN
 from anabranch.codec.update import has_common_positions
@@ -37,6 +38,7 @@ class Upload:
     _index: TensorIndex | None = None
     _trained: frozenset[int] = frozenset()
     _compacts: bool = False
+    _limit: float | None = None  # an update with a larger change is replaced by zeros
 
     def untrained(self, segment: Fields) -> list[slice]:
         """The runs of a segment's elements whose tensors the site has not trained."""
@@ -84,13 +86,15 @@ class Uploads:
         assigned = [segment for segment in manifest["segments"] if segment["block"] in blocks]
         mode = plan["training"]["extra"].get(MODE)
         if mode not in (OWN, OWN_DENSE, COMMON, ALL):  # a job that knows no lists
-            return Upload(assigned)
+            return Upload(assigned, _limit=change_limit(plan))
         if self._index is None or self._index[0] != announcement["manifest"]:
             self._index = announcement["manifest"], TensorIndex(manifest)
             self._needed, self._dropped = {}, set()
         index = self._index[1]
         everything = index.within(assigned)
         tensors = everything if trained is None else everything & index.numbers(trained)
+        if has_noise(plan):  # what was trained can depend on the data
+            tensors = index.within(unfrozen(manifest, assigned))
         needed = {segment["index"] for segment in assigned if index.holds_any(segment, tensors)}
         asks = False
         if mode == COMMON:
@@ -104,9 +108,9 @@ class Uploads:
                         if mode == ALL or segment["index"] in needed or segment["index"] in pending
                         or encrypted and segment["role"] == "BUFFER"]
         if tensors == everything and not asks:
-            return Upload(segments)
+            return Upload(segments, _limit=change_limit(plan))
         return Upload([] if asks else segments, [TensorList(blocks, tensors).entry()], asks, index, tensors,
-                      mode == OWN and not has_common_positions(plan))
+                      mode == OWN and not has_common_positions(plan), change_limit(plan))
 
     def _asks(self, announcement: Fields, named: list[Fields], needed: set[int]) -> bool:
         """Whether a plan lacks segments that the site trained, or has some that it has just stopped training.

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import contextlib
 import itertools
+import logging
 import pathlib
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 
 import numpy as np
 
+from anabranch._noised import ZERO_UPDATE, is_within
 from anabranch.codec import UpdateEncoder, place
 from anabranch.codec.values import Floats
 from anabranch.frozen import Upload
@@ -40,6 +42,10 @@ class Outbox:
         sent = {segment["index"] for segment in upload.segments}
         self._omitted = [segment for segment in encoder.segments if segment["index"] not in sent]
         encoder.segments = [segment for segment in encoder.segments if segment["index"] in sent]
+        if (limit := upload._limit) and not all(is_within(limit, each, old, new) for each in encoder.segments):
+            logging.getLogger("anabranch").warning(
+                "Training produced a change that is NaN or beyond ±%g. %s", limit, ZERO_UPDATE)
+            self._new = old
         self._files = contextlib.ExitStack()
         self.segments = self._spooled(())
         self.kept: dict[int, Draft] = {}

@@ -322,6 +322,8 @@ class Commentary:
         status = (report.get("privacy") or {}).get("status")
         if report.get("epsilon") is not None:
             parts.append(f"ε {report['epsilon']:.2f}" + (f" ({status})" if status else ""))
+        elif status == "withdrawn":
+            parts.append("ε withdrawn")
         traffic = report.get("traffic") or {}
         self._uploaded += traffic.get("payloadBytes", 0)
         self._dense += traffic.get("denseBytes", 0)

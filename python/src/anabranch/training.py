@@ -14,6 +14,7 @@ from typing import Any, Callable, Collection, Iterator, Mapping, Protocol, runti
 import numpy as np
 
 from anabranch import fit_result
+from anabranch._noised import ZERO_UPDATE, has_noise, protects_sites
 from anabranch.ask import Ask
 from anabranch.client import Trained, Vectors
 from anabranch.codec import UpdateEncoder
@@ -22,6 +23,7 @@ from anabranch.errors import AnabranchError, SitOut, WarnOnce
 from anabranch.extension import SiteExtension
 from anabranch.finite import value_problem
 from anabranch.fixed import published_value
+from anabranch.frozen_blocks import marked
 from anabranch.innovation import is_asked
 from anabranch.local import LocalTensors
 from anabranch.lookahead import looks_ahead, starting_point
@@ -244,18 +246,36 @@ class Training:
             else:
                 measured = fit(folder, adjust if adjusts else None)
             own = self.model.read(local_now())
-        except SitOut:
+        except SitOut as reason:
             undo()
-            raise
+            if not protects_sites(plan):
+                raise
+            self.warn(f"round {plan['round']}: {reason}. {ZERO_UPDATE}")
+            version.load()
+            return Trained(version.vectors(blocks), version.vectors(blocks), self._limited(metrics, 0))
         except BaseException:
             self.model.write(local)  # the checkpoints stay, so that the round can be resumed
             raise
+        if has_noise(plan):
+            self._explain_fixed_tensors(plan, manifest, sent, frozen)
         self._local.stage(plan["planId"], own, undo)
         metrics = self._limited({**metrics, **measured}, INNOVATION_METRICS if is_asked(plan) else 0)
         old, new = version.vectors(blocks), version.trained_vectors(blocks, uploaded)
         if all(isinstance(vector, np.ndarray) for vector in received.values()):
             old, new = ({block: vector[:] for block, vector in each.items()} for each in (old, new))
         return Trained(old, new, metrics)
+
+    def _explain_fixed_tensors(self, plan: Fields, manifest: Fields, sent: list[str], frozen: set[str]) -> None:
+        """Warns where the site's training differs from the tensors that a round with noise changes."""
+        assert self._layout
+        blocks = marked(manifest)
+        kept = {name for name in sent if self._layout.block[name] in blocks}
+        if dropped := sorted(kept & self._changed):
+            self.warn(f"the changes of {some(dropped)} are dropped: with noise, tensors that were frozen at "
+                      "publish stay frozen. To train them, publish the model with them unfrozen")
+        if protects_sites(plan) and (noised := sorted(frozen.intersection(sent) - kept - self._changed)):
+            self.warn(f"{some(noised)} are frozen at this site but get noise. To keep them as they are, "
+                      "freeze them before publish")
 
     def _limited(self, metrics: dict[str, float], reserved: int) -> dict[str, float]:
         declared = self._state.samples

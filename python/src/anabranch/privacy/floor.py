@@ -59,7 +59,13 @@ class PrivacyFloor:
 
     def caveats(self) -> list[str]:
         """Returns what this floor does not guarantee, as sentences for the site's operator."""
-        return [f"ε = {self.epsilon} is {BASES[str(self.noise)]}"] if self.epsilon else []
+        caveats = [f"ε = {self.epsilon} is {BASES[str(self.noise)]}"] if self.epsilon else []
+        if self.protection == "masked":
+            caveats += ["masks hide a tensor only among the sites that train it: if only this site does, the "
+                        "sum shows its whole change, unless sites add noise",
+                        "in a sparse round, a position that no site or every site votes for shows this site's "
+                        "vote, and a sum of equal signs from all sites shows its sign"]
+        return caveats
 
     def require(self, plan: Fields) -> None:
         """Raises SitOut if the plan offers less protection."""

@@ -52,7 +52,7 @@ class Protector:
                          "noise and innovations")
         if sparse == SIGNS:
             self._warn_once("With top-binary, the job sees the sign at each position that only one site chose, "
-                            "though not which site it was")
+                            "and every site's sign where all sites agree")
         common = has_common_positions(plan) and not sparse
         if common and (plan["encoding"]["index"] not in ("DENSE", "SEEDED") or is_asked(plan)):
             raise SitOut("the plan's encoding selects elements based on the data")
@@ -91,7 +91,9 @@ class Protector:
             file.write(f"\n{' '.join(map(str, self._spent[-1]))};")
             file.flush()
             os.fsync(file.fileno())
-        return {name: value for name, value in metrics.items() if noise["by"] == "JOB" or name == STEPS}
+        if noise["by"] == "JOB":  # the update carries the declared sample count, not the one that fit reports
+            return {name: value for name, value in metrics.items() if name != "samples"}
+        return {STEPS: steps} if noise["by"] == "TRAINING" else {}
 
     def _release(self, plan: Fields, samples: int, steps: float) -> Release:
         noise = plan["training"]["noise"]

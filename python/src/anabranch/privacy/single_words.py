@@ -26,12 +26,14 @@ Doubles = npt.NDArray[np.float64]
 def for_masking(plan: Fields, encoder: UpdateEncoder, segment: Fields, x: Doubles, weight: int) -> Numbers:
     """Raises OutOfRange if a value is outside the range of the plan's grid."""
     grid = next(each for each in plan["grids"] if each["block"] == segment["block"])
+    noise = plan["training"]["noise"]
+    if noise and noise["by"] == "JOB":  # noise would not hide a skip, and clamping only shortens the update
+        x = np.clip(x, -2.0**grid["maxExponent"], 2.0**grid["maxExponent"])
     fits = np.abs(x) <= 2.0**grid["maxExponent"]
     if not fits.all():
         position = int(fits.argmin())
         raise outside_grid(encoder, segment, position, float(x[position]), grid["maxExponent"])
     units = math.ldexp(weight, -grid["unitExponent"]) * x
-    noise = plan["training"]["noise"]
     if noise and noise["by"] == "JOB":  # rounding toward zero keeps the update within the clip
         return units.astype(np.int64)
     if masks.bound(plan["protection"]["bits"], len(plan["cohort"])) >= FINE:

@@ -1,0 +1,62 @@
+# SPDX-License-Identifier: Apache-2.0
+"""With noise, one row more or less changes neither what a site uploads nor which tensors get noise."""
+from __future__ import annotations
+
+import itertools
+import unittest
+from typing import Any
+
+from offline_site import needs, optional, warned
+from test_simulate import built
+
+import anabranch
+
+torch = optional("torch")
+
+
+def routed() -> Any:
+    class Routed(torch.nn.Module):  # type: ignore[name-defined, misc]
+        def __init__(self) -> None:
+            super().__init__()
+            self.base = torch.nn.Linear(4, 4).requires_grad_(False)
+            self.common, self.rare = torch.nn.Linear(4, 1), torch.nn.Linear(4, 1)
+
+        def forward(self, x: Any) -> Any:
+            out, rare = self.common(self.base(x)), x[:, :1] > 5
+            return (out + rare * self.rare(x) if rare.any() else out).squeeze(-1)
+
+    return Routed()
+
+
+def fit(model: Any, ask: anabranch.Ask, x: Any, y: Any) -> Any:
+    optimizer = torch.optim.SGD(model.parameters(), 0.01)
+    if ask.noise_clip:
+        return anabranch.dp_sgd(model, ask, optimizer, (x, y), torch.nn.functional.mse_loss)
+    torch.nn.functional.mse_loss(model(x), y).backward()
+    optimizer.step()
+    return None
+
+
+@needs("torch", "opacus")
+class NeighbouringDataTest(unittest.TestCase):
+    def test_all_sites_upload_and_noise_the_same_tensors(self) -> None:
+        if missing := built():
+            self.skipTest(missing)
+        for (by, kind), has_rare_row in itertools.product(
+                [("job", "plain"), ("clients", "masked"), ("training", "plain")], [False, True]):
+            with self.subTest(by=by, has_rare_row=has_rare_row), warned():
+                torch.manual_seed(0)
+                model, data = routed(), [(torch.rand(20, 4), torch.rand(20)) for _ in range(3)]
+                before = {name: tensor.clone() for name, tensor in model.state_dict().items()}
+                if has_rare_row:
+                    data[1][0][0, 0] = 9
+                    data[2][0][0, 1] = float("nan")
+                results = anabranch.simulate(
+                    model, fit, data, test=lambda _: 0.0, rounds=1, quiet=True,
+                    settings={"noise.by": by, "protection.kind": kind, "noise.multiplier": 10,
+                              "noise.clip": 0.01})
+                after = results["site-1"].model.state_dict()
+                self.assertEqual([name for name in before if not torch.equal(before[name], after[name])],
+                                 ["common.weight", "common.bias", "rare.weight", "rare.bias"])
+                self.assertEqual([(each.counted, each.notices) for each in results.values()], [(1, [])] * 3)
+                self.assertEqual(len({each.rounds[0]["bytes"] for each in results.values()}), 1)
