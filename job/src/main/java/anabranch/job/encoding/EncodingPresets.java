@@ -122,7 +122,7 @@ public final class EncodingPresets {
               "top-k(0.1, f16)",
               "The elements of largest magnitude",
               "H(p) + p·(32, 16 or 8)",
-              "**The safe choice**; matches dense accuracy",
+              "Matches dense accuracy",
               "Aji and Heafield, arXiv 1704.05021; Stich et al., arXiv 1809.07599",
               EncodingPresets::topK),
           new EncodingPreset(
