@@ -42,7 +42,8 @@ class Outbox:
         sent = {segment["index"] for segment in upload.segments}
         self._omitted = [segment for segment in encoder.segments if segment["index"] not in sent]
         encoder.segments = [segment for segment in encoder.segments if segment["index"] in sent]
-        if (limit := upload._limit) and not all(is_within(limit, each, old, new) for each in encoder.segments):
+        limit = upload._limit
+        if limit and not all(is_within(limit, each, old, new) for each in encoder.segments):
             logging.getLogger("anabranch").warning(
                 "Training produced a change that is NaN or beyond ±%g. %s", limit, ZERO_UPDATE)
             self._new = old
