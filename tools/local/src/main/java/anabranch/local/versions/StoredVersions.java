@@ -37,7 +37,6 @@ import java.util.NavigableMap;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.TreeMap;
-import java.util.TreeSet;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
@@ -153,7 +152,7 @@ public final class StoredVersions {
         .or(() -> whole(number, segments()))
         .or(
             () ->
-                manifest.encryption() != null
+                manifest.encryption() != null || !wasDelta(number)
                     ? Optional.empty()
                     : rebuild(number, allBlocks(), ModelKey.NONE)
                         .map(model -> stage(number, vectors(model), ModelKey.NONE, head)))
@@ -190,6 +189,12 @@ public final class StoredVersions {
           "the weights are not readable on %s yet: try again".formatted(topics.model()));
     }
     return new Located(number, staged);
+  }
+
+  private boolean wasDelta(long number) {
+    return known.getOrDefault(number, List.of()).stream()
+        .flatMap(announcement -> announcement.blocks().stream())
+        .anyMatch(block -> !block.isWhole());
   }
 
   private List<Integer> allBlocks() {
@@ -231,13 +236,15 @@ public final class StoredVersions {
 
   private IllegalStateException notHeld(String name, Optional<Located> byJob) {
     Map<SegmentVersion, Found> stored = segments();
-    TreeSet<Long> held = new TreeSet<>();
-    known.keySet().stream().filter(each -> whole(each, stored).isPresent()).forEach(held::add);
-    byJob.ifPresent(best -> held.add(best.number()));
+    List<String> held = new ArrayList<>();
+    known.keySet().stream()
+        .filter(each -> whole(each, stored).isPresent())
+        .forEach(each -> held.add(each.toString()));
+    if (byJob.isPresent() || keptBest != null) {
+      held.add(BEST);
+    }
     return new IllegalStateException(
-        "the topics do not hold version %s, only %s"
-            .formatted(
-                name, held.stream().map(Object::toString).collect(Collectors.joining(", "))));
+        "the topics do not hold version %s, only %s".formatted(name, String.join(", ", held)));
   }
 
   private Optional<Located> whole(long number, Map<SegmentVersion, Found> stored) {
