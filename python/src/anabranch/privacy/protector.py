@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import logging
 import math
-import os
 import pathlib
 
 import numpy as np
 
+from anabranch._durable import append
 from anabranch.codec.slices import Slices
 from anabranch.codec.sparse_sum import SIGNS, mode_of
 from anabranch.codec.update import has_common_positions
@@ -87,10 +87,7 @@ class Protector:
             raise SitOut(f"the plan requires DP-SGD (see Ask), but fit does not return from 1 "
                          f"to ask.steps '{STEPS}'")
         self._spent.append(self._release(plan, samples, steps))
-        with open(self._file, "a", encoding="ascii") as file:
-            file.write(f"\n{' '.join(map(str, self._spent[-1]))};")
-            file.flush()
-            os.fsync(file.fileno())
+        append(self._file, f"\n{' '.join(map(str, self._spent[-1]))};".encode("ascii"))
         if noise["by"] == "JOB":  # the update carries the declared sample count, not the one that fit reports
             return {name: value for name, value in metrics.items() if name != "samples"}
         return {STEPS: steps} if noise["by"] == "TRAINING" else {}
