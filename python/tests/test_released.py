@@ -78,6 +78,17 @@ class ReleasedRunFileTest(unittest.TestCase):
         self.assertEqual(state.run, (1_700_000_000_000, "ab" * 32, 41, 2))
 
 
+class ServedSiteTest(unittest.TestCase):
+    def test_state_of_release_15584ca9_opens_whole(self) -> None:
+        with tempfile.TemporaryDirectory() as folder:
+            shutil.copytree(STATE.parents[1] / "15584ca9/served-site", folder, dirs_exist_ok=True)
+            state = State(pathlib.Path(folder), "wards", "north")
+            self.addCleanup(state.close)
+            self.assertEqual((state.samples, state.rounds, state.run.sequence), (10, 3, 3))
+            np.testing.assert_array_equal(state.local()["head"], [3, 3])
+            np.testing.assert_array_equal(state.blocks()[0]["vector"], [4.25] * 3)
+
+
 class ReleasedSiteFilesTest(unittest.TestCase):
     def setUp(self) -> None:
         temporary = tempfile.TemporaryDirectory()
