@@ -59,6 +59,12 @@ class SessionsTest(unittest.TestCase):
         self.take_part()
         self.assertEqual(self.outcomes(), ["FOLDED"])
 
+    def test_a_check_in_that_is_never_followed_by_an_update_stops_nobody(self) -> None:
+        self.federation.announce(plan=1)
+        self.federation.announce(folded=1)[NOTES] = {"anna": f"{self.own} {self.own}"}
+        self.take_part()
+        self.assertEqual(self.outcomes(), ["FOLDED"])
+
     def test_a_separate_receipt_waits_for_the_announcement_that_names_its_sender(self) -> None:
         session = OwnSession("anna", self.state.session)
         session.take(self.federation.announce(plan=1))

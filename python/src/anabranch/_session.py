@@ -23,11 +23,12 @@ class OwnSession:
     """Follows what announcements say about the sessions of one site."""
 
     def __init__(self, site: str, session: int) -> None:
-        self._site, self._tag = site, tag(session)
+        self._site, self._session = site, session
         self._held: list[Fields] = []
         self._held_since = 0.0
         self._newest: Fields | None = None
         self._named_as_replaced = False
+        self._another_has_sent = False
         self._was_valid = False
         self._foreign_plan: int | None = None  # the latest whose receipt is for another session's update
 
@@ -36,8 +37,10 @@ class OwnSession:
         self._newest, receipts = announcement, announcement["receipts"]
         note: str = announcement.get(NOTES, {}).get(self._site, "")
         replaced, sender, *_ = f"{note} - -".split()
-        self._named_as_replaced = replaced == self._tag
-        if not receipts or sender in ("-", self._tag):
+        own = tag(self._session)
+        self._named_as_replaced = replaced == own
+        self._another_has_sent = sender not in ("-", own)
+        if not receipts or not self._another_has_sent:
             return announcement
         self._foreign_plan = receipts["planId"]
         corrected = {
@@ -65,13 +68,14 @@ class OwnSession:
         """Call this after the new announcements were taken.
 
         A replacement from before this process started does not count, because its own check-in reverses that.
+        Nor does one that never sends an update: this process then checks in again.
         """
-        if self._named_as_replaced and self._was_valid:
+        if self._named_as_replaced and self._another_has_sent and self._was_valid:
             raise AnabranchError(
                 f"another process has joined as '{self._site}' and replaced this one. Run one process for "
                 "each invitation, and ask the operator for another invitation if you need two"
             )
-        self._was_valid = self._newest is not None and not self._named_as_replaced
+        self._was_valid |= self._newest is not None and not self._named_as_replaced
 
 
 def _not_folded(receipt: Fields) -> Fields:

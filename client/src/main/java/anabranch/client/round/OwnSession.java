@@ -36,6 +36,7 @@ final class OwnSession {
   private long heldSince;
   private Announcement newest;
   private boolean namedAsReplaced;
+  private boolean anotherHasSent;
 
   /** Whether this session has been the valid one since the process connected. */
   private boolean wasValid;
@@ -52,8 +53,9 @@ final class OwnSession {
   Announcement take(Announcement announcement, Optional<SessionNote> note) {
     newest = announcement;
     namedAsReplaced = note.filter(n -> n.replaced().equals(SessionNote.tag(session))).isPresent();
+    anotherHasSent = note.filter(n -> n.isReceiptOfAnother(session)).isPresent();
     RoundReceipts receipts = announcement.receipts();
-    if (receipts == null || note.filter(n -> n.isReceiptOfAnother(session)).isEmpty()) {
+    if (receipts == null || !anotherHasSent) {
       return announcement;
     }
     foreignPlan = receipts.planId();
@@ -122,12 +124,13 @@ final class OwnSession {
 
   /**
    * Call this after the new announcements were taken. A replacement from before this process
-   * started does not count, because its own check-in reverses that.
+   * started does not count, because its own check-in reverses that. Nor does one that never sends
+   * an update: this process then checks in again.
    */
   void requireNotReplaced() {
-    if (namedAsReplaced && wasValid) {
+    if (namedAsReplaced && anotherHasSent && wasValid) {
       throw new ReplacedException(clientId);
     }
-    wasValid = newest != null && !namedAsReplaced;
+    wasValid |= newest != null && !namedAsReplaced;
   }
 }
