@@ -14,11 +14,11 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Continues the run that release 15584ca9 served in a folder with a space in its name. */
+/** Continues runs from the folders in which earlier releases served them. */
 @Timeout(400)
 class ReleasedServeFolderITCase {
 
-  private static final Path ZIP = Path.of("src/test/resources/releases/15584ca9/serve.zip");
+  private static final Path RELEASES = Path.of("src/test/resources/releases");
 
   @TempDir Path root;
   private OperatedServe serve;
@@ -37,7 +37,7 @@ class ReleasedServeFolderITCase {
             "cohort: {size: 1, min-available: 1}",
             "round.deadline: 1h",
             "aggregation.optimizer: momentum(1, 0.5)");
-    unpack("FL study/runs/wards/", serve.state);
+    unpack("15584ca9", "FL study/runs/wards/", serve.state);
     int port = FreePort.find();
     String address = "--address=127.0.0.1:" + port;
 
@@ -45,12 +45,12 @@ class ReleasedServeFolderITCase {
         .contains("has no checkpoint", "version 3", "--skip-checkpoint");
 
     Path encoded = Path.of(serve.state.toUri().getRawPath());
-    unpack("FL%20study/runs/wards/", encoded);
+    unpack("15584ca9", "FL%20study/runs/wards/", encoded);
     serve.start(address, "--set=round.limit=4");
     assertThat(serve.output()).contains("moved the checkpoints", encoded.toString());
     assertThat(encoded).doesNotExist();
 
-    unpack("FL study/north.", folder.resolve("north"));
+    unpack("15584ca9", "FL study/north.", folder.resolve("north"));
     Path invitation = folder.resolve("north/invite");
     Files.writeString(invitation, Files.readString(invitation).replace(":24711", ":" + port));
     serve.await("version 3, .*(round 4|clients)");
@@ -64,8 +64,28 @@ class ReleasedServeFolderITCase {
     assertThat(serve.run("rounds")).containsPattern("(?s)\\b1 .*\\b2 .*\\b3 .*\\b4 ");
   }
 
-  private static void unpack(String prefix, Path target) throws IOException {
-    try (ZipFile zip = new ZipFile(ZIP.toFile())) {
+  @Test
+  void keptVersionsLoginBytesAndTheOperatorsLimitRemain() throws Exception {
+    serve =
+        new OperatedServe(
+            root,
+            "cohort: {size: 1, min-available: 1}",
+            "round: {limit: 9, deadline: 1h}",
+            "model.ring: 5");
+    unpack("ec301aef", "study/runs/wards/", serve.state);
+
+    serve.start();
+    serve.await("web UI");
+
+    assertThat(serve.run("clients", "list", "--logins")).containsPattern("north .* 4154 ");
+    assertThat(serve.run("rollback", "best")).contains("version 1 are restored", "finished");
+    assertThat(OperatedServe.model(serve.operator()).weights().get(0)).containsOnly(1);
+    serve.run("rollback", "0");
+    assertThat(OperatedServe.model(serve.operator()).weights().get(0)).containsOnly(0);
+  }
+
+  private static void unpack(String release, String prefix, Path target) throws IOException {
+    try (ZipFile zip = new ZipFile(RELEASES.resolve(release).resolve("serve.zip").toFile())) {
       for (ZipEntry entry : zip.stream().filter(e -> e.getName().startsWith(prefix)).toList()) {
         Path path = target.resolve(entry.getName().substring(prefix.length()));
         Files.createDirectories(entry.isDirectory() ? path : path.getParent());
