@@ -5,11 +5,13 @@ from __future__ import annotations
 import itertools
 import unittest
 from typing import Any
+from unittest import mock
 
 from offline_site import needs, optional, warned
 from test_simulate import built
 
 import anabranch
+from anabranch.outbox import each_record
 
 torch = optional("torch")
 
@@ -42,9 +44,16 @@ class NeighbouringDataTest(unittest.TestCase):
     def test_all_sites_upload_and_noise_the_same_tensors(self) -> None:
         if missing := built():
             self.skipTest(missing)
+        uploads: list[list[tuple[int, int]]] = []
+
+        def record(update: Any, segments: Any, encode: Any, most: int, leading: Any) -> Any:
+            uploads.append([(each["segment"], len(each["values"])) for each in (*leading, *segments)])
+            return each_record(update, segments, encode, most, leading)
+
         for (by, kind), has_rare_row in itertools.product(
                 [("job", "plain"), ("clients", "masked"), ("training", "plain")], [False, True]):
-            with self.subTest(by=by, has_rare_row=has_rare_row), warned():
+            with self.subTest(by=by, has_rare_row=has_rare_row), warned(), \
+                    mock.patch("anabranch.client.each_record", record):
                 torch.manual_seed(0)
                 model, data = routed(), [(torch.rand(20, 4), torch.rand(20)) for _ in range(3)]
                 before = {name: tensor.clone() for name, tensor in model.state_dict().items()}
@@ -59,4 +68,6 @@ class NeighbouringDataTest(unittest.TestCase):
                 self.assertEqual([name for name in before if not torch.equal(before[name], after[name])],
                                  ["common.weight", "common.bias", "rare.weight", "rare.bias"])
                 self.assertEqual([(each.counted, each.notices) for each in results.values()], [(1, [])] * 3)
-                self.assertEqual(len({each.rounds[0]["bytes"] for each in results.values()}), 1)
+                if has_rare_row:
+                    self.assertEqual(uploads, [uploads[0]] * 6)
+                    uploads.clear()
