@@ -119,7 +119,8 @@ class Federation:
         stack.callback(self.server.close)
         self.sites = []
         for name in SITES:
-            self.sites.append(Machine(root, name, [sys.executable, os.path.abspath(__file__), name, self.gate]))
+            command = [sys.executable, os.path.abspath(__file__), name, self.gate]
+            self.sites.append(Machine(root, name, command))
             stack.callback(self.sites[-1].close)
         self.machines = [self.server, *self.sites]
         (self.server.folder / "federation.yaml").write_text(
@@ -173,8 +174,9 @@ class Federation:
         self.server.run("model", "export", "--output=model.npz")
         topics = Topics(anabranch.Invitation.read(self.operator))
         reports = [json.loads(record.value) for record in topics.read("rounds")]
+        ends = [each.log.read_text().rsplit("ended with ", 1)[1].split()[:2] for each in self.sites]
         return {"exported": digest(np.load(self.server.folder / "model.npz")["w"]),
-                "sites": [each.log.read_text().rsplit("ended with ", 1)[1].split()[:2] for each in self.sites],
+                "sites": ends,
                 "reports": [(each["round"], each["outcome"], each["modelVersion"]) for each in reports]}
 
 
@@ -193,7 +195,8 @@ def main(points=32, seed=1):
             for number in range(1, points + 1):
                 run.train(number)
                 time.sleep(2 ** chance.uniform(-7, 1))
-                victims = chance.choice([[run.server], run.machines, *([each] for each in run.sites), run.sites])
+                victims = chance.choice(
+                    [[run.server], run.machines, *([each] for each in run.sites), run.sites])
                 print(f"round {number}: {', '.join(each.disk.name for each in victims)}", flush=True)
                 run.cut_power(victims)
                 if chance.random() < 0.15:

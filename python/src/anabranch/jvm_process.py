@@ -68,7 +68,8 @@ class JvmProcess:
                 [java, *launch.flags, f"-Djava.io.tmpdir={self.folder}", *launch.options, main,
                  f"--folder={self.folder}", *arguments],
                 stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self._log, encoding="utf-8",
-                env=with_unicode_paths(os.environ), start_new_session=True)  # Ctrl-C is for the sites, which stop first
+                env=with_unicode_paths(os.environ),
+                start_new_session=True)  # Ctrl-C is for the sites, which stop first
             undo.pop_all()
 
     @property
