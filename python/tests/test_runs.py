@@ -12,6 +12,7 @@ from typing import Any
 from unittest import mock
 
 import numpy as np
+from confluent_kafka import KafkaError, KafkaException
 
 from anabranch import AnabranchError, Invitation
 from anabranch.client import Client, Trained, Vectors
@@ -26,6 +27,7 @@ from anabranch.records import Fields
 from anabranch.runs import RESTORED, RunStart
 from anabranch.state import State
 from anabranch.topics import Topics, Vector
+from anabranch.uplink import Uplink
 
 SIZE = 10
 MANIFEST: Fields = {
@@ -233,6 +235,19 @@ class RunsTest(unittest.TestCase):
         site = self.take_part(federation, 9, 8)
         self.assertEqual(site.sent, [9, 9])  # with the residual, the second would be 16
         self.assertEqual(site.said().count("restored from a backup"), 1)
+
+    def test_a_producer_that_a_restored_broker_rejects_is_replaced(self) -> None:
+        for error in (KafkaError(KafkaError.OUT_OF_ORDER_SEQUENCE_NUMBER, fatal=True),
+                      KafkaError(KafkaError._FATAL)):
+            federation = Federation(created=1000)
+            dead = mock.Mock(**{f"{call}.side_effect": KafkaException(error) for call in ("poll", "purge")})
+            fresh = mock.Mock()
+            fresh.produce.side_effect = lambda *_, on_delivery, **__: on_delivery(None, None)
+            with mock.patch.object(federation.cluster, "producer", side_effect=[dead, fresh]):
+                uplink = Uplink(INVITATION, federation.cluster, mock.Mock())
+                self.assertRaises(Away, uplink.check_in, {})
+                uplink.check_in({})
+            fresh.produce.assert_called_once()
 
     def test_a_restore_keeps_personal_models_but_no_control_variates(self) -> None:
         federation, methods = self.pilot(), by_name(())

@@ -7,7 +7,7 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-from confluent_kafka import KafkaException
+from confluent_kafka import KafkaError, KafkaException
 
 from anabranch.cluster import Cluster, is_refusal
 from anabranch.errors import AnabranchError, Away
@@ -79,6 +79,10 @@ class Uplink:
         except KafkaException as problem:
             if is_refusal(problem.args[0]):
                 raise self._cluster.problem(problem.args[0]) from None
+            if problem.args[0].fatal() or problem.args[0].code() == KafkaError._FATAL:
+                # A broker that was restored from a backup rejects this producer's sequence numbers.
+                self.reconnect()
+                raise self._cluster.away(f"the brokers have lost records ({problem.args[0].str()})") from None
             raise
 
     def _poll(self, seconds: float) -> None:
@@ -105,7 +109,8 @@ class Uplink:
 
     def reconnect(self) -> None:
         """Gives up what is under way, and continues with a new producer."""
-        self._producer.purge()
+        with contextlib.suppress(KafkaException):  # it repeats a fatal error
+            self._producer.purge()
         self._producer = self._cluster.producer(**PIPELINED)
         self._under_way, self._unanswered, self._checking_in, self._reporting = {}, [], None, None
         self._window = 1
