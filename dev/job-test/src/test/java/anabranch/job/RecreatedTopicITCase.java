@@ -87,7 +87,7 @@ class RecreatedTopicITCase {
     }
   }
 
-  private static void makeAnew(LocalFederation federation, List<Topic> lost) throws Exception {
+  static void makeAnew(LocalFederation federation, List<Topic> lost) throws Exception {
     Topics topics = RecordedFederation.TOPICS;
     String bootstrapServers = federation.connection().bootstrapServers();
     try (Admin admin = Admin.create(Map.of("bootstrap.servers", bootstrapServers));

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import anabranch.client.topic.GlobalModel;
 import anabranch.client.topic.GlobalModelReader;
 import anabranch.client.topic.ModelIncompleteException;
+import anabranch.client.topic.ModelInitializer;
 import anabranch.job.testkit.Await;
 import anabranch.job.testkit.Participants;
 import anabranch.job.testkit.RecordedFederation;
@@ -16,6 +17,7 @@ import anabranch.local.JobStart;
 import anabranch.local.LocalFederation;
 import anabranch.local.LocalFlink;
 import anabranch.local.RemoteControl;
+import anabranch.protocol.Topic;
 import anabranch.protocol.message.RunCommand;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
@@ -42,7 +44,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 class TopicsBehindStateITCase {
 
   private static final int MARKER_BYTES = 78;
-  private static final Duration PATIENCE = Duration.ofMinutes(3);
+  private static final Duration PATIENCE = Duration.ofMinutes(4);
 
   /** How much of each log is left. */
   private interface Loss {
@@ -53,7 +55,11 @@ class TopicsBehindStateITCase {
   void lostRoundsAndAHangingTransactionAreRepairedByARestoredJob() throws Exception {
     loseAndRecover(
         (partition, earlier, last) ->
-            partition.equals("demo.model-0") ? last - MARKER_BYTES : earlier,
+            switch (partition) {
+              case "demo.model-0" -> last - MARKER_BYTES;
+              case "__transaction_state-0" -> last;
+              default -> earlier;
+            },
         true);
   }
 
@@ -112,7 +118,7 @@ class TopicsBehindStateITCase {
           "version 4 is readable again",
           PATIENCE,
           () -> {
-            federation.requireHealth();
+            followAdvice(federation, broker, savepoint, last);
             Thread.sleep(500);
             return newest(federation).filter(model -> model.version() == 4).isPresent();
           });
@@ -128,6 +134,38 @@ class TopicsBehindStateITCase {
         participants.play(5, PATIENCE);
       }
     }
+  }
+
+  /** Does what the job says if it has stopped at a transaction that cannot end. */
+  private static void followAdvice(
+      LocalFederation federation, LocalBrokerProcess broker, String savepoint, GlobalModel model)
+      throws Exception {
+    String message;
+    try {
+      federation.requireHealth();
+      return;
+    } catch (IllegalStateException stopped) {
+      message = stopped.getMessage();
+    }
+    assertThat(message).contains("Delete and recreate the topics", "--rewind");
+    var checkpoint =
+        federation
+            .execution()
+            .getCheckpointStatsSnapshot()
+            .getHistory()
+            .getLatestCompletedCheckpoint();
+    RecreatedTopicITCase.makeAnew(
+        federation,
+        Stream.of(Topic.values())
+            .filter(topic -> message.contains(RecordedFederation.TOPICS.of(topic)))
+            .toList());
+    broker.restart();
+    new ModelInitializer(federation.connection(), RecordedFederation.TOPICS)
+        .restoreManifest(model.manifest());
+    federation.submit(
+        JobStart.PLAIN
+            .from(checkpoint == null ? savepoint : checkpoint.getExternalPath())
+            .rewinding());
   }
 
   private static Optional<GlobalModel> newest(LocalFederation federation) {

@@ -8,6 +8,7 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.TreeSet;
 import java.util.concurrent.ExecutionException;
 import java.util.stream.Collectors;
 import org.apache.kafka.clients.admin.AbortTransactionSpec;
@@ -15,6 +16,7 @@ import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.ListOffsetsOptions;
 import org.apache.kafka.clients.admin.OffsetSpec;
 import org.apache.kafka.clients.admin.ProducerState;
+import org.apache.kafka.clients.admin.TransactionDescription;
 import org.apache.kafka.clients.admin.TransactionListing;
 import org.apache.kafka.clients.admin.TransactionState;
 import org.apache.kafka.common.IsolationLevel;
@@ -33,6 +35,9 @@ record HangingTransactions(Admin admin, Topics topics) {
           TransactionState.COMPLETE_COMMIT,
           TransactionState.COMPLETE_ABORT);
 
+  private static final Set<TransactionState> ENDING =
+      Set.of(TransactionState.PREPARE_COMMIT, TransactionState.PREPARE_ABORT);
+
   /** What was found before the given offsets. */
   enum Finding {
     NONE,
@@ -41,24 +46,59 @@ record HangingTransactions(Admin admin, Topics topics) {
     ABORTED
   }
 
-  /** The job lacks the permission to abort a transaction of its own. */
-  static final class NotPermittedException extends IllegalStateException {
+  /** A transaction that only an administrator can end. */
+  static final class StuckException extends IllegalStateException {
     private static final long serialVersionUID = 1L;
 
-    NotPermittedException(TopicPartition partition, long offset) {
-      super(
-          ("the topics are behind the job's state: a broker has lost the end of a transaction, and"
-                  + " nobody can read past it. Have a Kafka administrator run 'kafka-transactions.sh"
-                  + " --bootstrap-server BROKER abort --topic %s --partition %d --start-offset %d'."
-                  + " Then submit the job from its newest checkpoint")
-              .formatted(partition.topic(), partition.partition(), offset));
+    StuckException(String problemAndRemedy) {
+      super("the topics are behind the job's state: " + problemAndRemedy);
     }
+  }
+
+  /**
+   * A coordinator that has lost more than a partition ends its transaction with an old epoch, which
+   * the partition refuses. It never tries again, and the transactional id stays unusable.
+   *
+   * @throws StuckException if that has happened to the job
+   */
+  void requireNoneIsFenced() throws ExecutionException, InterruptedException {
+    Set<String> refusing = new TreeSet<>();
+    for (TransactionListing listed : admin.listTransactions().all().get()) {
+      String id = listed.transactionalId();
+      if (id.startsWith(topics.jobTransactions()) && ENDING.contains(listed.state())) {
+        for (TopicPartition partition : describe(id).topicPartitions()) {
+          // In this order: the coordinator's epoch is never behind one that a partition had before.
+          List<ProducerState> producers = producers(partition);
+          TransactionDescription now = describe(id);
+          if (ENDING.contains(now.state())
+              && producers.stream()
+                  .anyMatch(
+                      each ->
+                          each.producerId() == now.producerId()
+                              && each.producerEpoch() > now.producerEpoch())) {
+            refusing.add(partition.topic());
+          }
+        }
+      }
+    }
+    if (!refusing.isEmpty()) {
+      throw new StuckException(
+          ("the brokers have lost part of their transaction log, and a transaction cannot end. Delete"
+                  + " and recreate the topics %s as in deploy/README.md, 'When a topic was deleted', and"
+                  + " restart the brokers. Then submit the job from its newest checkpoint with --rewind")
+              .formatted(refusing));
+    }
+  }
+
+  private TransactionDescription describe(String id)
+      throws ExecutionException, InterruptedException {
+    return admin.describeTransactions(List.of(id)).description(id).get();
   }
 
   /**
    * Aborts those that began before these offsets.
    *
-   * @throws NotPermittedException if one of the job's remains
+   * @throws StuckException if one of the job's remains
    */
   Finding abortBefore(Map<TopicPartition, Long> ends)
       throws ExecutionException, InterruptedException {
@@ -143,8 +183,14 @@ record HangingTransactions(Admin admin, Topics topics) {
         throw e;
       }
       if (own) {
-        throw new NotPermittedException(
-            partition, producer.currentTransactionStartOffset().orElseThrow());
+        throw new StuckException(
+            ("a broker has lost the end of a transaction, and nobody can read past it. Have a Kafka"
+                    + " administrator run 'kafka-transactions.sh --bootstrap-server BROKER abort --topic %s"
+                    + " --partition %d --start-offset %d'. Then submit the job from its newest checkpoint")
+                .formatted(
+                    partition.topic(),
+                    partition.partition(),
+                    producer.currentTransactionStartOffset().orElseThrow()));
       }
       // Another user's transaction is not listed to the job, and may be running.
       return false;

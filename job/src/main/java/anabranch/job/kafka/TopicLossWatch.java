@@ -132,8 +132,10 @@ final class TopicLossWatch implements AutoCloseable {
   private void examine(Admin admin) throws ExecutionException, InterruptedException {
     HangingTransactions.Finding open;
     try {
-      open = new HangingTransactions(admin, topics).abortBefore(ends);
-    } catch (HangingTransactions.NotPermittedException e) {
+      HangingTransactions transactions = new HangingTransactions(admin, topics);
+      transactions.requireNoneIsFenced();
+      open = transactions.abortBefore(ends);
+    } catch (HangingTransactions.StuckException e) {
       refusal = e;
       return;
     }

@@ -123,7 +123,7 @@ final class ServeCheckpoints {
     // Only a job announces after the model's own announcement, and only after a checkpoint.
     if (topics.newestSequence() > 0) {
       throw ServeStart.withRemedies(
-          ("%s has no checkpoint of this run, which has reached version %d. Restore it from a"
+          ("%s has no checkpoint of this run, which has reached version %d. Restore a"
                   + " backup, or pass --skip-checkpoint to continue from that version without the"
                   + " optimizer's state and the averaged model")
               .formatted(
