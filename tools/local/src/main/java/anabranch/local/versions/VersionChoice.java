@@ -101,7 +101,8 @@ final class VersionChoice {
 
   /** Clients measure the version that they received, which a training round then replaces. */
   void judge(RoundReport report) {
-    if (report.plan() == null || report.contributions().isEmpty()) {
+    // Noise does not cover metrics, so with noise they must not select a model.
+    if (report.plan() == null || report.contributions().isEmpty() || report.privacy() != null) {
       return;
     }
     boolean trained = !report.plan().trainedBlocks().isEmpty();
