@@ -7,11 +7,13 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
+import java.util.stream.StreamSupport;
 import picocli.CommandLine;
 import picocli.CommandLine.Model.ArgSpec;
 import picocli.CommandLine.Model.CommandSpec;
@@ -127,9 +129,14 @@ final class CommandApi {
   }
 
   private static Set<String> values(ArgSpec argument) {
-    return Stream.of(argument.auxiliaryTypes())
-        .filter(Class::isEnum)
-        .flatMap(type -> Stream.of(type.getEnumConstants()))
+    // An option that also takes numbers declares its words as candidates.
+    Iterable<String> declared =
+        Objects.requireNonNullElse(argument.completionCandidates(), List.of());
+    return Stream.concat(
+            Stream.of(argument.auxiliaryTypes())
+                .filter(Class::isEnum)
+                .flatMap(type -> Stream.of(type.getEnumConstants())),
+            StreamSupport.stream(declared.spliterator(), false))
         .map(constant -> "value=" + constant.toString().toLowerCase(Locale.ROOT))
         .collect(Collectors.toCollection(TreeSet::new));
   }

@@ -17,6 +17,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Iterator;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -65,10 +66,21 @@ final class ModelExportCommand implements Callable<Integer> {
       description = "Export the personal model from the state directory of a stopped client.")
   private Path personal;
 
+  /** What {@code --version} takes besides a number. */
+  static final class VersionNames implements Iterable<String> {
+    private static final List<String> ALL = List.of(NEWEST, StoredVersions.BEST, AVERAGE);
+
+    @Override
+    public Iterator<String> iterator() {
+      return ALL.iterator();
+    }
+  }
+
   @Option(
       names = "--version",
       paramLabel = "WHICH",
       defaultValue = NEWEST,
+      completionCandidates = VersionNames.class,
       description =
           "Version to export: newest (default), the number of a kept version, best, or average (see"
               + " average.decay).")
@@ -87,7 +99,7 @@ final class ModelExportCommand implements Callable<Integer> {
   @Override
   public Integer call() throws ConfigException, IOException {
     if (!StoredVersions.isName(version)
-        && !List.of(NEWEST, AVERAGE).contains(version.toLowerCase(Locale.ROOT))) {
+        && !VersionNames.ALL.contains(version.toLowerCase(Locale.ROOT))) {
       throw new ParameterException(
           spec.commandLine(),
           "--version must be a number, newest, best or average, not '%s'".formatted(version));
