@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cluster;
 
-import anabranch.cli.doctor.FlinkRest;
 import anabranch.job.FlinkPaths;
 import anabranch.job.testkit.Await;
 import anabranch.kafka.broker.FreePort;
