@@ -17,6 +17,15 @@ PAGE = (ROOT / "docs/operations.md").read_text(encoding="utf-8")
 SERVE, START, LOOK, STEER, EVALUATE, FINISH = re.findall(r"```sh\n(.*?)```", PAGE, re.S)
 PATIENCE = 300  # seconds
 
+# Draws three masked rounds, and puts the page's own back.
+SECOND_SERVER_SILENT = """() => {
+  const own = view, settings = {protection: "masked", unmasking: {servers: 3, threshold: 2, answered: [1, 3]}};
+  view = {...own, rounds: [{settings}, {settings}, {settings}]};
+  drawProtection();
+  view = own;
+  return document.querySelector("#unmasking").textContent;
+}"""
+
 
 class Day(contextlib.ExitStack):
     """Its processes and its folder end with it."""
@@ -73,6 +82,9 @@ def press_buttons(address):
         expect(page.locator("#rounds")).to_contain_text("evaluated · 2 of 2")
         expect(page.locator("#curve-title")).to_contain_text("Federated and local-only")
         expect(page.locator("#ledger")).to_contain_text("✓")
+        expect(page.locator("#protection")).to_have_text("Updates are plain.")
+        assert re.fullmatch(r"(?s).*server 1.*answered.*server 2.*silent.*server 3.*answered.*",
+                            page.evaluate(SECOND_SERVER_SILENT))
         page.set_viewport_size({"width": 360, "height": 700})
         page.wait_for_function("document.documentElement.scrollWidth <= 360")
         assert not errors, errors
