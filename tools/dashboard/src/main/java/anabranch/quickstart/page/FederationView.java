@@ -188,17 +188,18 @@ final class FederationView {
     try {
       ClientCheckIn checkIn =
           record.value() == null ? null : Records.decodeClientCheckIn(record.value());
-      if (checkIn == null || client.equals(checkIn.clientId())) {
-        sites.checkIn(
-            client,
-            checkIn,
-            DiagnosticTopics.place(record.partition(), record.offset()),
-            Math.min(record.timestamp(), System.currentTimeMillis()),
-            signature(record));
+      if (checkIn != null && !client.equals(checkIn.clientId())
+          || !sites.checkIn(
+              client,
+              checkIn,
+              DiagnosticTopics.place(record.partition(), record.offset()),
+              Math.min(record.timestamp(), System.currentTimeMillis()),
+              signature(record))) {
+        return;
       }
       if (checkIn == null || checkIn.status() != ClientCheckIn.Status.READY) {
         samples.remove(client);
-      } else if (samples.size() < MOST_CLIENTS && client.equals(checkIn.clientId())) {
+      } else if (samples.size() < MOST_CLIENTS) {
         samples.put(checkIn.clientId(), checkIn.samples());
       }
     } catch (MalformedUpdateException e) {

@@ -77,7 +77,13 @@ final class SiteDirectory {
    * @param signer {@link Bytes#EMPTY} without a valid signature
    */
   private record CheckIn(
-      String name, Bytes signer, long number, boolean ready, String place, long time) {}
+      String name,
+      Bytes signer,
+      long number,
+      long session,
+      boolean ready,
+      String place,
+      long time) {}
 
   private static final class Site {
     private Enrolment enrolment;
@@ -117,22 +123,33 @@ final class SiteDirectory {
    * @param checkIn null for a tombstone
    * @param place the record's partition and offset
    * @param signature null unless it fits the record
+   * @return whether the record decides the site's status
    */
-  synchronized void checkIn(
+  synchronized boolean checkIn(
       String name, ClientCheckIn checkIn, String place, long time, RecordSignature signature) {
     if (checkIn == null && !sites.containsKey(name)) {
-      return;
+      return false;
     }
     Site site = site(name);
     Bytes signer = signature == null ? Bytes.EMPTY : signature.key();
     CheckIn before = site.checkIns.get(signer);
     if (signature != null && before != null && signature.number() <= before.number()) {
       // Anyone can replay a signed record.
-      return;
+      return false;
     }
     boolean ready = checkIn != null && checkIn.status() == ClientCheckIn.Status.READY;
+    long session = checkIn == null ? 0 : checkIn.session();
+    if (!ready
+        && checkIn != null
+        && before != null
+        && before.ready()
+        && before.session() != session) {
+      // As in the job, a replaced process does not take its successor with it.
+      return false;
+    }
     CheckIn next =
-        new CheckIn(name, signer, signature == null ? 0 : signature.number(), ready, place, time);
+        new CheckIn(
+            name, signer, signature == null ? 0 : signature.number(), session, ready, place, time);
     site.checkIns.remove(signer);
     site.checkIns.put(signer, next);
     if (site.checkIns.size() > MAX_SIGNERS) {
@@ -145,6 +162,7 @@ final class SiteDirectory {
     if (signature != null && (newestByKey.size() < MAX_SITES || owners.containsKey(signer))) {
       newestByKey.merge(signer, next, (old, now) -> now.number() > old.number() ? now : old);
     }
+    return next.equals(checkInOf(site));
   }
 
   private boolean owns(Bytes key, String name) {

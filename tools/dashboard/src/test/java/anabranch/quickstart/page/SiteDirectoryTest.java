@@ -100,6 +100,17 @@ class SiteDirectoryTest {
   }
 
   @Test
+  void replacedProcessLeavesWithoutItsSuccessor() {
+    invite("anna", null);
+    ClientCheckIn successor = new ClientCheckIn("anna", 2, ClientCheckIn.Status.READY, 10, 0, "");
+    ClientCheckIn replaced = new ClientCheckIn("anna", 1, ClientCheckIn.Status.LEAVING, 10, 0, "");
+    sites.checkIn("anna", successor, "0@1", 1_000, signedBy("anna", 1));
+    sites.checkIn("anna", replaced, "0@2", 2_000, signedBy("anna", 2));
+
+    assertThat(row("anna").status()).isEqualTo(Status.IDLE);
+  }
+
+  @Test
   void outlierStaysFlaggedAfterItDeliversAgain() {
     checkIn("anna", ClientCheckIn.Status.READY);
     sites.notice(new SiteNotice(1, "anna", SiteNotice.Kind.OUTLIER, "1000 times"));
