@@ -62,8 +62,8 @@ class KeptVersionsITCase {
     assertThat(serve.refusal("rollback", "4")).contains("only 0, 5, 9, 13, 14,");
     assertKeptVersionsAreUsable();
 
-    assertThat(serve.run("rollback", "13")).contains("version 13 are restored");
-    assertThat(exported("newest")).isEqualTo(weightOf(13));
+    assertThat(serve.run("rollback", "16")).contains("version 16 are restored");
+    assertThat(exported("newest")).isEqualTo(weightOf(16));
   }
 
   @Test
