@@ -169,12 +169,17 @@ public final class LocalBroker implements AutoCloseable {
   private static void format(DataDirectory data) throws Exception {
     Path directory = data.path();
     Path identity = directory.resolve(MetaPropertiesEnsemble.META_PROPERTIES_NAME);
+    Path bootstrap = directory.resolve(BootstrapDirectory.BINARY_BOOTSTRAP_FILENAME);
     try (Stream<Path> entries = Files.list(directory)) {
-      if (Files.exists(identity) && entries.anyMatch(Files::isDirectory)) {
+      // What a power loss leaves of a first start that had not written any log yet.
+      boolean torn =
+          Files.exists(bootstrap)
+              && Files.size(bootstrap) == 0
+              && entries.noneMatch(Files::isDirectory);
+      if (Files.exists(identity) && !torn) {
         return;
       }
     }
-    // Without any log, a power loss may have interrupted the first start.
     Files.deleteIfExists(identity);
     new Formatter()
         .setClusterId(Uuid.randomUuid().toString())
@@ -187,7 +192,7 @@ public final class LocalBroker implements AutoCloseable {
         .run();
     if (!data.temporary()) {
       // Kafka does not sync the bootstrap file, and cannot start without it.
-      Directories.syncFile(directory.resolve(BootstrapDirectory.BINARY_BOOTSTRAP_FILENAME));
+      Directories.syncFile(bootstrap);
     }
   }
 }
