@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.protocol.message;
 
-import anabranch.protocol.json.JsonRecords;
+import com.fasterxml.jackson.core.io.JsonStringEncoder;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -58,7 +58,15 @@ public record RoundSettings(
             training.momentum(),
             training.proximal(),
             training.maskAbsentLabels(),
-            JsonRecords.size(training.extra()) <= MAX_EXTRA_BYTES ? training.extra() : null),
+            jsonBytes(training.extra()) <= MAX_EXTRA_BYTES ? training.extra() : null),
         training.noise());
+  }
+
+  /** Each entry also takes four quotes, a colon and a comma. */
+  private static long jsonBytes(Map<String, String> map) {
+    JsonStringEncoder json = JsonStringEncoder.getInstance();
+    return map.entrySet().stream()
+        .mapToLong(each -> json.quoteAsUTF8(each.getKey() + each.getValue()).length + 6)
+        .sum();
   }
 }
