@@ -20,6 +20,7 @@ import anabranch.local.RemoteControl;
 import anabranch.protocol.Topic;
 import anabranch.protocol.message.RunCommand;
 import java.io.IOException;
+import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -32,6 +33,8 @@ import java.util.TreeMap;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.apache.kafka.common.KafkaException;
+import org.apache.kafka.common.record.MemoryRecords;
+import org.apache.kafka.common.record.RecordBatch;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -44,18 +47,25 @@ import org.junit.jupiter.params.provider.MethodSource;
 class TopicsBehindStateITCase {
 
   private static final int MARKER_BYTES = 78;
+
+  // In a record of the transaction log.
+  private static final int STATUS_POSITION = 16;
+  private static final int PREPARE_COMMIT = 2;
+
   private static final Duration PATIENCE = Duration.ofMinutes(4);
+
+  private int advised;
 
   /** How much of each log is left. */
   private interface Loss {
-    long keptBytes(String partition, long earlier, long last);
+    long keptBytes(Path log, long earlier, long last) throws IOException;
   }
 
   @Test
   void lostRoundsAndAHangingTransactionAreRepairedByARestoredJob() throws Exception {
     loseAndRecover(
-        (partition, earlier, last) ->
-            switch (partition) {
+        (log, earlier, last) ->
+            switch (partitionOf(log)) {
               case "demo.model-0" -> last - MARKER_BYTES;
               case "__transaction_state-0" -> last;
               default -> earlier;
@@ -66,7 +76,41 @@ class TopicsBehindStateITCase {
   @Test
   void modelAloneIsRepairedByARunningJob() throws Exception {
     loseAndRecover(
-        (partition, earlier, last) -> partition.startsWith("demo.model") ? earlier : last, false);
+        (log, earlier, last) -> partitionOf(log).startsWith("demo.model") ? earlier : last, false);
+  }
+
+  @Test
+  @Tag("endurance")
+  @EnabledIfSystemProperty(named = "endurance", matches = "true")
+  void transactionThatCannotEndStopsTheJobWithARemedyThatWorks() throws Exception {
+    loseAndRecover(
+        (log, earlier, last) ->
+            switch (partitionOf(log)) {
+              case "__transaction_state-0" -> endOfLastPreparedCommit(log, earlier);
+              case "demo.plans-0" -> earlier;
+              default -> last;
+            },
+        true);
+
+    assertThat(advised).isPositive();
+  }
+
+  private static long endOfLastPreparedCommit(Path log, long before) throws IOException {
+    long position = 0;
+    long end = 0;
+    for (RecordBatch batch :
+        MemoryRecords.readableRecords(ByteBuffer.wrap(Files.readAllBytes(log))).batches()) {
+      position += batch.sizeInBytes();
+      if (position <= before
+          && batch.iterator().next().value().get(STATUS_POSITION) == PREPARE_COMMIT) {
+        end = position;
+      }
+    }
+    return end;
+  }
+
+  private static String partitionOf(Path log) {
+    return log.getParent().getFileName().toString();
   }
 
   static IntStream seeds() {
@@ -79,10 +123,10 @@ class TopicsBehindStateITCase {
   @MethodSource("seeds")
   void logsThatEndAnywhereAreRepaired(int seed) throws Exception {
     Random random = new Random(seed);
-    loseAndRecover((partition, earlier, last) -> random.nextLong(earlier, last + 1), seed % 2 == 0);
+    loseAndRecover((log, earlier, last) -> random.nextLong(earlier, last + 1), seed % 2 == 0);
   }
 
-  private static void loseAndRecover(Loss loss, boolean restored) throws Exception {
+  private void loseAndRecover(Loss loss, boolean restored) throws Exception {
     try (LocalBrokerProcess broker = LocalBrokerProcess.start(LocalBrokerSettings.temporary());
         LocalFederation federation =
             LocalFederation.of(RecordedFederation.settings("round.limit=4"))
@@ -103,10 +147,9 @@ class TopicsBehindStateITCase {
 
       broker.kill();
       for (Map.Entry<Path, Long> log : logs(broker).entrySet()) {
-        String partition = log.getKey().getParent().getFileName().toString();
         try (FileChannel file = FileChannel.open(log.getKey(), StandardOpenOption.WRITE)) {
           file.truncate(
-              loss.keptBytes(partition, earlier.getOrDefault(log.getKey(), 0L), log.getValue()));
+              loss.keptBytes(log.getKey(), earlier.getOrDefault(log.getKey(), 0L), log.getValue()));
         }
       }
       broker.restart();
@@ -137,7 +180,7 @@ class TopicsBehindStateITCase {
   }
 
   /** Does what the job says if it has stopped at a transaction that cannot end. */
-  private static void followAdvice(
+  private void followAdvice(
       LocalFederation federation, LocalBrokerProcess broker, String savepoint, GlobalModel model)
       throws Exception {
     String message;
@@ -148,6 +191,7 @@ class TopicsBehindStateITCase {
       message = stopped.getMessage();
     }
     assertThat(message).contains("Delete and recreate the topics", "--rewind");
+    advised++;
     var checkpoint =
         federation
             .execution()
