@@ -6,7 +6,8 @@
 
 `simulate` runs a whole federation on one machine, `join` trains in one, and `publish` sets its initial model.
 """
-from anabranch.ask import Ask
+from anabranch import _moved
+from anabranch._loop.ask import Ask
 from anabranch.dp_sgd import dp_sgd
 from anabranch.errors import AnabranchError, AnabranchWarning
 from anabranch.follow import ModelVersion, export_adapter, follow
@@ -20,3 +21,5 @@ from anabranch.simulate import simulate
 __all__ = ["AnabranchError", "AnabranchWarning", "Ask", "ClientMethod", "Invitation", "MethodRound",
            "ModelVersion", "PrivacyFloor", "Result", "dp_sgd", "export_adapter", "follow", "join",
            "publish", "simulate"]
+
+_moved.keep_attributes(__name__)

@@ -20,20 +20,20 @@ from functools import partial
 
 import numpy as np
 
-from anabranch.audit_history import History
-from anabranch.audit_lists import TrainedTensors, are_exact, payload
-from anabranch.audit_methods import OPTIMIZERS, RULES, Choice, Methods, parse
-from anabranch.audit_rules import Fold, combine, unit_exponent
-from anabranch.audit_step import ARRAYS, Mixing, State, Step
-from anabranch.bands import Doubles
-from anabranch.cluster import Record
+from anabranch._audit.audit_history import History
+from anabranch._audit.audit_lists import TrainedTensors, are_exact, payload
+from anabranch._audit.audit_methods import OPTIMIZERS, RULES, Choice, Methods, parse
+from anabranch._audit.audit_rules import Fold, combine, unit_exponent
+from anabranch._audit.audit_step import ARRAYS, Mixing, State, Step
+from anabranch._audit.bands import Doubles
+from anabranch._transport.cluster import Record
 from anabranch.codec import Transform, UpdateEncoder, changed
 from anabranch.codec.indices import decode_index
 from anabranch.codec.ranges import saturated
 from anabranch.codec.slices import Slices
 from anabranch.errors import AnabranchError
-from anabranch.formats import json_record
-from anabranch.frozen import MODE
+from anabranch._base.formats import json_record
+from anabranch.codec.frozen import MODE
 from anabranch.invitation import Invitation
 from anabranch.privacy import masks
 from anabranch.privacy.encrypted_buffers import CIPHERS, EncryptedBuffers, bare_key
@@ -42,9 +42,9 @@ from anabranch.privacy.floor import kind_of
 from anabranch.privacy.hidden import Numbers, unpack
 from anabranch.privacy.masked_buffers import MaskedBuffers, is_wide
 from anabranch.privacy.sparse_update import mean_of
-from anabranch.records import Fields
-from anabranch.tensor_list import SEGMENT, TensorIndex
-from anabranch.topics import Topics, Vector, digest_of_parts
+from anabranch._wire.records import Fields
+from anabranch.codec.tensor_list import SEGMENT, TensorIndex
+from anabranch._transport.topics import Topics, Vector, digest_of_parts
 
 OPENER = b"/opener"  # the record key of answers
 STATED = ("rule", "bufferRule", "optimizer", "downlink", "unselected")  # in a report's aggregation

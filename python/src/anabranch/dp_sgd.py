@@ -11,15 +11,15 @@ from typing import Any
 
 import numpy as np
 
-from anabranch.ask import Ask
+from anabranch._base.vectors import chunks
+from anabranch._loop.ask import Ask
+from anabranch._loop.dp_gradients import RowGradients
+from anabranch._loop.dp_rows import Rows
+from anabranch._model.layout import some
+from anabranch._model.wrappers import unwrap
 from anabranch.budget import in_dry_run
-from anabranch.dp_gradients import RowGradients
-from anabranch.dp_rows import Rows
 from anabranch.errors import AnabranchError, AnabranchWarning
-from anabranch.layout import some
 from anabranch.privacy.keys import KeyStream
-from anabranch.vectors import chunks
-from anabranch.wrappers import unwrap
 
 
 def dp_sgd(model: Any, ask: Ask, optimizer: Any, data: Any, loss: Callable[[Any, Any], Any], *,

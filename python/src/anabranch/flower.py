@@ -19,25 +19,25 @@ from typing import Any, Callable, Iterable, Mapping, cast
 
 import numpy as np
 
-from anabranch._durable import replacing
-from anabranch.ask import Ask
-from anabranch.console import Console
+from anabranch._base._durable import replacing
+from anabranch._loop.ask import Ask
+from anabranch._transport.console import Console
 from anabranch.errors import AnabranchError, Away, WarnOnce
-from anabranch.formats import require_format
+from anabranch._base.formats import require_format
 from anabranch.invitation import Invitation, invitation
 from anabranch.join import Result
 from anabranch.join import join as take_part
-from anabranch.manifest import some
+from anabranch._model.manifest import some
 from anabranch.methods import ClientMethod
-from anabranch.model import Array
-from anabranch.model_wait import ModelWait
+from anabranch._model.model import Array
+from anabranch._transport.model_wait import ModelWait
 from anabranch.privacy.floor import PrivacyFloor
-from anabranch.records import Fields
-from anabranch.reported import sendable
-from anabranch.schedule import Backoff
-from anabranch.score import Metric
-from anabranch.state import default_folder
-from anabranch.topics import Topics
+from anabranch._wire.records import Fields
+from anabranch._wire.reported import sendable
+from anabranch._base.schedule import Backoff
+from anabranch._loop.score import Metric
+from anabranch._site.state import default_folder
+from anabranch._transport.topics import Topics
 
 try:
     from flwr.app import ArrayRecord, ConfigRecord, Context, Message, Metadata, MetricRecord, RecordDict

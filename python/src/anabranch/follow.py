@@ -13,17 +13,17 @@ import threading
 from collections.abc import Generator
 from typing import Any
 
-from anabranch.adapter import require_peft_model, save_adapter, unchanged_base
+from anabranch._base.factory import built
+from anabranch._base.schedule import Backoff
+from anabranch._model.adapter import require_peft_model, save_adapter, unchanged_base
+from anabranch._model.model import model_of
+from anabranch._site.replica import Replica
+from anabranch._transport.runs import Run
+from anabranch._transport.topics import Announcements, Topics
+from anabranch._wire.records import Fields
 from anabranch.errors import AnabranchError, Away
-from anabranch.factory import built
 from anabranch.invitation import Invitation, invitation
-from anabranch.model import model_of
 from anabranch.privacy.model_key import ModelKey
-from anabranch.records import Fields
-from anabranch.replica import Replica
-from anabranch.runs import Run
-from anabranch.schedule import Backoff
-from anabranch.topics import Announcements, Topics
 
 LOG = logging.getLogger("anabranch.follow")
 POLL_SECONDS = 0.5

@@ -10,8 +10,8 @@ import re
 from typing import Any, Mapping, Sequence
 
 from anabranch.errors import AnabranchError
-from anabranch.signing_key import read_signing_key
-from anabranch.text_file import read_text
+from anabranch._wire.signing_key import read_signing_key
+from anabranch._base.text_file import read_text
 
 VERSION = 1
 PROTOCOLS = "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"

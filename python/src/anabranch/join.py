@@ -9,37 +9,37 @@ import os
 import pathlib
 from typing import Any, Callable, Iterable, Literal, Sequence
 
-from anabranch import adapter
-from anabranch._durable import without_syncing
-from anabranch.alone import Alone
-from anabranch.batches import reusable
+from anabranch._model import adapter
+from anabranch._base._durable import without_syncing
+from anabranch._site.alone import Alone
+from anabranch._data.batches import reusable
 from anabranch.budget import build, limit_of, site_budget
-from anabranch.client import Client
-from anabranch.console import Console
-from anabranch.early_manifest import downloaded_base, early_manifest
+from anabranch._site.client import Client
+from anabranch._transport.console import Console
+from anabranch._site.early_manifest import downloaded_base, early_manifest
 from anabranch.errors import AnabranchError, Away
-from anabranch.external_base import ExternalBase
-from anabranch.factory import is_factory
-from anabranch.idle_readers import IdleReaders
-from anabranch.inputs import count_rows, possible_rows
+from anabranch._site.external_base import ExternalBase
+from anabranch._base.factory import is_factory
+from anabranch._transport.idle_readers import IdleReaders
+from anabranch._data.inputs import count_rows, possible_rows
 from anabranch.invitation import Invitation, invitation
 from anabranch.methods import BUILT_IN, ClientMethod, by_name
-from anabranch.model import Arrays, model_of
-from anabranch.notices import Notice
-from anabranch.personal import personal_model
+from anabranch._model.model import Arrays, model_of
+from anabranch._wire.notices import Notice
+from anabranch._methods.personal import personal_model
 from anabranch.privacy.floor import PrivacyFloor
 from anabranch.privacy.model_key import ModelKey
-from anabranch.readings import Readings
-from anabranch.records import Fields
-from anabranch.schedule import Backoff
-from anabranch.score import Metric, Score, require_metric, verdict
+from anabranch._data.readings import Readings
+from anabranch._wire.records import Fields
+from anabranch._base.schedule import Backoff
+from anabranch._loop.score import Metric, Score, require_metric, verdict
 from anabranch.simulation.site import SimulatedClient, SimulatedState, simulated_link
-from anabranch.spans import bytes_of
+from anabranch._model.spans import bytes_of
 from anabranch.stages.extension import Stages
-from anabranch.state import State, default_folder
-from anabranch.topics import Topics
-from anabranch.training import Fit, Training
-from anabranch.trial import Trial, count_by_trial, resolve
+from anabranch._site.state import State, default_folder
+from anabranch._transport.topics import Topics
+from anabranch._site.training import Fit, Training
+from anabranch._site.trial import Trial, count_by_trial, resolve
 
 TRIAL = {"epochs": 1, "batchSize": 32, "learningRate": 0.01, "momentum": 0.0, "proximal": 0.0, "extra": {},
          "lambda": 0.0, "gamma": 0.0, "stage": 1}

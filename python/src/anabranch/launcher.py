@@ -10,8 +10,9 @@ import subprocess
 import sys
 from typing import NoReturn
 
-from anabranch import jvm, signing_key
-from anabranch._java_locale import with_unicode_paths
+from anabranch._server import jvm
+from anabranch._server._java_locale import with_unicode_paths
+from anabranch._wire import signing_key
 from anabranch.errors import AnabranchError
 
 MAIN = "anabranch.cli.Anabranch"

@@ -5,12 +5,12 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 
+from anabranch._methods.method_api import ClientMethod as ClientMethod
+from anabranch._methods.method_api import Grid as Grid
+from anabranch._methods.method_api import MethodRound as MethodRound
 from anabranch.builtin import BUILT_IN as BUILT_IN
 from anabranch.builtin.base import PlainTraining as PlainTraining
 from anabranch.errors import AnabranchError
-from anabranch.method_api import ClientMethod as ClientMethod
-from anabranch.method_api import Grid as Grid
-from anabranch.method_api import MethodRound as MethodRound
 
 NAME = re.compile(r"[a-z][a-z0-9]*(-[a-z0-9]+)*")
 # Sites have always answered these. Programs may have their own implementations of the other built-in names.

@@ -9,23 +9,23 @@ import time
 import warnings
 from typing import Any, Collection, Iterable, Literal
 
-from anabranch.base_digests import with_digests
-from anabranch.cluster import Cluster
+from anabranch._model.base_digests import with_digests
+from anabranch._transport.cluster import Cluster
 from anabranch.errors import AnabranchError, AnabranchWarning, Away
-from anabranch.factory import built
-from anabranch.finite import value_problem
-from anabranch.frozen_blocks import separate
+from anabranch._base.factory import built
+from anabranch._model.finite import value_problem
+from anabranch._model.frozen_blocks import separate
 from anabranch.invitation import Invitation, invitation
-from anabranch.layout import AVERAGED, Layout
-from anabranch.manifest import manifest_of, matching
-from anabranch.model import Model, TorchModel, model_of
-from anabranch.own_segments import with_own_segments
-from anabranch.records import Fields
-from anabranch.spans import costs
-from anabranch.topics import Topics
-from anabranch.transaction import Transaction
-from anabranch.vectors import Sliced, chunks
-from anabranch.weights import BlockVector
+from anabranch._model.layout import AVERAGED, Layout
+from anabranch._model.manifest import manifest_of, matching
+from anabranch._model.model import Model, TorchModel, model_of
+from anabranch._model.own_segments import with_own_segments
+from anabranch._wire.records import Fields
+from anabranch._model.spans import costs
+from anabranch._transport.topics import Topics
+from anabranch._transport.transaction import Transaction
+from anabranch._base.vectors import Sliced, chunks
+from anabranch._model.weights import BlockVector
 
 MAX_BLOCK = 2**31 - 1  # values; offsets are 32-bit integers
 MAX_MANIFEST = 900_000  # bytes; the job reads no larger record

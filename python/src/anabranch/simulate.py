@@ -16,33 +16,33 @@ import time
 import warnings
 from typing import Any, Callable, Collection, Iterable, Literal, Mapping, Sequence
 
-from anabranch.ask import Ask
-from anabranch.batches import reusable
+from anabranch._loop.ask import Ask
+from anabranch._data.batches import reusable
 from anabranch.budget import shared_process
-from anabranch.cluster import Reader
-from anabranch.console import Console, amount, measured
+from anabranch._transport.cluster import Reader
+from anabranch._transport.console import Console, amount, measured
 from anabranch.errors import AnabranchError, AnabranchWarning
-from anabranch.factory import is_factory
-from anabranch.finite import value_problem
-from anabranch.inputs import count_rows, hold_out
+from anabranch._base.factory import is_factory
+from anabranch._model.finite import value_problem
+from anabranch._data.inputs import count_rows, hold_out
 from anabranch.invitation import Invitation
 from anabranch.join import Result, join
-from anabranch.jvm import Jvm
+from anabranch._server.jvm import Jvm
 from anabranch.methods import ClientMethod, by_name
-from anabranch.model import model_of
-from anabranch.notices import Notice
+from anabranch._model.model import model_of
+from anabranch._wire.notices import Notice
 from anabranch.privacy.model_key import ModelKey
 from anabranch.privacy.update import CLIPPED_AT_SITE
-from anabranch.progress import Watchdog
+from anabranch.simulation.progress import Watchdog
 from anabranch.publish import describe, write
-from anabranch.randomness import exclusive, secret, seeded
-from anabranch.records import Fields
-from anabranch.score import Metric, require_metric, verdict
-from anabranch.simulated_sites import Budgets, RepeatedFactory, budgets
+from anabranch._base.randomness import exclusive, secret, seeded
+from anabranch._wire.records import Fields
+from anabranch._loop.score import Metric, require_metric, verdict
+from anabranch.simulation.simulated_sites import Budgets, RepeatedFactory, budgets
 from anabranch.simulation.transport import Transport
-from anabranch.topics import Announcements
-from anabranch.vector_file import FLOAT_BYTES
-from anabranch.wrappers import copy_model
+from anabranch._transport.topics import Announcements
+from anabranch._transport.vector_file import FLOAT_BYTES
+from anabranch._model.wrappers import copy_model
 
 NAME = "simulation"
 HELD_OUT = 5  # every so manieth sample, where no test samples are given

@@ -12,12 +12,15 @@ import sys
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any
 
+from anabranch._base.factory import is_factory
+from anabranch._model.spans import bytes_of
+from anabranch._moved import keep_attributes
 from anabranch.errors import AnabranchError
-from anabranch.factory import is_factory
-from anabranch.spans import bytes_of
 
 if TYPE_CHECKING:
     from anabranch.budget.site import Budget
+
+keep_attributes(__name__)
 
 # Set in the thread of a simulated site. The site plans as usual, but cannot measure its own memory.
 shared_process = contextvars.ContextVar("shared_process", default=False)
@@ -52,8 +55,8 @@ def site_budget(max_memory: int | str | None, folder: pathlib.Path, say: Callabl
                              "memory= on this system")
     if "torch" not in sys.modules:
         raise AnabranchError("max_memory requires a PyTorch model: import torch before calling join")
+    from anabranch._memory.process import Meter, eager_free
     from anabranch.budget.floor import load_libraries, require_floor
-    from anabranch.budget.process import Meter, eager_free
 
     shared = shared_process.get()
     if not shared:

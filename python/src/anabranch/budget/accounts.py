@@ -5,15 +5,15 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable
 
-from anabranch import method_run
+from anabranch._memory.process import MIB
+from anabranch._methods import method_run
+from anabranch._model.layout import Layout
+from anabranch._model.model import TorchModel
+from anabranch._wire.records import Fields
 from anabranch.budget.floor import EXPECTED, overhead
-from anabranch.budget.process import MIB
 from anabranch.budget.pytorch import size_of
 from anabranch.budget.spool import Spool
-from anabranch.layout import Layout
 from anabranch.methods import ClientMethod, by_name
-from anabranch.model import TorchModel
-from anabranch.records import Fields
 
 VARIATION = 4 * MIB  # of a measurement from one process to the next
 LOCAL_COPIES = 5  # before and after training, staged, and twice while that is pickled

@@ -15,10 +15,10 @@ import secrets
 import zlib
 from typing import IO, Any
 
+from anabranch._base.vectors import chunks
 from anabranch.budget import reading_from
 from anabranch.budget.pytorch import is_dense, size_of, torch, view_of
 from anabranch.budget.spool import SMALLEST, Spool
-from anabranch.vectors import chunks
 
 # The spool of the site that is loading a state; without one the tensors are loaded into memory.
 loading_into: contextvars.ContextVar[Spool | None] = contextvars.ContextVar("loading_into", default=None)

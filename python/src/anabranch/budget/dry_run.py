@@ -13,12 +13,12 @@ import weakref
 from collections.abc import Iterable, Iterator
 from typing import Any
 
+from anabranch._memory.data_limit import DATA_LIMIT
+from anabranch._memory.process import PAGE, SMALL
 from anabranch.budget import in_dry_run
-from anabranch.budget.data_limit import DATA_LIMIT
 from anabranch.budget.guard import Guard, Weights, require_cpu
 from anabranch.budget.operators import Cost, Facts, Spec, cost_of, facts_of, written_by
 from anabranch.budget.pieces import pieces_of
-from anabranch.budget.process import PAGE, SMALL
 from anabranch.budget.pytorch import aten, is_dense, storage_key, tensors_in, torch, view_of
 from anabranch.budget.spool import touched_by
 

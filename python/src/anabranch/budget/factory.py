@@ -13,12 +13,12 @@ import os
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from anabranch.budget.data_limit import DATA_LIMIT
+from anabranch._memory.data_limit import DATA_LIMIT
+from anabranch._memory.process import drop_clean_pages
 from anabranch.budget.guard import ONLY_CPU, Guard, require_cpu, unchecked
 from anabranch.budget.operators import UNINITIALIZED, Spec, cost_of, facts_of
 from anabranch.budget.patches import Patches
 from anabranch.budget.pieces import pieces_of
-from anabranch.budget.process import drop_clean_pages
 from anabranch.budget.pytorch import aten, extent_of, is_dense, tensors_in, torch, view_of
 from anabranch.budget.spool import SMALLEST
 from anabranch.errors import AnabranchError

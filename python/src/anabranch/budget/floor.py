@@ -10,11 +10,11 @@ from typing import Any
 
 import numpy as np
 
-from anabranch.budget.errors import mib
-from anabranch.budget.process import MIB, RESERVE, Meter
+from anabranch._memory.errors import mib
+from anabranch._memory.process import MIB, RESERVE, Meter
+from anabranch._transport.transport_memory import transport_bytes
 from anabranch.budget.user_code import call_within
 from anabranch.errors import AnabranchError
-from anabranch.transport_memory import transport_bytes
 
 # What is resident after planning when nothing had to be imported: this package, Kafka's clients, the caches
 # of the dry runs. Assuming it, instead of measuring it, makes plans reproducible.

@@ -11,11 +11,11 @@ import threading
 from collections.abc import Callable, Iterator
 from typing import Any, TypeVar
 
-from anabranch.budget.data_limit import DATA_LIMIT
+from anabranch._memory.data_limit import DATA_LIMIT
+from anabranch._memory.process import FOLIO, MIB, Meter
 from anabranch.budget.mapped_reads import checking_reads
 from anabranch.budget.operators import UNINITIALIZED, Cost, Spec, cost_of, facts_of
 from anabranch.budget.pieces import pieces_of
-from anabranch.budget.process import FOLIO, MIB, Meter
 from anabranch.budget.pytorch import DispatchMode, storage_key, tensors_in, torch
 from anabranch.budget.spool import SMALLEST, Spool, touched_by
 from anabranch.budget.user_code import STACK, call_within

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
+from anabranch._memory.process import FOLIO, MIB
 from anabranch.budget.operators import COPIES, FILLS, Cost, Facts
-from anabranch.budget.process import FOLIO, MIB
 from anabranch.budget.pytorch import aten, extent_of, is_dense, size_of, tensors_in, torch
 
 PIECE = 4 * MIB  # bytes of a table that are read at a time

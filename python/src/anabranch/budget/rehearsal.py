@@ -15,14 +15,14 @@ import weakref
 from collections.abc import Iterator
 from typing import Any
 
+from anabranch._base.step_hooks import around_steps
+from anabranch._model.model import TorchModel, batch_rows
+from anabranch._model.wrappers import unwrap
 from anabranch.budget.dry_run import DryRun, Peaks
 from anabranch.budget.guard import Guard, Weights
 from anabranch.budget.operators import Spec
 from anabranch.budget.pytorch import is_dense, pytree, size_of, storage_key, torch
 from anabranch.budget.recompute import replaced_forward
-from anabranch.model import TorchModel, batch_rows
-from anabranch.step_hooks import around_steps
-from anabranch.wrappers import unwrap
 
 FULL_STEPS = 2  # the optimizer's state exists from the second step on
 FULL_PASSES = 2  # of a step; accumulated gradients exist from the second backward pass on

@@ -8,18 +8,18 @@ from typing import Any
 
 import numpy as np
 
-from anabranch.batches import interpretations, is_divisible, labelled_batches
+from anabranch._base.randomness import preserved
+from anabranch._data.batches import interpretations, is_divisible, labelled_batches
+from anabranch._data.forward import Forward, predictions_of
+from anabranch._data.inputs import take_rows, to_numpy
+from anabranch._memory.errors import OverBudget
+from anabranch._model.model import Array, TorchModel
+from anabranch._model.wrappers import unwrap
 from anabranch.budget.dry_run import DryRun
-from anabranch.budget.errors import OverBudget
 from anabranch.budget.guard import Guard, Weights
 from anabranch.budget.pytorch import size_of, torch
 from anabranch.budget.rehearsal import signature_of
 from anabranch.errors import AnabranchError
-from anabranch.forward import Forward, predictions_of
-from anabranch.inputs import take_rows, to_numpy
-from anabranch.model import Array, TorchModel
-from anabranch.randomness import preserved
-from anabranch.wrappers import unwrap
 
 OUTPUT_COPIES = 6  # of all predictions: the batches, their concatenation, earlier scores and the metric's own
 

@@ -10,16 +10,25 @@ import tempfile
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any, TypeVar
 
-from anabranch import score
-from anabranch.ask import Ask
+from anabranch._base.randomness import exclusive, seeded
+from anabranch._loop import score
+from anabranch._loop.ask import Ask
+from anabranch._loop.extension import SiteExtension
+from anabranch._memory.allocator import trim
+from anabranch._memory.errors import OverBudget, TrainAgain, mib
+from anabranch._memory.process import MIB, Meter
+from anabranch._model.layout import Layout
+from anabranch._model.model import Model, TorchModel
+from anabranch._model.wrappers import unwrap
+from anabranch._site.state import State
+from anabranch._site.training import Fit, Training, asked_by
+from anabranch._transport.transport_memory import transport_bytes
+from anabranch._wire.records import Fields
 from anabranch.budget import checkpoints
 from anabranch.budget.accounts import Accounts
-from anabranch.budget.allocator import trim
-from anabranch.budget.errors import OverBudget, TrainAgain, mib
 from anabranch.budget.factory import build_mapped
 from anabranch.budget.guard import Guard, unchecked
 from anabranch.budget.planner import Plan, Planner
-from anabranch.budget.process import MIB, Meter
 from anabranch.budget.recompute import recomputing
 from anabranch.budget.rehearsal import Enough, Measurement, Rehearsal
 from anabranch.budget.scoring import Scorer
@@ -27,17 +36,8 @@ from anabranch.budget.span_levels import highest_level, levels_of, with_span
 from anabranch.budget.spool import Spool
 from anabranch.budget.workload import Trial, batch_size_of, couples_rows, key_of, noise_of, planner_for
 from anabranch.errors import AnabranchError, SitOut
-from anabranch.extension import SiteExtension
-from anabranch.layout import Layout
 from anabranch.methods import ClientMethod
-from anabranch.model import Model, TorchModel
 from anabranch.privacy.floor import kind_of
-from anabranch.randomness import exclusive, seeded
-from anabranch.records import Fields
-from anabranch.state import State
-from anabranch.training import Fit, Training, asked_by
-from anabranch.transport_memory import transport_bytes
-from anabranch.wrappers import unwrap
 
 T = TypeVar("T")
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from anabranch.records import Fields
+from anabranch._wire.records import Fields
 
 
 def estimate(cost: Fields, plan: Fields) -> int:

@@ -19,8 +19,8 @@ from typing import Any
 
 import numpy as np
 
-from anabranch.budget.allocator import libc
-from anabranch.budget.process import FOLIO, MIB, PAGE, drop_clean_pages
+from anabranch._memory.allocator import libc
+from anabranch._memory.process import FOLIO, MIB, PAGE, drop_clean_pages
 from anabranch.budget.pytorch import extent_of, is_dense, storage_key, torch, view_of
 from anabranch.errors import AnabranchError
 

@@ -15,10 +15,10 @@ import traceback
 from collections.abc import Callable, Iterator
 from typing import Any, TypeVar
 
-from anabranch.budget.data_limit import DATA_LIMIT
-from anabranch.budget.errors import OverBudget, mib
+from anabranch._memory.data_limit import DATA_LIMIT
+from anabranch._memory.errors import OverBudget, mib
+from anabranch._memory.process import MIB, Meter
 from anabranch.budget.patches import Patch, Patches
-from anabranch.budget.process import MIB, Meter
 
 T = TypeVar("T")
 

@@ -6,11 +6,11 @@ import dataclasses
 import math
 from collections.abc import Callable
 
-from anabranch.budget.errors import OverBudget
+from anabranch._memory.errors import OverBudget
+from anabranch._wire.features import users_extras
+from anabranch._wire.records import Fields
 from anabranch.budget.planner import Planner
 from anabranch.budget.rehearsal import Measurement, highest
-from anabranch.features import users_extras
-from anabranch.records import Fields
 
 LEAST_STEPS = 64  # a shorter loop always runs to its end
 SEEDS = 3  # orders of the data that are tried in search of a full batch with the longest rows

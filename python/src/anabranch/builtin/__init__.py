@@ -2,6 +2,7 @@
 """The built-in client methods. Their arithmetic follows the Java client's, rounding included."""
 from __future__ import annotations
 
+from anabranch._methods.method_api import ClientMethod
 from anabranch.builtin.admm import Admm
 from anabranch.builtin.base import PlainTraining
 from anabranch.builtin.ditto import Ditto
@@ -16,7 +17,6 @@ from anabranch.builtin.personal_residual import PersonalResidual
 from anabranch.builtin.personal_top_k import PersonalTopK
 from anabranch.builtin.scaffold import Scaffold
 from anabranch.builtin.sign_sgd import SignSgd
-from anabranch.method_api import ClientMethod
 
 BUILT_IN: tuple[ClientMethod, ...] = (
     PlainTraining("fedavg"), FedCom(), SignSgd(), Ditto(), PersonalTopK(), Lag(), Laq(), Magnusson(),

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import numpy as np
 
+from anabranch._methods.method_api import MethodRound
+from anabranch._model.model import Array
 from anabranch.builtin.base import kept, start_from
 from anabranch.builtin.pruning import Pruning, greatest, pruned
-from anabranch.method_api import MethodRound
-from anabranch.model import Array
 
 DUST = 2.0**-26  # the server's fixed-point sums leave this of a pruned weight, and sending it changes nothing
 

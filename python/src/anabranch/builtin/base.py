@@ -6,8 +6,8 @@ from collections.abc import Collection, Mapping
 
 import numpy as np
 
-from anabranch.method_api import PERSONAL, ClientMethod, MethodRound
-from anabranch.model import Array, Arrays
+from anabranch._methods.method_api import PERSONAL, ClientMethod, MethodRound
+from anabranch._model.model import Array, Arrays
 
 STEP = "methodStep"  # in a plan's extras and an update's metrics: the position in the epoch
 LAST = "last/"

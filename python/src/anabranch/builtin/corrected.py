@@ -6,9 +6,9 @@ import math
 
 import numpy as np
 
+from anabranch._methods.method_api import MethodRound
+from anabranch._model.model import Array
 from anabranch.builtin.base import LAST, BuiltIn, single, wide
-from anabranch.method_api import MethodRound
-from anabranch.model import Array
 
 PACE = "pace/"
 

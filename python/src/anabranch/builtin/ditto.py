@@ -2,8 +2,8 @@
 """Ditto (Li et al., arXiv 2012.04221)."""
 from __future__ import annotations
 
+from anabranch._methods.method_api import MethodRound
 from anabranch.builtin.base import BuiltIn, keep_personal, personal
-from anabranch.method_api import MethodRound
 
 
 class Ditto(BuiltIn):

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import numpy as np
 
+from anabranch._methods.method_api import Grid, MethodRound
+from anabranch._model.model import Array, Arrays
 from anabranch.builtin.base import movement, numbers, wide
 from anabranch.builtin.summed import SummedInnovations
 from anabranch.codec.values import meaning, on_grid
-from anabranch.method_api import Grid, MethodRound
-from anabranch.model import Array, Arrays
 
 HISTORY = 10
 

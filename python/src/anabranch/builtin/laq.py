@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import numpy as np
 
+from anabranch._methods.method_api import Grid, MethodRound
+from anabranch._model.model import Arrays
 from anabranch.builtin.lag import Lag
 from anabranch.builtin.summed import greatest_magnitude
-from anabranch.method_api import Grid, MethodRound
-from anabranch.model import Arrays
 
 
 class Laq(Lag):

@@ -6,9 +6,9 @@ import fnmatch
 
 import numpy as np
 
+from anabranch._methods.method_api import MethodRound
+from anabranch._model.layout import some
 from anabranch.builtin.base import BuiltIn, keep_personal, personal, start_from
-from anabranch.layout import some
-from anabranch.method_api import MethodRound
 
 HEAD = "head/"
 SETTING = "training.extra.head"

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import numpy as np
 
+from anabranch._methods.method_api import MethodRound
 from anabranch.builtin.base import keep_personal, numbers, start_from
 from anabranch.builtin.pruning import Pruning, greatest, pruned
-from anabranch.method_api import MethodRound
 
 FIRST, MASK = "first/", "mask/"
 SCORES = "heldOutAccuracy", "accuracy", "heldOutAuc", "heldOutScore"

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import numpy as np
 
+from anabranch._methods.method_api import MethodRound
 from anabranch.builtin.base import BuiltIn, keep_personal, personal, start_from
-from anabranch.method_api import MethodRound
 
 
 class PersonalTopK(BuiltIn):

@@ -6,10 +6,10 @@ import math
 
 import numpy as np
 
+from anabranch._methods.method_api import MethodRound
+from anabranch._model.model import Array
 from anabranch.builtin.base import BuiltIn
 from anabranch.codec.segments import largest
-from anabranch.method_api import MethodRound
-from anabranch.model import Array
 
 
 class Pruning(BuiltIn):

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from anabranch._methods.method_api import MethodRound
+from anabranch._model.model import Array
 from anabranch.builtin.base import LAST, kept, movement, numbers, wide
 from anabranch.builtin.corrected import CorrectedGradients
-from anabranch.method_api import MethodRound
-from anabranch.model import Array
 
 OWN, COMMON = "own-variate/", "common-variate/"
 

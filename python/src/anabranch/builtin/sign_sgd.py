@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from anabranch._methods.method_api import MethodRound
+from anabranch._model.model import Array
 from anabranch.builtin.base import BuiltIn, kept, single, wide
-from anabranch.method_api import MethodRound
-from anabranch.model import Array
 
 
 class SignSgd(BuiltIn):

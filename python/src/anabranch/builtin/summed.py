@@ -7,9 +7,9 @@ from collections.abc import Mapping
 
 import numpy as np
 
+from anabranch._methods.method_api import MethodRound
+from anabranch._model.model import Array, Arrays
 from anabranch.builtin.base import BuiltIn, kept, next_step
-from anabranch.method_api import MethodRound
-from anabranch.model import Array, Arrays
 
 SUM = "sum/"
 

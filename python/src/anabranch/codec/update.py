@@ -19,7 +19,7 @@ from anabranch.codec.sparse_sum import SparseSum, mode_of
 from anabranch.codec.splitmix import subset
 from anabranch.codec.transform import PLAIN, Transform, asked_for
 from anabranch.codec.values import Floats
-from anabranch.vectors import Sliced
+from anabranch._base.vectors import Sliced
 
 Fields = dict[str, Any]
 Vectors = Mapping[int, Floats]

@@ -13,13 +13,13 @@ from collections.abc import Sequence
 
 import numpy as np
 
+from anabranch._wire.records import Fields
 from anabranch.codec.values import Floats
 from anabranch.errors import AnabranchError, SitOut
 from anabranch.privacy.hidden import Numbers
 from anabranch.privacy.lwe import Lwe
 from anabranch.privacy.paillier import Paillier
 from anabranch.privacy.ranges import BUFFERS, OutOfRange, exact_units, recreate_with, tensor_at, truncate
-from anabranch.records import Fields
 
 CIPHERS: dict[str, type[Lwe] | type[Paillier]] = {"lwe": Lwe, "paillier": Paillier}
 MARK = re.compile("^buffers(-?[0-9]{1,3}):")  # prefix of the manifest's public key

@@ -8,7 +8,7 @@ import os
 from anabranch.codec.sparse_sum import SIGNS, mode_of
 from anabranch.errors import AnabranchError, SitOut
 from anabranch.privacy.masks import fingerprint
-from anabranch.records import Fields
+from anabranch._wire.records import Fields
 
 KINDS = "plain", "sealed", "masked", "encrypted"
 NOISES = "job", "clients", "training"

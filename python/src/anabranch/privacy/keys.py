@@ -13,8 +13,8 @@ import numpy.typing as npt
 from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 
 from anabranch.errors import AnabranchError
-from anabranch.formats import newer
-from anabranch.text_file import read_text
+from anabranch._base.formats import newer
+from anabranch._base.text_file import read_text
 
 KEY_BYTES = 32
 Key = TypeVar("Key")

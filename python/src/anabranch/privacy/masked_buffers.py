@@ -14,14 +14,14 @@ from typing import NamedTuple
 
 import numpy as np
 
+from anabranch._wire.features import PREFIX
+from anabranch._wire.records import Fields
 from anabranch.codec.ranges import saturated, tensors_of
 from anabranch.codec.values import Floats
 from anabranch.errors import SitOut
-from anabranch.features import PREFIX
 from anabranch.privacy import masks
 from anabranch.privacy.hidden import Numbers, pack, unpack
 from anabranch.privacy.ranges import BUFFERS, UNIT_EXPONENT, OutOfRange, exact_units, tensor_at, truncate
-from anabranch.records import Fields
 
 EXTRA = PREFIX + "buffer-range"
 WORD_BITS = 31

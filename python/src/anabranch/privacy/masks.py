@@ -13,7 +13,7 @@ import numpy as np
 from anabranch.privacy.envelope import ExchangeKey
 from anabranch.privacy.hidden import Numbers
 from anabranch.privacy.keys import KeyStream, derive
-from anabranch.records import Fields, Records
+from anabranch._wire.records import Fields, Records
 
 HEADROOM = 8  # honest sums fill a quarter of the range
 

@@ -10,7 +10,7 @@ from anabranch.codec.values import Floats
 from anabranch.errors import AnabranchError
 from anabranch.privacy.encrypted_buffers import CIPHERS, EncryptedBuffers, bare_key
 from anabranch.privacy.keys import read_key
-from anabranch.records import Fields
+from anabranch._wire.records import Fields
 
 VALUE_BITS = 24
 

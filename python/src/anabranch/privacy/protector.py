@@ -8,17 +8,17 @@ import pathlib
 
 import numpy as np
 
-from anabranch._durable import append
+from anabranch._base._durable import append
 from anabranch.codec.slices import Slices
 from anabranch.codec.sparse_sum import SIGNS, mode_of
 from anabranch.codec.update import has_common_positions
 from anabranch.errors import SitOut
-from anabranch.features import PREFIX
-from anabranch.formats import read_journal
-from anabranch.innovation import is_asked
+from anabranch._wire.features import PREFIX
+from anabranch._base.formats import read_journal
+from anabranch.codec.innovation import is_asked
 from anabranch.privacy.floor import BASES, NOISES, PrivacyFloor, kind_of
 from anabranch.privacy.loss import Release, is_within
-from anabranch.records import Fields
+from anabranch._wire.records import Fields
 
 STEPS = "noisySteps"  # the metric by which a loop says that it has added noise
 LEAST_CLIP = 1e-3  # far below it, squares vanish in float32 and nothing is clipped

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import math
 
+from anabranch._wire.records import Fields
 from anabranch.codec.ranges import tensors_of
 from anabranch.errors import SitOut
-from anabranch.records import Fields
 
 PARAMETERS, BUFFERS = "model.max-exponent.parameters", "model.max-exponent.buffers"
 UNIT_EXPONENT = -149  # every float32 is an integer multiple of 2^-149

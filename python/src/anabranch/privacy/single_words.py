@@ -10,6 +10,7 @@ import math
 import numpy as np
 import numpy.typing as npt
 
+from anabranch._wire.records import Fields
 from anabranch.codec import PLAIN, UpdateEncoder, draws
 from anabranch.codec.splitmix import subset
 from anabranch.codec.values import Floats
@@ -17,7 +18,6 @@ from anabranch.privacy import masks
 from anabranch.privacy.hidden import Numbers
 from anabranch.privacy.model_key import VALUE_BITS, unit
 from anabranch.privacy.ranges import BUFFERS, PARAMETERS, OutOfRange, recreate_with, tensor_at
-from anabranch.records import Fields
 
 FINE = 1 << 10  # with fewer integers on each side of zero, rounding is stochastic so that it is unbiased
 Doubles = npt.NDArray[np.float64]

@@ -9,6 +9,8 @@ from collections.abc import Callable
 import numpy as np
 import numpy.typing as npt
 
+from anabranch._base.vectors import Sliced
+from anabranch._wire.records import Fields
 from anabranch.codec import place
 from anabranch.codec.indices import Positions, choose_index, encode_index
 from anabranch.codec.segments import largest
@@ -16,8 +18,6 @@ from anabranch.codec.sparse_sum import PRUNED, SIGNS, SparseSum
 from anabranch.codec.values import Floats
 from anabranch.errors import SitOut
 from anabranch.privacy.hidden import Numbers
-from anabranch.records import Fields
-from anabranch.vectors import Sliced
 
 Doubles = npt.NDArray[np.float64]
 

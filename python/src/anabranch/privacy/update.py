@@ -23,10 +23,10 @@ from anabranch.privacy.keys import KeyStream
 from anabranch.privacy.masked_buffers import MaskedBuffers, is_wide
 from anabranch.privacy.ranges import OutOfRange
 from anabranch.privacy.sparse_update import SparseUpdate
-from anabranch.records import Fields
-from anabranch.signature import Signer
-from anabranch.topics import Topics
-from anabranch.vectors import Sliced
+from anabranch._wire.records import Fields
+from anabranch._wire.signature import Signer
+from anabranch._transport.topics import Topics
+from anabranch._base.vectors import Sliced
 
 LOG = logging.getLogger("anabranch.privacy")
 FINE = single_words.FINE  # deprecated alias

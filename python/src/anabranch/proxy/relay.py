@@ -15,7 +15,7 @@ import struct
 import threading
 from collections.abc import Iterable, Mapping
 
-from anabranch.access import untrusted_server
+from anabranch._transport.access import untrusted_server
 from anabranch.proxy import responses, tls
 from anabranch.proxy.tunnel import TIMEOUT_SECONDS, Address, Proxy, Refused
 

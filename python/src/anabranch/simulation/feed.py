@@ -8,10 +8,10 @@ import dataclasses
 import time
 from collections.abc import Callable, Iterable
 
-from anabranch.notices import Inbox, Notice
-from anabranch.records import Fields
+from anabranch._transport.topics import Announcements
+from anabranch._wire.notices import Inbox, Notice
+from anabranch._wire.records import Fields
 from anabranch.simulation.scheduler import Signal
-from anabranch.topics import Announcements
 
 
 @dataclasses.dataclass

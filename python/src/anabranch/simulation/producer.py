@@ -8,7 +8,7 @@ import queue
 from collections.abc import Callable
 from typing import Any
 
-from anabranch.cluster import Cluster
+from anabranch._transport.cluster import Cluster
 from anabranch.simulation.scheduler import Scheduler
 
 

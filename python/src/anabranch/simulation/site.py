@@ -8,15 +8,15 @@ import time
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, cast
 
-from anabranch.client import Client
-from anabranch.cluster import Cluster, Record
-from anabranch.records import Fields
+from anabranch._site.client import Client
+from anabranch._site.state import State
+from anabranch._transport.cluster import Cluster, Record
+from anabranch._transport.topics import Announcements, Topics
+from anabranch._transport.vector_file import VectorFile
+from anabranch._wire.records import Fields
 from anabranch.simulation.feed import Subscription
 from anabranch.simulation.producer import SiteCluster
 from anabranch.simulation.scheduler import Signal
-from anabranch.state import State
-from anabranch.topics import Announcements, Topics
-from anabranch.vector_file import VectorFile
 
 if TYPE_CHECKING:
     from anabranch.simulation.transport import Transport

@@ -10,18 +10,18 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from anabranch.cluster import Reader, Record
+from anabranch._site.uplink import PIPELINED
+from anabranch._transport.cluster import Reader, Record
+from anabranch._transport.idle_readers import IdleReaders
+from anabranch._transport.topics import Announcements, Topics
+from anabranch._wire.records import Records
 from anabranch.errors import Away
-from anabranch.idle_readers import IdleReaders
 from anabranch.invitation import Invitation
 from anabranch.privacy.model_key import ModelKey
-from anabranch.records import Records
 from anabranch.simulation.downloads import SharedDownloads
 from anabranch.simulation.feed import Feed, Subscription
 from anabranch.simulation.scheduler import Scheduler
 from anabranch.simulation.site import Link, simulated_link
-from anabranch.topics import Announcements, Topics
-from anabranch.uplink import PIPELINED
 
 POLL_SECONDS = 0.1
 

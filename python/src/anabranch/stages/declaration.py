@@ -10,11 +10,12 @@ from typing import Any
 import torch
 from torch import nn
 
-from anabranch.batches import example_batch
+from anabranch._data.batches import example_batch
+from anabranch._data.inputs import rows_of
+from anabranch._model.layout import some
+from anabranch._model.model import Model, TorchModel
+from anabranch._model.wrappers import unwrap
 from anabranch.errors import AnabranchError
-from anabranch.inputs import rows_of
-from anabranch.layout import some
-from anabranch.model import Model, TorchModel
 from anabranch.stages.blocks import Block, BlockFinder
 from anabranch.stages.cuts import balanced_ends, costs_of
 from anabranch.stages.description import Description, Layer, output_name
@@ -22,7 +23,6 @@ from anabranch.stages.network import StagedNetwork, modules_by_path
 from anabranch.stages.partition import Partition
 from anabranch.stages.probe import Probe, isolated
 from anabranch.stages.stand_in import layer_of
-from anabranch.wrappers import unwrap
 
 PROJECTION = 64
 SMALLEST_BATCH, TYPICAL_BATCH = 8, 32  # an example below the first size stands for a batch of the second

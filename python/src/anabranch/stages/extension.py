@@ -8,14 +8,14 @@ import sys
 from collections.abc import Callable, Collection, Iterator
 from typing import TYPE_CHECKING
 
+from anabranch._loop.extension import SiteExtension
+from anabranch._model.model import Model, TorchModel
+from anabranch._wire.records import Fields
 from anabranch.errors import AnabranchError
-from anabranch.extension import SiteExtension
-from anabranch.model import Model, TorchModel
-from anabranch.records import Fields
 from anabranch.stages.description import described_in, output_name
 
 if TYPE_CHECKING:
-    from anabranch.ask import Ask
+    from anabranch._loop.ask import Ask
     from anabranch.stages.network import StagedNetwork
 
 LARGE_BLOCK = 256 << 10  # bytes
@@ -88,7 +88,7 @@ def _returning_memory() -> contextlib.AbstractContextManager[None]:
     """Stages exist to save memory, but glibc's heap would keep the activations of the frozen blocks."""
     if sys.platform != "linux":
         return contextlib.nullcontext()
-    from anabranch.budget.allocator import trim, unmapping_from
+    from anabranch._memory.allocator import trim, unmapping_from
 
     trim()
     return unmapping_from(LARGE_BLOCK)

@@ -10,7 +10,7 @@ from typing import Any
 
 from torch import Tensor, nn
 
-from anabranch.batches import TARGET_KEYS
+from anabranch._data.batches import TARGET_KEYS
 from anabranch.stages.values import first_tensor
 
 TAG = "anabranch.pass"

@@ -9,13 +9,13 @@ from typing import Any, cast
 import torch
 from torch import Tensor, nn
 
+from anabranch._model.model import TorchModel
+from anabranch._model.wrappers import unwrap, unwrapped_name
 from anabranch.errors import AnabranchError
-from anabranch.model import TorchModel
 from anabranch.stages.description import Description, output_name
 from anabranch.stages.guests import hosting
 from anabranch.stages.output import OutputModule, attribute_of
 from anabranch.stages.stand_in import StandIn
-from anabranch.wrappers import unwrap, unwrapped_name
 
 
 def modules_by_path(module: nn.Module) -> dict[str, nn.Module]:

@@ -6,10 +6,10 @@ import contextlib
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from anabranch._base.step_hooks import around_steps
+from anabranch._model.layout import some
 from anabranch.errors import AnabranchError
-from anabranch.layout import some
 from anabranch.stages.network import StagedNetwork
-from anabranch.step_hooks import around_steps
 
 ADVICE = "create the optimizer, or Hugging Face's Trainer, inside fit from model.parameters()"
 

@@ -9,16 +9,16 @@ from typing import Any
 import torch
 from torch import Tensor
 
+from anabranch._base.randomness import preserved
+from anabranch._data.forward import Forward, predictions_of
+from anabranch._model.layout import some
+from anabranch._model.model import TorchModel
+from anabranch._model.wrappers import copy_model, unwrap
 from anabranch.errors import AnabranchError
-from anabranch.forward import Forward, predictions_of
-from anabranch.layout import some
-from anabranch.model import TorchModel
-from anabranch.randomness import preserved
 from anabranch.stages.description import Description
 from anabranch.stages.network import StagedNetwork
 from anabranch.stages.trace import Trace
 from anabranch.stages.values import tensors_in
-from anabranch.wrappers import copy_model, unwrap
 
 
 @contextlib.contextmanager

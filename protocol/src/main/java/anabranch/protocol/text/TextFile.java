@@ -13,7 +13,7 @@ import java.util.Arrays;
 
 /**
  * The bytes of a text file of bounded size. The text is UTF-8, or UTF-16 with a byte order mark, as
- * Windows PowerShell redirects output. {@code python/src/anabranch/text_file.py} does the same.
+ * Windows PowerShell redirects output. {@code anabranch/_base/text_file.py} does the same.
  */
 public final class TextFile {
 

@@ -1,0 +1,72 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Counts the optimizer steps of a PyTorch training loop, for the metric `steps`."""
+from __future__ import annotations
+
+import contextlib
+import sys
+from collections.abc import Collection, Iterator
+from typing import Any
+
+from anabranch._base.step_hooks import around_steps
+
+METRIC = "steps"
+
+
+class StepCounter:
+    """Counts the steps that each parameter of one module takes, and reports the largest count.
+
+    Counting by parameter keeps sites in one process apart, ignores the optimizers of other models, and
+    gives the right number for a loop that splits the model among optimizers or recreates them.
+    """
+
+    def __init__(self, module: Any, local: Collection[str], resumed: bool) -> None:
+        """local: names of tensors that stay at the site, whose steps do not count
+        resumed: whether an earlier process may have taken steps in this round
+        """
+        torch = sys.modules.get("torch")
+        inner = getattr(module, "_orig_mod", module)  # torch.compile adds a prefix to the names
+        named = inner.named_parameters() if torch and isinstance(inner, torch.nn.Module) else ()
+        self._counts = {id(parameter): 0 for name, parameter in named if name not in local}
+        self._earlier: int | None = None if resumed else 0
+        self._stepping = False
+
+    @property
+    def total(self) -> int | None:
+        """The steps of this round so far, or None if those of an earlier process are unknown."""
+        return None if self._earlier is None else self._earlier + max(self._counts.values(), default=0)
+
+    def resume_from(self, total: int | None) -> None:
+        """Continues from the total in a checkpoint, unless the loop has already taken a step."""
+        if not any(self._counts.values()):
+            self._earlier = total
+
+    def metrics(self) -> dict[str, float]:
+        """The metric, or nothing if no step was seen or the count is incomplete."""
+        return {METRIC: float(self.total)} if self.total else {}
+
+    @property
+    def is_incomplete(self) -> bool:
+        """Whether steps were seen, but the loop resumed from a checkpoint without a count."""
+        return self._earlier is None and any(self._counts.values())
+
+    @contextlib.contextmanager
+    def counting(self) -> Iterator[None]:
+        """Surrounds the call of the training loop."""
+        with around_steps(self._before_step, self._after_step) if self._counts else contextlib.nullcontext():
+            yield
+
+    def _own(self, optimizer: Any) -> list[Any]:
+        return [parameter for group in optimizer.param_groups for parameter in group["params"]
+                if id(parameter) in self._counts]
+
+    def _before_step(self, optimizer: Any) -> None:
+        if self._own(optimizer):
+            self._stepping = True
+
+    def _after_step(self, optimizer: Any) -> None:
+        # An optimizer that wraps or extends another runs the hooks twice. Only the inner step counts.
+        if self._stepping and (own := self._own(optimizer)):
+            self._stepping = False
+            for parameter in own:
+                if parameter.grad is not None:
+                    self._counts[id(parameter)] += 1

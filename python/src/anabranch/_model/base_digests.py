@@ -1,0 +1,100 @@
+# SPDX-License-Identifier: Apache-2.0
+"""How a manifest identifies the base model: the tensors that were frozen when it was published.
+
+The setting `anabranch.base` is `sha256:` followed by one comma-separated entry for each tensor, in manifest
+order. An entry is empty, or the first 16 bytes of the tensor's digest in Base64. Names are not repeated,
+because the manifest must fit into one Kafka record. A LOCAL tensor with a digest is external: it is not on
+Kafka, and every site must have the same values. The entry `*` marks an external tensor whose values do not
+matter.
+"""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+from collections.abc import Collection
+
+import numpy as np
+
+from anabranch._base.vectors import chunks
+from anabranch._model.model import Model, TorchModel
+from anabranch._model.views import TensorView
+from anabranch._site import local
+from anabranch._wire.records import Fields
+from anabranch.errors import AnabranchError
+
+SETTING = "anabranch.base"
+ALGORITHM = "sha256"
+DIGEST_BYTES = 16
+ANY_VALUES = "*"
+
+
+def tensor_digest(view: TensorView) -> str:
+    """Hashes the row-major, little-endian values.
+
+    16-bit floats are widened to float32, so a site may hold a bfloat16 checkpoint in float32.
+    """
+    dtype = np.dtype("<f4") if view.dtype == np.float16 else view.dtype.newbyteorder("<")
+    digest = hashlib.sha256()
+    for part in chunks(len(view)):
+        digest.update(view[part].astype(dtype, copy=False).data)
+    return base64.b64encode(digest.digest()[:DIGEST_BYTES]).decode().rstrip("=")
+
+
+def with_digests(manifest: Fields, model: Model, names: Collection[str]) -> Fields:
+    """The manifest with the digests of these tensors. Its tensors must not be reordered afterwards."""
+    if not names:
+        return manifest
+    views, unused = model.views(), _replaced_by_peft(model)
+
+    def entry(tensor: Fields) -> str:
+        if tensor["name"] not in names:
+            return ""
+        if tensor["role"] == "LOCAL" and unused.issuperset([tensor["name"], *tensor["aliases"]]):
+            return ANY_VALUES
+        return tensor_digest(views[tensor["name"]])
+
+    entries = ",".join(map(entry, _tensors(manifest)))
+    return {**manifest, "settings": {**manifest["settings"], SETTING: f"{ALGORITHM}:{entries}"}}
+
+
+def published_base(manifest: Fields) -> dict[str, Fields]:
+    """The manifest's entry of each external tensor, with its `digest`, by name. Empty for most models."""
+    return {tensor["name"]: tensor for tensor in digested(manifest) if tensor["role"] == "LOCAL"}
+
+
+def digested(manifest: Fields) -> list[Fields]:
+    """The manifest's entries of the tensors that have a digest, each with its `digest` and `block`."""
+    setting = manifest.get("settings", {}).get(SETTING)
+    if setting is None:
+        return []
+    algorithm, _, entries = setting.partition(":")
+    tensors, digests = _tensors(manifest), entries.split(",")
+    if algorithm != ALGORITHM or len(digests) != len(tensors):
+        raise AnabranchError(
+            f"the manifest's setting '{SETTING}' cannot be read, so the base model cannot be checked. If a "
+            "newer release published it, upgrade the anabranch package to that release")
+    return [{**tensor, "digest": digest} for tensor, digest in zip(tensors, digests, strict=True) if digest]
+
+
+def own_names(manifest: Fields, model: Model) -> dict[str, str]:
+    """The model's name for each tensor of the manifest. They differ for wrapped modules and tied weights."""
+    return local.own_names([tensor["name"] for tensor in _tensors(manifest)], model)
+
+
+def _replaced_by_peft(model: Model) -> set[str]:
+    """PEFT trains a copy of each of `modules_to_save`, and keeps the original frozen and unused.
+
+    The original is often a new head, which every site initializes with other random values.
+    """
+    if not isinstance(model, TorchModel):
+        return set()
+    return {name for path, module in getattr(model.module, "_orig_mod", model.module).named_modules()
+            if type(module).__name__ == "ModulesToSaveWrapper"
+            and any(adapter in module.modules_to_save for adapter in module.active_adapters)
+            for name, _ in module.original_module.named_parameters(f"{path}.original_module", True, False)}
+
+
+def _tensors(manifest: Fields) -> list[Fields]:
+    return [{**tensor, "block": block["index"]} for block in manifest["blocks"]
+            for tensor in block["tensors"]]

@@ -1,0 +1,615 @@
+# SPDX-License-Identifier: Apache-2.0
+"""One client of a federation: follows the plans, answers those that draw it, takes the receipts."""
+from __future__ import annotations
+
+import contextlib
+from typing import Any, Callable, Collection, Iterable, Mapping, NamedTuple, Protocol, runtime_checkable
+
+import numpy as np
+
+from anabranch.codec import frozen
+from anabranch._wire._session import OwnSession
+from anabranch._transport.block_cache import BlockCache
+from anabranch._memory.errors import TrainAgain
+from anabranch.codec import UpdateEncoder, draws
+from anabranch.codec.hooks import SegmentHooks
+from anabranch.codec.update import has_common_positions
+from anabranch.errors import AnabranchError, Away, SitOut
+from anabranch._wire.features import declare_all, transferring
+from anabranch.codec.innovation import Novelty, is_asked
+from anabranch.invitation import Invitation
+from anabranch._methods.method_run import MethodRun, needs_run, requested
+from anabranch._methods.method_store import MethodStore
+from anabranch.methods import ClientMethod, by_name
+from anabranch._transport.model_wait import ModelWait
+from anabranch._wire.notices import Notice
+from anabranch._site.outbox import Outbox, each_record
+from anabranch.privacy.floor import PrivacyFloor
+from anabranch.privacy.protector import Protector
+from anabranch.privacy.update import ProtectedUpdate
+from anabranch._wire.records import Fields
+from anabranch._transport.runs import RunStart, follows_restore
+from anabranch._base.schedule import Backoff, CheckIns
+from anabranch._model.spans import within
+from anabranch._site.state import State
+from anabranch._transport.topics import RING, Receipts, Topics, Vector
+from anabranch._transport.transfer import MEASURE_SECONDS, Transfers
+from anabranch._transport.transport_memory import release_buffers
+from anabranch._site.uplink import Uplink
+from anabranch._transport.vector_file import VectorFile
+from anabranch._base.vectors import Sliced
+
+MOST_BYTES = 900_000  # of a record
+AGENT = "anabranch for Python"
+PLAIN_ON_THE_WIRE = "", "fedcom", "sign-sgd", "ditto", "personal-top-k"  # deprecated: see anabranch.methods
+AFTER_THE_END = 60  # polls for a receipt that may still come when the federation is finished
+
+Vectors = Mapping[int, Vector]
+
+
+class Trained(NamedTuple):
+    """What training gives.
+
+    old: what it began from, flat vectors of the trained blocks, by block
+    new: what it led to
+    """
+
+    old: Mapping[int, Sliced]
+    new: Mapping[int, Sliced]
+    metrics: dict[str, float]
+
+
+class _Work(NamedTuple):
+    """A finished training, from which an update can be encoded."""
+
+    first_plan: int
+    assignment: Fields
+    trained: Trained
+    received: Mapping[int, Sliced]
+    run: MethodRun | None
+    hooks: SegmentHooks | None
+    tensors: Collection[str] | None  # those that were trained; None for all
+
+
+class _MayBeOutdated(Exception):
+    """A download took so long that the announcements should be read before training."""
+
+
+class Trainer(Protocol):
+    """Trains for a client.
+
+    A trainer with the attribute `streams = True` receives `VectorFile`s instead of arrays. Any trainer may
+    return `Sliced` vectors. If it has `trained_tensors()`, only the tensors with those names are uploaded.
+    If it has `settle()`, that is called before a training is used again for a reopened round.
+    """
+
+    def require_fit(self, manifest: Fields) -> None:
+        """AnabranchError if the model that is here is not the federation's."""
+
+    def train(self, announcement: Fields, manifest: Fields, received: Vectors, encoder: UpdateEncoder
+              ) -> Trained:
+        """Trains as the announcement's plan asks, or raises SitOut."""
+
+    def evaluate(self, plan: Fields, received: Vectors) -> dict[str, float]:
+        """Measures the model on samples that it does not train on; nothing without any."""
+
+
+@runtime_checkable
+class MethodTrainer(Protocol):
+    """A trainer that can call the hooks of a client method."""
+
+    def train_with(self, method: MethodRun, announcement: Fields, manifest: Fields, received: Vectors,
+                   encoder: UpdateEncoder) -> Trained:
+        """Like `Trainer.train`."""
+
+
+@runtime_checkable
+class NarrowingTrainer(Protocol):
+    """A trainer that may take on less than a plan assigns."""
+
+    def narrow(self, plan: Fields, manifest: Fields) -> Fields:
+        """Returns the plan to download and train for, or raises SitOut."""
+
+
+class Listener(Protocol):
+    """Is told what happens."""
+
+    def announced(self, announcement: Fields) -> None: ...
+    def sent(self, plan: Fields, metrics: Mapping[str, float], size: int) -> None: ...
+    def receipt(self, round_: int, metrics: Mapping[str, float], outcome: str) -> None: ...
+    def say(self, text: str) -> None: ...
+
+
+class Client:
+    """Takes part. What fails for a while is taken up where it stood."""
+
+    def __init__(self, invitation: Invitation, topics: Topics, state: State, trainer: Trainer,
+                 listener: Listener, memory: int = 0, floor: PrivacyFloor = PrivacyFloor(),
+                 methods: Iterable[ClientMethod] = (), declared_memory: int | None = None) -> None:
+        """declared_memory: bytes to declare in the check-in, if that is not `memory`; 0 declares no limit"""
+        self._methods, self._method_store = by_name(methods), MethodStore(state.folder)
+        self._protector = Protector(floor, state.folder)
+        self.memory = memory  # bytes that it gives to training, 0 where it does not say
+        self.declared_memory = declared_memory
+        self.me, self.topics, self.state = invitation.client, topics, state
+        self.trainer, self.listener = trainer, listener
+        self.uplink = Uplink(invitation, topics.cluster, topics.records)
+        self._transfers = Transfers(self._report_transfer, lambda text: self.listener.say(text),
+                                    getattr(listener, "now", None))
+        topics.observer = self.uplink.observer = self._transfers
+        self._download_seconds = 0.0
+        self.check_ins = CheckIns()
+        self._session = OwnSession(self.me, state.session)
+        self.notices: list[Notice] = []  # about this client
+        self.on_notice: Callable[[Notice], None] | None = None
+        self.newest: Fields | None = None  # announcement
+        self.receipts_left: int | None = None  # to take, None: until the federation is finished
+        self._open: Fields | None = None  # the announcement whose plan is to be answered
+        self._awaited: int | None = None  # plan whose round closed while the answer may still count
+        self._sat_out: int | None = None  # plan
+        # The plan that was open before the first check-in, 0 for none; None until then.
+        self._older: int | None = 0 if state.resumed else None
+        self._incarnation: int | None = None
+        self._manifest: Fields | None = None
+        self._manifest_digest = b""
+        self._blocks = BlockCache(state.folder)
+        self._uploads = frozen.Uploads()
+        self._reusable: _Work | None = None  # kept while the job may reopen its round
+        self._receipts: Receipts | None = None
+        self._refusals: Receipts | None = None
+
+    def take_part(self, rounds: int | None = None) -> Fields:
+        """Answers plans until the federation is finished, or so many receipts came.
+
+        Returns the newest announcement.
+        """
+        self.receipts_left = rounds
+        backoff, left = Backoff(), AFTER_THE_END
+        model_wait = ModelWait(self.topics.federation, self.listener.say)
+        news: list[Fields] = []  # announcements that have been read but not taken yet
+        with contextlib.ExitStack() as reading:
+            plans = reading.enter_context(self.topics.announcements(RING if self.state.pending else 1))
+            while True:
+                try:
+                    news = news or plans.poll(0 if self._open else 0.5)
+                    if not self._follow_run(news):
+                        reading.close()
+                        plans, news = reading.enter_context(self.topics.announcements()), []
+                        continue
+                    while news:
+                        self.take(news.pop(0), superseded=bool(news))
+                    self._take_notices(plans.notices.take())
+                    self._take_receipts()
+                    self._session.require_not_replaced()
+                    if self.newest and self._is_over():
+                        left -= 1
+                        if not self.state.pending or left == 0:
+                            return self.newest
+                    elif self.newest is None:
+                        model_wait()
+                    elif self.check_ins.is_due():
+                        self.manifest(self.newest)  # whose model does not fit is not to be waited for
+                        self.check_in()
+                    self.advance()
+                    if self.newest:
+                        self.topics.cluster.confirm_topics()
+                    if backoff.succeeded():
+                        self.listener.say("the cluster is reachable again")
+                        self.check_ins.missed_by_many()
+                except Away as away:
+                    self._transfers.interrupted(away)
+                    if backoff.failed():
+                        self.listener.say(f"{away}; retrying")
+
+    def _follow_run(self, news: list[Fields]) -> bool:
+        """Makes sure that the state belongs to the run that these announcements are from.
+
+        Returns False if they are outdated, and reading must start again from the newest.
+        """
+        if news and self.newest is None:
+            start = self.topics.run_start(news[-1])
+            if self.state.is_restored(start, news[-1]):
+                self._follow_restore(start, news[-1])
+                del news[:-1]
+            moved = self.state.enter_run(start, news[-1])
+            if moved:
+                self._older, self._blocks = None, BlockCache(self.state.folder)
+                self.listener.say(
+                    f"'{self.topics.federation}' is a new federation, so {self.me} starts with empty state. The state "
+                    f"of the earlier one was moved to {moved}; any privacy budget spent there stays spent")
+        elif news and self.newest and any(
+                follows_restore(each["sequence"], self.newest["sequence"]) for each in news):
+            with self.topics.announcements() as plans:  # a reader may also have been reset to old records
+                newest = (plans.poll(0) or news)[-1]
+            start = self.topics.run_start(newest)
+            if not self.state.run.is_continued_by(start, newest):
+                self.newest = None  # so that nothing of the earlier run is fetched on the way out
+                raise AnabranchError(
+                    f"'{self.topics.federation}' was replaced by a new federation with the same name: call "
+                    "join again with a newly built model")
+            if follows_restore(newest["sequence"], self.newest["sequence"]):
+                self._follow_restore(start, newest)
+                self.newest = None
+                return False
+        return True
+
+    def _follow_restore(self, start: RunStart, newest: Fields) -> None:
+        """Plan ids and version numbers may repeat with other content, so all that rests on them is dropped."""
+        if hasattr(self.trainer, "settle"):
+            self.trainer.settle()  # keeps the local tensors while their plan still counts as answered
+        self._method_store.forget_lost_rounds()
+        self.state.forget_lost_rounds()
+        self.state.enter_run(start, newest)
+        for reader in filter(None, (self._receipts, self._refusals)):
+            reader.close()
+        self._receipts = self._refusals = None
+        self._open = self._awaited = self._sat_out = self._reusable = None
+        self._blocks, self._uploads = BlockCache(self.state.folder), frozen.Uploads()
+        self._session, self.check_ins = OwnSession(self.me, self.state.session), CheckIns()
+        self.uplink.reconnect()
+        self.listener.say("the server was restored from a backup: residuals and any pending update are "
+                          "dropped; local tensors, personal models and the spent privacy budget are kept")
+
+    def _take_notices(self, notices: list[Notice]) -> None:
+        # The site knows of its own skip, and an outlier is for the operator to judge.
+        for notice in notices:
+            if notice.site == self.me and notice.kind not in ("SKIPPED", "OUTLIER"):
+                self._note(notice)
+                self.listener.say(f"round {notice.round}: {notice.message}")
+
+    def _note(self, notice: Notice) -> None:
+        self.notices.append(notice)
+        if self.on_notice:
+            self.on_notice(notice)
+
+    def _is_over(self) -> bool:
+        assert self.newest
+        # Who leaves after so many rounds still measures what has come of the last.
+        evaluates = (self._open and not self._open["plan"]["assignment"]["trainBlocks"]
+                     or self.state.pending and self.state.pending.evaluates)
+        return self.receipts_left == 0 and not evaluates or self.newest["state"] == "FINISHED"
+
+    def check_in(self, status: str = "READY") -> None:
+        """Says that this client takes part, or leaves."""
+        check_in = self._check_in(status, AGENT)
+        if status == "LEAVING":
+            self._transfers.follow(None)
+            self.uplink.leave(check_in)
+            return
+        self.uplink.check_in(check_in)
+        self.check_ins.checked_in()
+        if self._older is None:
+            plan = self.newest["plan"] if self.newest else None
+            self._older = plan["planId"] if plan else 0
+
+    def _check_in(self, status: str, agent: str) -> Fields:
+        return {"clientId": self.me, "session": self.state.session, "status": status,
+                "samples": self.state.samples, "memoryBytes": self._declared(), "agent": declare_all(agent)}
+
+    def _report_transfer(self, plan_id: int) -> None:
+        self.uplink.report(self._check_in("READY", transferring(AGENT, plan_id)))
+
+    def _declared(self) -> int:
+        return self.memory if self.declared_memory is None else self.declared_memory
+
+    def take(self, announcement: Fields, superseded: bool = False) -> None:
+        """Takes the receipt, and the plan if there is something to do for it.
+
+        superseded: a later announcement is already there, so an end in this one is not reported
+        """
+        self.newest = announcement = self._session.take(announcement)
+        receipts, plan = announcement["receipts"], announcement["plan"]
+        if self.uplink.signer and self._incarnation != announcement["incarnation"]:
+            self.check_ins.missed()  # the new job may have found an old check-in in place of ours
+        self._incarnation = announcement["incarnation"]
+        if receipts and self._listed(receipts) == "AWAITED":
+            self._awaited = receipts["planId"]
+        if self.state.pending:
+            self._settle_by(announcement)
+        if plan and self.is_drawn(plan):
+            self._open = None if self._is_done(plan) or announcement["opening"] else announcement
+        elif self._open and not self._is_awaited(self._open["plan"]["planId"], receipts):
+            self._open = None
+            self.check_ins.missed()
+        if receipts and receipts["outcome"] not in ("COMPLETED", "EVALUATED", "ABANDONED"):
+            self.check_ins.missed_by_many()
+        if not (superseded and announcement["state"] == "FINISHED"):
+            self.listener.announced(announcement)
+
+    def is_drawn(self, plan: Fields) -> bool:
+        """Whether a plan asks this client to answer."""
+        draw, samples = plan["draw"], self.state.samples
+        if not draw:
+            return self.me in plan["cohort"]
+        share = samples if draw["share"] == "SAMPLES" else 1
+        return (self._older is not None and plan["planId"] != self._older
+                and not 0 < self._declared() < plan["assignment"]["requiredMemoryBytes"]
+                and samples >= draw["minSamples"] and ticket(plan["seed"], self.me, share) <= draw["limit"])
+
+    def _listed(self, receipts: Fields) -> str | None:
+        mine = (r["outcome"] for r in receipts["receipts"] if r["clientId"] == self.me)
+        return next(mine, None)
+
+    def _earlier(self, receipts: Fields | None, plan_id: int) -> str | None:
+        """What became of the answer to a plan whose round had closed before."""
+        mine = (r["outcome"] for r in (receipts["earlier"] if receipts else [])
+                if (r["clientId"], r["planId"]) == (self.me, plan_id))
+        return next(mine, None)
+
+    def _is_awaited(self, plan_id: int, receipts: Fields | None) -> bool:
+        return self._awaited == plan_id and self._earlier(receipts, plan_id) is None
+
+    def _settle_by(self, announcement: Fields) -> None:
+        update, receipts, plan = self.state.pending, announcement["receipts"], announcement["plan"]
+        assert update
+        if plan and plan["round"] == update.round and frozen.supersedes(plan, update.plan_id, update.round):
+            # The round is not over, so there is no receipt to report.
+            self._method_store.settle(update.plan_id, False)
+            self.state.settle(False)
+            return
+        if self._is_awaited(update.plan_id, receipts):
+            return
+        earlier = self._earlier(receipts, update.plan_id)
+        if earlier:
+            self._settle(earlier)
+        elif receipts and receipts["planId"] == update.plan_id and not receipts["apart"]:
+            self._settle(self._listed(receipts) or "NOT LISTED")
+        elif (not update.receipts_since and announcement["sequence"] > update.sequence
+              and (not plan or plan["planId"] != update.plan_id)):
+            self._settle("LOST")
+
+    def _settle(self, outcome: str) -> None:
+        update = self.state.pending
+        assert update
+        folded = None if outcome == "LOST" else outcome == "FOLDED"
+        self._method_store.settle(update.plan_id, folded)  # first: a crash then repeats the receipt
+        self.state.settle(folded)
+        if self.newest:
+            self.state.saw(self.newest)
+        if outcome in ("LOST", "NOT LISTED", "REJECTED"):  # perhaps the job does not know this client
+            self.check_ins.missed()
+        else:
+            self.check_ins.known()
+        if update.evaluates:
+            outcome = "EVALUATED" if outcome == "FOLDED" else outcome
+        elif self.receipts_left:
+            self.receipts_left -= 1
+        self.listener.receipt(update.round, update.metrics, outcome)
+
+    def _take_receipts(self) -> None:
+        """Takes those that do not come with announcements."""
+        update = self.state.pending
+        if self._receipts and not (update and update.receipts_since):
+            self._receipts.close()
+            self._receipts = None
+        if update and update.receipts_since:
+            self._receipts = self._receipts or self.topics.receipts(self.me, update.receipts_since)
+            for receipt in self._session.take_separate(self._receipts.poll()):
+                if self.state.pending and receipt["planId"] == self.state.pending.plan_id:
+                    self._settle(receipt["outcome"])
+        signer = self.uplink.signer
+        if signer:
+            self._refusals = self._refusals or self.topics.receipts(signer.public.hex(), None)
+            for refusal in self._refusals.poll():
+                if refusal["round"] == 0:
+                    self.listener.say(f"{self.me} is not enrolled with this invitation's key, or is revoked: "
+                                      "ask the federation's operator; retrying periodically")
+                if refusal["round"] == 0 or refusal["round"] > signer.number:
+                    # This machine's clock was set back, or somebody has repeated an old record.
+                    signer.number = max(signer.number, refusal["round"])
+                    self.check_ins.missed()
+
+    def _is_done(self, plan: Fields) -> bool:
+        return plan["planId"] == self._sat_out or (
+            self.state.has_answered(plan["planId"]) and not self._is_unsent(plan))
+
+    def _is_unsent(self, plan: Fields) -> bool:
+        update = self.state.pending
+        return bool(update and update.plan_id == plan["planId"] and not update.acknowledged)
+
+    def advance(self) -> None:
+        """Does what can be done now."""
+        self._transfers.follow(self._open["plan"] if self._open else None)
+        if self._open is None:
+            return
+        plan = self._open["plan"]
+        if not self._is_done(plan):
+            if not self._is_unsent(plan):
+                if self.state.pending:  # nobody waits for that one any more
+                    self._settle("LOST")
+                try:
+                    self._train(self._open)
+                except _MayBeOutdated:
+                    return
+            if self.state.pending:
+                self._transfers.uploading()
+                if not self.uplink.deliver(self.state):
+                    return
+                self._transfers.uploaded()
+                self.state.acknowledged()
+                release_buffers()
+                update = self.state.pending
+                self.listener.sent(plan, update.metrics, sum(update.lengths))
+        self._open = None
+
+    def manifest(self, announcement: Fields) -> Fields:
+        """The federation's manifest."""
+        if self._manifest is None or announcement["manifest"] != self._manifest_digest:
+            self._manifest = self.topics.manifest(announcement["manifest"])
+            self._manifest_digest = announcement["manifest"]
+            self.topics.model_key.require_fits(self._manifest)
+            self.trainer.require_fit(self._manifest)
+        return self._manifest
+
+    def bring_up_to_date(self, announcement: Fields, blocks: list[int]) -> dict[int, Vector]:
+        """The flat vectors of blocks at the versions that an announcement names."""
+        return {block: vector[:] for block, vector in self.download(announcement, blocks).items()}
+
+    def download(self, announcement: Fields, blocks: list[int]) -> dict[int, VectorFile]:
+        """Like `bring_up_to_date`, but leaves the vectors on disk.
+
+        A vector is readable until another version of its block is downloaded.
+        """
+        manifest = self.manifest(announcement)
+        with self._transfers.downloading(manifest) as transfer:
+            vectors = self._blocks.fetch(self.topics, manifest,
+                                         [announcement["blocks"][block] for block in blocks])
+        self._download_seconds = transfer.elapsed if transfer.done else 0
+        return vectors
+
+    def _train(self, announcement: Fields) -> None:
+        """Trains, and writes the update; none if the round is sat out."""
+        plan, manifest = announcement["plan"], self.manifest(announcement)
+        again = False
+        try:
+            method, parameters = requested(plan, self._methods)
+            self._protector.admit(plan, self.state.samples)
+            if self._reusable and self._reusable.first_plan != frozen.first_plan(plan):
+                self._reusable = None
+            if self._reusable and hasattr(self.trainer, "settle"):
+                self.trainer.settle()  # what it staged belongs to the first plan
+            work = self._reusable or self._work(announcement, manifest, method, parameters)
+            if work:
+                self._reusable = work if frozen.may_reopen(plan) else None
+                plan = {**plan, "assignment": work.assignment}
+                encoder = UpdateEncoder(self.me, plan, manifest)
+                encoder.method = work.hooks
+                self._prepare(announcement, plan, encoder, work.trained, work.received, work.run,
+                              work.tensors)
+        except TrainAgain as reason:
+            self.listener.say(f"round {plan['round']}: {reason}")
+            again = True
+        except SitOut as reason:
+            self._sat_out = plan["planId"]
+            self.listener.say(f"round {plan['round']} is skipped: {reason}")
+            self._note(Notice(plan["round"], self.me, "SKIPPED", str(reason)))
+            self.uplink.skip({"clientId": self.me, "session": self.state.session, "planId": plan["planId"],
+                              "reason": str(reason)})
+        if again:  # outside the handler, whose traceback holds the tensors of the failed attempt
+            self._train(announcement)
+
+    def _work(self, announcement: Fields, manifest: Fields, method: ClientMethod,
+              parameters: Mapping[str, float]) -> _Work | None:
+        """Downloads and trains. For an evaluation round it writes the answer and returns None."""
+        plan = within(announcement["plan"], manifest, self.memory)
+        if isinstance(self.trainer, NarrowingTrainer):
+            plan = self.trainer.narrow(plan, manifest)
+        needed = plan["assignment"]["trainBlocks"] + plan["assignment"]["holdBlocks"]
+        streams = getattr(self.trainer, "streams", False)
+        received: Any = (self.download if streams else self.bring_up_to_date)(announcement, needed)
+        if self._download_seconds > MEASURE_SECONDS:
+            raise _MayBeOutdated  # the next attempt finds the blocks in the cache
+        if not plan["assignment"]["trainBlocks"]:
+            self._report(announcement, self.trainer.evaluate(plan, received))
+            return None
+        if self.state.follow_rollbacks(announcement):
+            self.listener.say("the model was rolled back: residuals of earlier rounds are dropped, "
+                              "local tensors are kept")
+        encoder = UpdateEncoder(self.me, plan, manifest)
+        task, run = {**announcement, "plan": plan}, None
+        if not needs_run(method, isinstance(self.trainer, MethodTrainer), self.listener.say):
+            trained = self.trainer.train(task, manifest, received, encoder)
+        elif isinstance(self.trainer, MethodTrainer):
+            kept = self._method_store.load(method, announcement)
+            run = MethodRun(method, parameters, task, self.state.samples, kept)
+            trained = self.trainer.train_with(run, task, manifest, received, encoder)
+        else:
+            raise AnabranchError(f"the client method '{method.name}' needs a trainer with train_with")
+        tensors = self.trainer.trained_tensors() if hasattr(self.trainer, "trained_tensors") else None
+        return _Work(frozen.first_plan(plan), plan["assignment"], trained, received, run, encoder.method,
+                     tensors)
+
+    def _head(self, plan: Fields, samples: int, metrics: dict[str, float]) -> Fields:
+        return {"clientId": self.me, "session": self.state.session, "planId": plan["planId"],
+                "round": plan["round"], "samples": samples, "metrics": metrics}
+
+    def _report(self, announcement: Fields, metrics: dict[str, float]) -> None:
+        """Writes the answer to an evaluation round."""
+        samples = max(1, int(metrics.get("heldOutSamples", self.state.samples)))
+        self._prepare_without_values(announcement, samples, metrics, [], evaluates=True)
+
+    def _prepare_without_values(self, announcement: Fields, samples: int, metrics: dict[str, float],
+                                entries: list[Fields], evaluates: bool = False) -> None:
+        head = self._head(announcement["plan"], samples, metrics)
+        record = ProtectedUpdate(announcement, head, self.topics, self.uplink.signer).sealed(
+            self.topics.records.encode("ClientUpdate", {**head, "part": 0, "parts": 1, "segments": entries}))
+        self.state.prepare(announcement, samples, metrics, [record], {}, evaluates=evaluates)
+
+    def _prepare(self, announcement: Fields, plan: Fields, encoder: UpdateEncoder, trained: Trained,
+                 received: Mapping[int, Sliced], run: MethodRun | None = None,
+                 tensors: Collection[str] | None = None) -> None:
+        assigned = encoder.segments
+        expected = self.state.expected_on_disk(announcement, assigned) if is_asked(plan) else None
+        # The job applies an expectation until an update cancels it.
+        pending = {index for index, values in expected.vectors.items() if values.any()} if expected else ()
+        upload = self._uploads.choose(announcement, plan, encoder.manifest, tensors, pending)
+        if upload.is_request:
+            self._prepare_without_values(announcement, self.state.samples, {}, upload.entries)
+            return
+        metrics = self._protector.release(plan, self.state.samples, dict(trained.metrics))
+        more: list[int] = []
+        with Outbox(self.state.folder, encoder, upload, trained.old, trained.new) as outbox:
+            if expected:
+                novelty = Novelty(plan, encoder.segments, trained.old, trained.new, expected)
+                outbox.encode_innovation(novelty)
+                more, metrics = [novelty.decayed, int(novelty.is_sent)], {**metrics, **novelty.metrics}
+            elif run and not run.uploads and can_be_empty(plan):
+                outbox.encode_silence()
+            else:
+                outbox.encode(self.state.residual_on_disk(announcement, assigned))
+            if run:
+                state = run.after_encoding(outbox.segments, encoder, trained.new)
+                self._method_store.stage(run.method, announcement, state)
+            # A round may have trained on fewer than were checked in, which bound what counts.
+            samples = min(self.state.samples, max(1, int(metrics.pop("samples", self.state.samples))))
+            update = self._head(plan, samples, metrics)
+            protected = ProtectedUpdate(announcement, update, self.topics, self.uplink.signer)
+            # The job adds masked changes to the published values, not to their copies in the model's dtype.
+            outbox.protect(protected, received)
+            records = each_record(update, outbox.segments,
+                                  lambda part: self.topics.records.encode("ClientUpdate", part),
+                                  MOST_BYTES - protected.overhead, upload.entries)
+            self.state.prepare(announcement, samples, metrics, map(protected.sealed, records), outbox.kept,
+                               more)
+        if protected.clipped:  # the job cannot see this in a masked or encrypted update
+            self.listener.say(f"round {plan['round']}: {protected.clipped}")
+            self._note(Notice(plan["round"], self.me, "CLIPPED", protected.clipped))
+
+    def close(self) -> None:
+        """Ends what goes on in the background."""
+        for reader in filter(None, (self._receipts, self._refusals)):
+            reader.close()
+        self.uplink.close()
+
+
+def can_be_empty(plan: Fields) -> bool:
+    """Whether an update without changes may leave out its values. Otherwise it is encoded as usual."""
+    return bool(plan["encoding"]["reference"] == "DELTA") and not has_common_positions(plan)
+
+
+def by_block(left_out: Mapping[int, Vector], segments: list[Fields], like: Vectors) -> dict[int, Vector]:
+    """What segments leave out, as flat vectors of their blocks."""
+    vectors: dict[int, Vector] = {}
+    for segment in segments:
+        if segment["index"] in left_out:
+            block = segment["block"]
+            if block not in vectors:
+                vectors[block] = np.zeros(len(like[block]), np.float32)
+            begin = segment["offset"]
+            vectors[block][begin:begin + segment["length"]] = left_out[segment["index"]]
+    return vectors
+
+
+def split(update: Fields, segments: list[Fields], encode: Callable[[Fields], bytes], most: int = MOST_BYTES
+          ) -> list[bytes]:
+    """The records of an update: as few as hold the segments in this order."""
+    return list(each_record(update, segments, encode, most))
+
+
+def ticket(seed: int, me: str, share: int) -> int:
+    """By which a client finds out whether it is drawn where a plan does not name its cohort."""
+    draw: Any = seed
+    for begin in range(0, len(me), 8):
+        word = int.from_bytes(me[begin:begin + 8].encode(), "little")
+        draw = int(draws(draw % 2**64 ^ word, 1)[0])
+    return int((draw >> 1) // share)

@@ -1,0 +1,439 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A user's own training loop as what a client trains with."""
+from __future__ import annotations
+
+import contextlib
+import dataclasses
+import math
+import pathlib
+import secrets
+import shutil
+import time
+from typing import Any, Callable, Collection, Iterator, Mapping, Protocol, runtime_checkable
+
+import numpy as np
+
+from anabranch._site import fit_result
+from anabranch.codec._noised import ZERO_UPDATE, has_noise, protects_sites
+from anabranch._loop.ask import Ask
+from anabranch._site.client import Trained, Vectors
+from anabranch.codec import UpdateEncoder
+from anabranch._transport.console import Console
+from anabranch.errors import AnabranchError, SitOut, WarnOnce
+from anabranch._loop.extension import SiteExtension
+from anabranch._model.finite import value_problem
+from anabranch._model.fixed import published_value
+from anabranch._model.frozen_blocks import marked
+from anabranch.codec.innovation import is_asked
+from anabranch._site.local import LocalTensors
+from anabranch.codec.lookahead import looks_ahead, starting_point
+from anabranch._wire.features import users_extras
+from anabranch._model.manifest import Layout, some
+from anabranch._methods.method_loop import Loop
+from anabranch._site.method_residual import TensorResiduals
+from anabranch._methods.method_run import MethodRun
+from anabranch._model.model import Adjust, Array, Arrays, Model, TorchModel, storage_of
+from anabranch._base.randomness import preserved, secret
+from anabranch._wire.records import Fields
+from anabranch._wire.reported import as_number, limited, sendable
+from anabranch._loop.score import Metric, Score, score
+from anabranch._model.snapshot import Snapshot
+from anabranch._site.state import State
+from anabranch._loop.stepped import recording_steps
+from anabranch._loop.steps import METRIC as STEPS, StepCounter
+from anabranch._model.weights import Version, require_shape
+
+Fit = Callable[..., Any]  # (model, ask), and what a user gives beside these
+INNOVATION_METRICS = 3  # that the client adds where a plan asks for innovations
+MOST_METRICS, LONGEST_NAME = 60, 64  # deprecated: the limits of numbers_of
+
+
+@runtime_checkable
+class Revertible(Protocol):
+    """A loop that keeps local state outside the model."""
+
+    def revert(self) -> None:
+        """Undoes the last call, whose round was skipped."""
+
+
+class Training:
+    """Trains a user's model by her loop.
+
+    beside: gives further metrics, before a version is measured
+    call: runs the user's code, given its name; a memory budget replaces it
+    extensions: their hooks are called in this order
+    keeps_initial: whether `initial` will be needed after the model has been overwritten
+    """
+
+    streams = True
+
+    def __init__(self, model: Model, fit: Fit, test: Any, state: State, federation: str, console: Console,
+                 evaluate: Fit | None = None, metric: Metric = None, site: str = "") -> None:
+        self.model, self._fit, self._test = model, fit, test
+        self._state, self._federation, self._console = state, federation, console
+        self._evaluate, self._metric = evaluate, metric
+        self.beside: Callable[[], dict[str, float]] = dict
+        self.call: Callable[[str, Callable[[], Any]], Any] = lambda what, function: function()
+        self._layout: Layout | None = None
+        self._local = LocalTensors(state)
+        self.warn = WarnOnce(site)
+        self.extensions: list[SiteExtension] = []
+        self.keeps_initial = False
+        self.base: frozenset[str] = frozenset()  # see Result
+        self._initial: Snapshot | None = None
+        self._stepped: set[str] = set()
+        self._changed: set[str] = set()
+        self._frozen: set[str] = set()  # when the last fit began
+        model.scratch = state.folder
+
+    def initial(self) -> Snapshot:
+        """The weights with which the model came. Copied at the first call."""
+        if self._initial is None:
+            self._initial = self.model.snapshot()
+        return self._initial
+
+    @property
+    def asked(self) -> Fields | None:
+        """The settings of the newest round's training."""
+        return self._state.asked
+
+    @asked.setter
+    def asked(self, settings: Fields | None) -> None:
+        self._state.asked = settings
+
+    def require_fit(self, manifest: Fields) -> None:
+        """AnabranchError if the model is not the federation's."""
+        for extension in self.extensions:
+            extension.prepare(self.model, manifest)
+        self._layout = layout = Layout(manifest, self.model, self._federation)
+        self.settle()
+        if self.keeps_initial:
+            self.initial()
+        here = self.model.read(layout.fixed)
+        local = self._local.load(self.model, self.warn)
+        replaced = {name: value for name, (setting, shape) in layout.fixed.items() if name not in local
+                    and (value := published_value(name, setting, shape, here[name])) is not None}
+        if replaced:
+            self.warn(f"the published values replace this site's own in {some(replaced)}. If each site has "
+                      "its own, the operator must publish them with local=")
+        if layout.unshared:
+            self.warn(f"the complex tensors {some(layout.unshared)} are not averaged, because they were "
+                      "published as local. To average them, start a federation with anabranch.publish")
+        self.model.write({**local, **replaced})
+
+    def settle(self) -> None:
+        """Keeps the local tensors of the last training if its update was written, else restores them."""
+        self._local.settle()
+
+    def trained_tensors(self) -> set[str]:
+        """The manifest's names of the tensors that an optimizer stepped or that changed in the last round."""
+        assert self._layout
+        return {self._layout.published[name] for name in self._changed}
+
+    def narrow(self, plan: Fields, manifest: Fields) -> Fields:
+        """The plan as this site will follow it."""
+        for extension in self.extensions:
+            plan = extension.narrow(plan, manifest)
+        return plan
+
+    def load(self, vectors: Vectors) -> Version:
+        """Gives the model the federation's values."""
+        assert self._layout
+        self.settle()
+        version = Version(self.model, self._layout, vectors)
+        version.load()
+        return version
+
+    def receive(self, vectors: Vectors) -> dict[str, Array]:
+        """Gives the model the federation's values; returns them by name."""
+        assert self._layout
+        self.load(vectors)
+        return self._layout.arrays(vectors)
+
+    def train(self, announcement: Fields, manifest: Fields, received: Vectors, encoder: UpdateEncoder
+              ) -> Trained:
+        """Has the user's loop train as the plan asks."""
+        return self.train_with(None, announcement, manifest, received, encoder)
+
+    def train_with(self, method: MethodRun | None, announcement: Fields, manifest: Fields, received: Vectors,
+                   encoder: UpdateEncoder) -> Trained:
+        """Trains between the hooks of a client method, if there is one."""
+        assert self._layout
+        layout, plan = self._layout, announcement["plan"]
+        blocks = plan["assignment"]["trainBlocks"]
+        self.settle()
+        beside = self.beside()
+        version = self.load(received)
+        names = [name for name in self.model.types() if name not in self.model.external]
+        # What stays with this client is in no block, and is always its own to train.
+        trained = frozenset(name for name in names if layout.block.get(name, blocks[0]) in blocks)
+        sent = [name for name in names if name in trained and name in layout.block]
+        frozen = self.model.frozen()
+
+        proximal = np.float32(plan["training"]["proximal"])
+
+        def restrict(gradients: dict[str, Array]) -> dict[str, Array]:
+            if plan["encoding"]["restricted"]:
+                graded = {layout.block[name] for name in gradients if name in layout.block}.intersection(blocks)
+                kept = layout.arrays(encoder.restrict(layout.vectors(gradients, graded)))
+                gradients = {name: kept.get(name, array) for name, array in gradients.items()}
+            return gradients
+
+        def adjust(gradients: dict[str, Array]) -> dict[str, Array]:
+            gradients = restrict(gradients)
+            if proximal:
+                now = self.model.read(gradients)
+                gradients = {name: array + proximal * (now[name] - version.array(name))
+                             if name in trained and name in layout.block else array
+                             for name, array in gradients.items()}
+            return gradients
+
+        adjusts = plan["encoding"]["restricted"] or proximal
+        self._state.asked = asked_by(plan)
+        metrics = {**self.held_out(plan["assignment"]), **beside}
+        if looks_ahead(plan):  # after scoring, which has to describe the published model
+            residual = self._state.residual_on_disk(announcement, encoder.segments)
+            version = Version(self.model, layout, starting_point(received, encoder.segments, residual))
+            version.load()
+        local = self.model.read({name for name in names if name not in layout.block})
+        folder = self._state.training(announcement)
+
+        def undo() -> None:
+            self.model.write(local)
+            shutil.rmtree(folder.parent, ignore_errors=True)  # its checkpoints hold the discarded values
+            if isinstance(self._fit, Revertible):
+                self._fit.revert()
+
+        def local_now() -> set[str]:  # a loop can add arrays to a dict
+            return self.model.types().keys() - layout.block.keys() - self.model.external
+
+        thawed: set[str] | None = None  # the frozen tensors that had changed at the last call of `stored`
+
+        def stored() -> set[str]:
+            nonlocal thawed
+            thawed = version.changed(frozen.intersection(sent), self.model.views())
+            return local_now() | (trained - frozen) | thawed
+
+        def fit(checkpoints: pathlib.Path, hook: Adjust | None) -> dict[str, float]:
+            nonlocal thawed
+            thawed = None
+            measured = self.fit(plan["round"], encoder.seed, trained, hook, checkpoints, local=local.keys(),
+                                stored=stored)
+            views = self.model.views()
+            version.require_shapes(views)
+            # Storing the result of fit has just compared the frozen tensors, unless it was restored.
+            changed = (version.changed(sent, views) if thawed is None or not plan["round"]
+                       else version.changed(set(sent) - frozen, views) | thawed)
+            own = self.model.read(local)
+            problems = [*(version.value_problem(name, views[name]) for name in sent if name in changed),
+                        *(value_problem(name, own[name], local[name], False) for name in local if name in own)]
+            if problem := next(filter(None, problems), None):
+                raise SitOut(f"fit produced {problem}: check the data for NaN or extreme values, or lower "
+                             "the learning rate")
+            self._changed = changed | self._stepped.intersection(sent)
+            return measured
+
+        try:
+            uploaded: Arrays = {}
+            if method:
+                uploaded, measured = method.train(Loop(
+                    self.model, layout, trained, encoder.seed, folder, fit,
+                    restrict if plan["encoding"]["restricted"] else None, lambda: self._changed, version.array,
+                    lambda: self.held_out(plan["assignment"]), self.warn, self._console.say,
+                    TensorResiduals(self._state, announcement, encoder, layout)))
+                encoder.method = method.segments
+                self._changed = method.tensors(version.changed(sent, self.model.views()))
+            else:
+                measured = fit(folder, adjust if adjusts else None)
+            own = self.model.read(local_now())
+        except SitOut as reason:
+            undo()
+            if not protects_sites(plan):
+                raise
+            self.warn(f"round {plan['round']}: {reason}. {ZERO_UPDATE}")
+            version.load()
+            return Trained(version.vectors(blocks), version.vectors(blocks), self._limited(metrics, 0))
+        except BaseException:
+            self.model.write(local)  # the checkpoints stay, so that the round can be resumed
+            raise
+        if has_noise(plan):
+            self._explain_fixed_tensors(plan, manifest, sent, frozen)
+        self._local.stage(plan["planId"], own, undo)
+        metrics = self._limited({**metrics, **measured}, INNOVATION_METRICS if is_asked(plan) else 0)
+        old, new = version.vectors(blocks), version.trained_vectors(blocks, uploaded)
+        if all(isinstance(vector, np.ndarray) for vector in received.values()):
+            old, new = ({block: vector[:] for block, vector in each.items()} for each in (old, new))
+        return Trained(old, new, metrics)
+
+    def _explain_fixed_tensors(self, plan: Fields, manifest: Fields, sent: list[str], frozen: set[str]) -> None:
+        """Warns where the site's training differs from the tensors that a round with noise changes."""
+        assert self._layout
+        blocks = marked(manifest)
+        kept = {name for name in sent if self._layout.block[name] in blocks}
+        if dropped := sorted(kept & self._changed):
+            self.warn(f"the changes of {some(dropped)} are dropped: with noise, tensors that were frozen at "
+                      "publish stay frozen. To train them, publish the model with them unfrozen")
+        if protects_sites(plan) and (noised := sorted(frozen.intersection(sent) - kept - self._changed)):
+            self.warn(f"{some(noised)} are frozen at this site but get noise. To keep them as they are, "
+                      "freeze them before publish")
+
+    def _limited(self, metrics: dict[str, float], reserved: int) -> dict[str, float]:
+        declared = self._state.samples
+        if 0 < declared < int(metrics.get("samples", 0)):
+            self.warn(f"fit reports more samples than the {declared} that this site joined with, so its "
+                      f"updates count as {declared}. If that is too few, pass samples= to join")
+        # The sample count is sent in a field of its own.
+        return limited(metrics, reserved - ("samples" in metrics), self.warn)
+
+    def evaluate(self, plan: Fields, received: Vectors) -> dict[str, float]:
+        """Metrics of the federation's model, for a plan that trains nothing."""
+        self.settle()
+        beside = self.beside()
+        self.load(received)
+        assignment = plan.get("assignment")
+        own = None
+        if evaluate := self._evaluate:
+            ask = self._ask(plan["round"], plan["seed"], frozenset(), None,
+                            self._state.task_folder("evaluation"), asked_by(plan))
+            with preserved(), self.model.evaluating(), self._scoring(assignment):
+                own = self.call("evaluate", lambda: evaluate(self.model.module, ask))
+        return limited({**self.held_out(assignment), **beside, **sendable(own, self.warn)}, 0, self.warn)
+
+    def held_out(self, assignment: Fields | None = None) -> dict[str, float]:
+        """Metrics of the model as it is, on samples that it does not train on."""
+        return {} if self._test is None else self.score(assignment).metrics()
+
+    @contextlib.contextmanager
+    def _scoring(self, assignment: Fields | None) -> Iterator[None]:
+        with contextlib.ExitStack() as stack:
+            for extension in self.extensions:
+                stack.enter_context(extension.around_scoring(assignment))
+            yield
+
+    def score(self, assignment: Fields | None = None) -> Score:
+        """How good the model is now: the network of a round's assignment, or the whole one."""
+        with self._scoring(assignment):
+            found: Score = self.call("scoring", lambda: score(self.model, self._test, self._metric))
+        if found.note:
+            self.warn(found.note)
+        return found
+
+    def fit(self, round_: int, seed: int, trained: frozenset[str], adjust: Adjust | None,
+            folder: pathlib.Path, settings: Fields | None = None, local: Collection[str] = (),
+            amend: Callable[[Ask], Ask] = lambda ask: ask,
+            stored: Callable[[], Collection[str]] | None = None) -> dict[str, float]:
+        """Calls the user's loop once; returns what it measured.
+
+        If it has returned already in this round, before the process was killed, it is not called again.
+
+        stored: returns the names of the tensors that are stored for that case; by default all
+        """
+        if round_ and (returned := fit_result.restore(folder, self.model)):
+            self._stepped = returned.stepped
+            return sendable(returned.metrics, self.warn)
+        asked = settings or self.asked
+        assert asked
+        self._frozen = self.model.frozen()
+        counter = StepCounter(self.model.module, local, resumed=has_checkpoint(folder))
+        ask = self._ask(round_, seed, trained, adjust, folder, asked)
+        ask = amend(dataclasses.replace(ask, _counter=counter, _unchanged=lambda: self._unchanged(stored)))
+        start = time.perf_counter()
+        with self.model.training(trained, adjust, local), counter.counting(), \
+                recording_steps(self.model) as self._stepped, contextlib.ExitStack() as stack:
+            for extension in self.extensions:
+                ask = stack.enter_context(extension.around_fit(ask))
+            with secret(self.warn) if ask.noise_multiplier else contextlib.nullcontext():
+                measured = self._call_fit(ask)
+        metrics = {"seconds": time.perf_counter() - start, **counter.metrics()}
+        for extension in self.extensions:
+            metrics.update(extension.metrics())
+        metrics.update(measured)
+        if round_ and counter.is_incomplete and STEPS not in metrics:
+            self.warn(f"round {round_} reports no metric '{STEPS}', because fit resumed from its own "
+                      f"checkpoint. Return '{STEPS}' from fit, or use ask.each_epoch or ask.keep")
+        if round_:
+            fit_result.store(folder, self.model, stored() if stored else self.model.types().keys() - self.model.external,
+                             fit_result.FitResult(metrics, self._stepped))
+        return metrics
+
+    def _call_fit(self, ask: Ask) -> dict[str, float]:
+        """The loop is called even if all of the round's tensors are frozen, because it may unfreeze some."""
+        try:
+            return sendable(self.call("fit", lambda: self._fit(self.model.module, ask)), self.warn)
+        except RuntimeError as error:
+            if not (ask.round and "does not require grad" in str(error)
+                    and self._trains_only_others(ask.trained)):
+                raise
+        self.warn("a round was assigned only tensors that this site has frozen, so no parameter was trained. "
+                  "Use schedule.blocks: whole, or publish with stages=")
+        return {}
+
+    def _trains_only_others(self, trained: Collection[str]) -> bool:
+        """Whether the loop's backward pass would fail because no parameter is left that needs a gradient."""
+        trainable = self.model.parameters().keys() - self._frozen if isinstance(self.model, TorchModel) else ()
+        return bool(trainable) and not any(name in trained for name in trainable)
+
+    def _unchanged(self, stored: Callable[[], Collection[str]] | None) -> set[Any]:
+        """The storage of the frozen tensors that an epoch's checkpoint can omit."""
+        if not isinstance(self.model, TorchModel):
+            return set()
+        names = self.model.external | (self._frozen.difference(stored()) if stored else set())
+        return {storage_of(tensor) for name, tensor in self.model.tensors().items() if name in names}
+
+    def _ask(self, round_: int, seed: int, trained: frozenset[str], adjust: Adjust | None,
+             folder: pathlib.Path, asked: Fields) -> Ask:
+        what = f"round {round_}: training" if round_ else "training"
+        of_epoch = math.ceil(max(1, self._state.samples) / asked["batchSize"])
+        steps = asked.get("steps") or asked["epochs"] * of_epoch
+        noise = asked.get("noise")
+        inside = noise if noise and noise["by"] == "TRAINING" else {"multiplier": 0, "clip": 0}
+        # The baseline releases nothing and needs no noise, but a clip of 0 would erase its gradients.
+        multiplier = inside["multiplier"] if round_ else 0
+        if multiplier:
+            seed = secrets.randbits(63)
+        self._console.now(what)
+        return Ask(round_, math.ceil(steps / of_epoch), asked["batchSize"], asked["learningRate"],
+                   asked["momentum"], asked["proximal"], steps, trained, asked["stage"], asked["lambda"],
+                   asked["gamma"], seed % 2**63, users_extras(asked["extra"]), folder, adjust,
+                   lambda done, of: self._console.progress(what, done, of),
+                   micro_batch_size=asked.get("microBatchSize") or asked["batchSize"],
+                   mask_absent_labels=asked.get("maskAbsentLabels", False),
+                   noise_multiplier=multiplier, noise_clip=inside["clip"], samples=self._state.samples,
+                   schedule_round=round_)
+
+
+def has_checkpoint(folder: pathlib.Path) -> bool:
+    """Whether an interrupted training has left files that the loop may resume from."""
+    return any(file.suffix != ".unfinished" for file in folder.glob("*"))
+
+
+def asked_by(plan: Fields) -> Fields:
+    """How a plan asks to train."""
+    return {**plan["training"], **{name: plan["assignment"][name] for name in ("lambda", "gamma", "stage")}}
+
+
+def numbers_of(returned: Any) -> dict[str, float]:
+    """The finite metrics that a loop has returned; AnabranchError if any is invalid.
+
+    Deprecated: training uses `reported.sendable`, which drops invalid metrics with a warning.
+    """
+    if returned is None:
+        return {}
+    if not isinstance(returned, Mapping):
+        raise AnabranchError(f"fit must return nothing or a dict of metrics, not {type(returned).__name__}")
+    finite = {}
+    for name, value in returned.items():
+        if (number := as_number(value)) is None:
+            raise AnabranchError(f"the metric '{name}' that fit returned is not a number: {value!r}")
+        if math.isfinite(number):
+            finite[str(name)] = number
+    if len(finite) > MOST_METRICS or any(len(name) > LONGEST_NAME for name in finite):
+        raise AnabranchError(f"fit may return up to {MOST_METRICS} metrics, with names of up to "
+                             f"{LONGEST_NAME} characters")
+    return finite
+
+
+def require_shapes(received: Arrays, now: Arrays) -> None:
+    """A loop over a dict of arrays may replace them with others."""
+    for name, before in received.items():
+        require_shape(name, before.shape, now[name].shape if name in now else None)

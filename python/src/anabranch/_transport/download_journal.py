@@ -1,0 +1,111 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Keeps the records of an incomplete download, so that a restarted site continues after them.
+
+`download-TOPIC-TIME.partial` has the records that were read from that time on. A format line is followed by
+big-endian entries: partition (4 bytes), offset (8), length (4), value, and the CRC-32 of all that (4).
+Nothing is synced, because a damaged entry is only downloaded again. The Java client writes the same files.
+"""
+from __future__ import annotations
+
+import contextlib
+import logging
+import pathlib
+import shutil
+import struct
+import zlib
+from collections.abc import Callable, Collection, Iterator
+
+from anabranch._transport.cluster import Record
+from anabranch._wire.records import Records
+
+LOG = logging.getLogger("anabranch.download")
+FORMAT = b"anabranch download 1\n"
+HEADER = struct.Struct(">iqI")
+MAX_VALUE_BYTES = 16 << 20
+
+
+class DownloadJournal:
+    """The partial downloads in a folder."""
+
+    def __init__(self, folder: pathlib.Path) -> None:
+        self._folder = folder
+        self._is_writing = True
+
+    def require_room(self, size: int) -> None:
+        """Keeps no further records if they could take the room that blocks of this size need."""
+        try:
+            free = shutil.disk_usage(self._folder).free
+        except OSError:
+            return
+        # The blocks, the journal, and the spool of deltas. Some network file systems report 0.
+        if 0 < free < 3 * size:
+            self._give_up("the disk is nearly full")
+
+    def read(self, topic: str, since: int, fetch: Callable[[dict[int, int]], Iterator[Record]]
+             ) -> Iterator[tuple[Record, bool]]:
+        """Yields a topic's records from a time on, each with whether an earlier attempt had kept it.
+
+        Args:
+            topic: The topic's name without the federation.
+            since: Where the read begins, in ms since 1970.
+            fetch: Reads the records, continuing at these offsets in the partitions that have one.
+        """
+        path = self._folder / f"download-{topic}-{since}.partial"
+        offsets: dict[int, int] = {}
+        for record in self._replay(path, topic):
+            offsets[record.partition] = record.offset + 1
+            yield record, True
+        for record in fetch(offsets):
+            if self._is_writing and record.key != b"manifest" and Records.is_marked(record.value):
+                self._append(path, record)
+            yield record, False
+        # The caller has not found what it needs, so its next attempt has to look at everything again.
+        delete(path)
+
+    def retain(self, times: Collection[int] = ()) -> None:
+        """Deletes the files of all reads but those that begin at one of these times."""
+        for path in self._folder.glob("download-*.partial"):
+            if not any(path.stem.endswith(f"-{time}") for time in times):
+                delete(path)
+
+    def _replay(self, path: pathlib.Path, topic: str) -> Iterator[Record]:
+        """Yields the entries before the first that is incomplete or damaged, and cuts the file off there."""
+        try:
+            with open(path, "r+b") as file:
+                intact = len(FORMAT) if file.read(len(FORMAT)) == FORMAT else 0
+                while intact and len(header := file.read(HEADER.size)) == HEADER.size:
+                    partition, offset, length = HEADER.unpack(header)
+                    value = file.read(min(length, MAX_VALUE_BYTES))
+                    if file.read(4) != checksum(header, value):
+                        break
+                    intact = file.tell()
+                    yield Record(topic, partition, offset, None, value)
+                file.truncate(intact)
+        except OSError:  # usually there is no such file
+            delete(path)
+
+    def _append(self, path: pathlib.Path, record: Record) -> None:
+        value = record.value or b""
+        header = HEADER.pack(record.partition, record.offset, len(value))
+        try:
+            with open(path, "ab") as file:
+                file.writelines((b"" if file.tell() else FORMAT, header, value, checksum(header, value)))
+        except OSError as problem:
+            self._give_up(problem.strerror or str(problem))
+            self.retain()
+
+    def _give_up(self, reason: str) -> None:
+        self._is_writing = False
+        LOG.warning("cannot keep the partial download in %s (%s), so a restart would repeat it",
+                    self._folder, reason)
+
+
+def checksum(header: bytes, value: bytes) -> bytes:
+    """Returns the last four bytes of an entry."""
+    return zlib.crc32(value, zlib.crc32(header)).to_bytes(4, "big")
+
+
+def delete(path: pathlib.Path) -> None:
+    """Deletes a file if possible. The next download tries again."""
+    with contextlib.suppress(OSError):
+        path.unlink()

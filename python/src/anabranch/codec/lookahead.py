@@ -1,0 +1,57 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Where training starts with lookahead: the published weights plus most of the residual.
+
+With a small share or common positions, an element waits many rounds. A site that started from the published
+weights would add the same step to its residual in each of them, and the model would overshoot and diverge.
+"""
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+import numpy as np
+
+from anabranch._base.vectors import Sliced
+from anabranch._wire.records import Fields
+from anabranch.codec import place
+from anabranch.codec.slices import Slices
+from anabranch.codec.sparse_sum import VOTED, mode_of
+from anabranch.codec.values import Floats
+
+LOOKAHEAD = "anabranch.lookahead"  # the key in training.extra
+SHARE = np.float32(0.75)  # a residual then settles at 4/3 of the wanted step; below twice that it is stable
+
+
+def looks_ahead(plan: Fields) -> bool:
+    asked = plan["training"]["extra"].get(LOOKAHEAD) == "true"
+    return bool((asked or mode_of(plan) == VOTED or Slices.of(plan)) and plan["encoding"]["errorFeedback"])
+
+
+def starting_point(received: Mapping[int, Sliced], segments: list[Fields], residual: Mapping[int, Floats]
+                   ) -> dict[int, Sliced]:
+    """The vectors by block that training starts from. residual: by segment"""
+    shifted = [each for each in segments if each["role"] != "BUFFER" and each["index"] in residual]
+    return {block: _Shifted(vector, [each for each in shifted if each["block"] == block], residual)
+            for block, vector in received.items()}
+
+
+class _Shifted:
+    """Adds the residual when a range is read, so that no block is held in memory."""
+
+    def __init__(self, published: Sliced, segments: list[Fields], residual: Mapping[int, Floats]) -> None:
+        self._published, self._segments, self._residual = published, segments, residual
+
+    def __len__(self) -> int:
+        return len(self._published)
+
+    def __getitem__(self, part: slice, /) -> Floats:
+        start, stop, _ = part.indices(len(self))
+        values = np.array(self._published[part], np.float32)
+        for segment in self._segments:
+            span = place(segment)
+            begin, end = max(start, span.start), min(stop, span.stop)
+            if begin < end:
+                owed = self._residual[segment["index"]][begin - span.start:end - span.start]
+                # Adding a zero would change the bits of a frozen −0.
+                target = values[begin - start:end - start]
+                np.add(target, SHARE * owed, out=target, where=owed != 0)
+        return values
