@@ -14,14 +14,15 @@ from types import ModuleType
 
 # Each package, with the former paths of the modules that it holds.
 _PACKAGES = {
-    "_base": "_durable archive factory formats randomness schedule seeding spool step_hooks "
+    "_base": "_durable factory formats randomness schedule seeding step_hooks "
              "text_file vectors",
     "_memory": "budget.allocator budget.data_limit budget.errors budget.process",
     "_wire": "_session features notices records reported resolution schema_version signature "
              "signing_key writer_schema",
     "codec": "_noised frozen innovation lookahead tensor_list",
+    "_storage": "archive spool vector_file",
     "_transport": "access block_cache cluster console download download_journal idle_readers local_login "
-                  "model_wait runs topics transaction transfer transport_memory vector_file",
+                  "model_wait runs topics transaction transfer transport_memory",
     "_data": "batches budget.micro_batches forward inputs metrics readings",
     "_model": "adapter base_digests batchnorm finite fixed frozen_blocks layout manifest model "
               "own_segments snapshot spans views weights wrappers",

@@ -41,7 +41,7 @@ from anabranch._loop.score import Metric, require_metric, verdict
 from anabranch.simulation.simulated_sites import Budgets, RepeatedFactory, budgets
 from anabranch.simulation.transport import Transport
 from anabranch._transport.topics import Announcements
-from anabranch._transport.vector_file import FLOAT_BYTES
+from anabranch._storage.vector_file import FLOAT_BYTES
 from anabranch._model.wrappers import copy_model
 
 NAME = "simulation"

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Protocol
+from typing import Any, Protocol
 
 import numpy as np
 import numpy.typing as npt
 
 CHUNK = 1 << 18  # elements that are copied at a time
+Array = npt.NDArray[Any]
+Vector = npt.NDArray[np.float32]
 
 
 class Sliced(Protocol):

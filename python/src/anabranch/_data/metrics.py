@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from anabranch._model.model import Array
+from anabranch._base.vectors import Array
 from anabranch.errors import AnabranchError
 
 Measure = Callable[[Array, Array], float]

@@ -15,7 +15,7 @@ from typing import Any, Callable, Collection, Iterator, Mapping
 import numpy as np
 
 from anabranch._base._durable import replacing
-from anabranch.budget import reading_from
+from anabranch._memory.context import reading_from
 from anabranch._data.micro_batches import micro_batches
 from anabranch._model.model import Adjust, Array, storage_of
 from anabranch._base.randomness import global_random, set_global_random

@@ -14,9 +14,9 @@ import numpy as np
 from anabranch._data.forward import Forward, predictions_of
 from anabranch._data.inputs import to_numpy
 from anabranch._loop.dp_rows import Rows
+from anabranch._memory.context import in_dry_run
 from anabranch._model.layout import some
 from anabranch._model.model import Array
-from anabranch.budget import in_dry_run
 from anabranch.errors import AnabranchError, AnabranchWarning
 
 PROBED_ROWS = 3

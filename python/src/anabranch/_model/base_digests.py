@@ -18,8 +18,8 @@ import numpy as np
 
 from anabranch._base.vectors import chunks
 from anabranch._model.model import Model, TorchModel
+from anabranch._model.names import own_names as match_own_names
 from anabranch._model.views import TensorView
-from anabranch._site import local
 from anabranch._wire.records import Fields
 from anabranch.errors import AnabranchError
 
@@ -79,7 +79,7 @@ def digested(manifest: Fields) -> list[Fields]:
 
 def own_names(manifest: Fields, model: Model) -> dict[str, str]:
     """The model's name for each tensor of the manifest. They differ for wrapped modules and tied weights."""
-    return local.own_names([tensor["name"] for tensor in _tensors(manifest)], model)
+    return match_own_names([tensor["name"] for tensor in _tensors(manifest)], model)
 
 
 def _replaced_by_peft(model: Model) -> set[str]:

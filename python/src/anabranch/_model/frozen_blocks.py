@@ -5,16 +5,12 @@ from __future__ import annotations
 import math
 from collections.abc import Collection
 
+from anabranch._model.manifest import cuts
+from anabranch._wire.block_marks import SETTING
+from anabranch._wire.block_marks import marked as marked
 from anabranch._wire.records import Fields
 
-SETTING = "anabranch.frozen-blocks"
 SUFFIX = ".frozen"
-
-
-def marked(manifest: Fields) -> frozenset[int]:
-    """The indices of the blocks whose tensors were all frozen at publication. Sites may still train them."""
-    listed = manifest.get("settings", {}).get(SETTING, "")
-    return frozenset(int(index) for index in listed.split(",") if index.isdecimal())
 
 
 def separate(manifest: Fields, frozen: Collection[str]) -> Fields:
@@ -66,8 +62,6 @@ def _unused(name: str, names: set[str]) -> str:
 def _append(blocks: list[Fields], segments: list[Fields], name: str, tensors: list[Fields],
             apart: bool = False) -> None:
     """apart: no two tensors share a segment, so that unfreezing one does not upload its neighbours"""
-    from anabranch._model.manifest import cuts  # manifest.py may import this module
-
     runs: dict[str, list[Fields]] = {}
     for tensor in tensors:
         runs.setdefault(tensor["role"], []).append(dict(tensor))

@@ -8,7 +8,6 @@ import sys
 from typing import Any, Callable, Collection, ContextManager, Iterator, Mapping, Protocol
 
 import numpy as np
-import numpy.typing as npt
 
 from anabranch._data.batches import input_batches
 from anabranch._model.batchnorm import hold_untrained_norms
@@ -16,11 +15,11 @@ from anabranch.errors import AnabranchError
 from anabranch._data.forward import Forward, predictions_of
 from anabranch._data.inputs import is_array, to_numpy
 from anabranch._model.snapshot import Snapshot
+from anabranch._base.vectors import Array as Array
 from anabranch._base.step_hooks import around_steps
 from anabranch._model.views import ArrayView, TensorView, TorchView, as_array
 from anabranch._model.wrappers import OpacusHooks, unwrap, unwrapped_name
 
-Array = npt.NDArray[Any]
 Arrays = Mapping[str, Array]
 Adjust = Callable[[dict[str, Array]], dict[str, Array]]
 

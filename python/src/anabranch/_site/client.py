@@ -36,7 +36,7 @@ from anabranch._transport.topics import RING, Receipts, Topics, Vector
 from anabranch._transport.transfer import MEASURE_SECONDS, Transfers
 from anabranch._transport.transport_memory import release_buffers
 from anabranch._site.uplink import Uplink
-from anabranch._transport.vector_file import VectorFile
+from anabranch._storage.vector_file import VectorFile
 from anabranch._base.vectors import Sliced
 
 MOST_BYTES = 900_000  # of a record

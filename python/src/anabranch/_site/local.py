@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pathlib
 import zlib
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Mapping
 
 import numpy as np
 
@@ -12,19 +12,13 @@ from anabranch._base._durable import replacing
 from anabranch._loop.ask import read, write
 from anabranch._model.manifest import some
 from anabranch._model.model import Array, Model
-from anabranch._model.wrappers import match_names
+from anabranch._model.names import own_names as own_names
 from anabranch._site.state import State
 
 
 def renamed(stored: Mapping[str, Array], model: Model) -> dict[str, Array]:
     """Stored tensors under the model's names, which change when a wrapper is added or removed."""
     return {own: stored[name] for name, own in own_names(stored, model).items()}
-
-
-def own_names(stored: Collection[str], model: Model) -> dict[str, str]:
-    """The model's name for each stored one."""
-    names, aliases = match_names(stored, model.unwrapped_names()), model.aliases()
-    return {name: aliases.get(names.get(name, name), names.get(name, name)) for name in stored}
 
 
 class LocalTensors:

@@ -10,9 +10,9 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 
 import numpy as np
 
-from anabranch._base.spool import Spool
 from anabranch._base.vectors import Sliced
-from anabranch._transport.vector_file import Draft
+from anabranch._storage.spool import Spool
+from anabranch._storage.vector_file import Draft
 from anabranch._wire.records import Fields
 from anabranch.codec import UpdateEncoder, place
 from anabranch.codec._noised import ZERO_UPDATE, is_within

@@ -17,7 +17,7 @@ import numpy as np
 
 from anabranch._wire import features
 from anabranch._base._durable import make_private_folder, replacing
-from anabranch._base.archive import archive, complete_archiving
+from anabranch._storage.archive import archive, complete_archiving
 from anabranch.errors import AnabranchError
 from anabranch._base.formats import require_format, require_known
 from anabranch.codec.innovation import Expected
@@ -25,7 +25,7 @@ from anabranch._model.model import Array
 from anabranch._wire.records import Fields
 from anabranch._transport.runs import AFTER_RESTORE, Run, RunStart, follows_restore, has_had_no_round
 from anabranch._transport.topics import Vector
-from anabranch._transport.vector_file import (
+from anabranch._storage.vector_file import (
     FLOAT_BYTES, Draft, SegmentView, VectorFile, byte_chunks, checksum_of, writing_to)
 from anabranch._base.vectors import Sliced
 

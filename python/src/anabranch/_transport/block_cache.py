@@ -9,11 +9,11 @@ import pathlib
 import re
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 
+from anabranch._storage.vector_file import FLOAT_BYTES, Draft, VectorFile, writing_to
 from anabranch._transport.download import Download, WrongVersion, content_digest, length_of, segments_by_block
 from anabranch._transport.download_journal import DownloadJournal
 from anabranch._transport.topics import PATIENCE, Topics
 from anabranch._transport.transport_memory import release_buffers
-from anabranch._transport.vector_file import FLOAT_BYTES, Draft, VectorFile, writing_to
 from anabranch._wire.records import Fields
 from anabranch.errors import AnabranchError
 

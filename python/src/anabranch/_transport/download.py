@@ -11,11 +11,11 @@ from typing import TYPE_CHECKING, Generic, TypeVar
 
 import numpy as np
 
-from anabranch._base.spool import Spool
 from anabranch._base.vectors import Sliced
+from anabranch._storage.spool import Spool
+from anabranch._storage.vector_file import FLOAT_BYTES, Draft
 from anabranch._transport.cluster import Record
 from anabranch._transport.download_journal import DownloadJournal
-from anabranch._transport.vector_file import FLOAT_BYTES, Draft
 from anabranch._wire.records import Fields, Records
 from anabranch.codec import changed, place
 from anabranch.codec.values import Floats

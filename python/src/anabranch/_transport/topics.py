@@ -7,8 +7,8 @@ import hashlib
 from typing import Any, Iterable, Iterator, Mapping
 
 import numpy as np
-import numpy.typing as npt
 
+from anabranch._base.vectors import Vector as Vector
 from anabranch._wire._session import NOTES
 from anabranch._transport.cluster import Cluster, Reader, Record, Resumable, SlowFetch, partition_of
 from anabranch._transport.download import Download, combined_digest, content_digest, delta_chain
@@ -21,7 +21,6 @@ from anabranch._wire.records import Fields, Records
 from anabranch._transport.runs import RunStart
 from anabranch._transport.transfer import Observer
 
-Vector = npt.NDArray[np.float32]
 
 RING = 8  # announcements that f.plans keeps at least
 PATIENCE = 30  # seconds for what an announcement names to become visible

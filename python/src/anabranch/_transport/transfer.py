@@ -9,8 +9,8 @@ import time
 from collections.abc import Callable, Iterator
 
 from anabranch._base.schedule import Backoff
-from anabranch._model import frozen_blocks
 from anabranch._transport.console import amount
+from anabranch._wire import block_marks
 from anabranch._wire.features import max_deadline_millis
 from anabranch._wire.records import Fields
 from anabranch.errors import Away
@@ -215,7 +215,7 @@ def limit_of(plan: Fields) -> tuple[str, float]:
 def upload_bytes(plan: Fields, manifest: Fields) -> int:
     """Estimates an update's size from its values alone. Tensors that only this site freezes count too."""
     encoding = plan["encoding"]
-    trained = set(plan["assignment"]["trainBlocks"]) - frozen_blocks.marked(manifest)
+    trained = set(plan["assignment"]["trainBlocks"]) - block_marks.marked(manifest)
     elements = sum(segment["length"] for segment in manifest["segments"] if segment["block"] in trained)
     return int(elements * encoding["fraction"] * VALUE_BITS.get(encoding["value"], encoding["bits"]) / 8)
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 
-from anabranch.budget import shared_process
+from anabranch._memory.context import shared_process
 
 MIB = 1 << 20
 TRANSPORT_BYTES = 40 * MIB  # segments in use, the Kafka client's queues and threads, and allocator slack

@@ -6,13 +6,15 @@ This module does not import PyTorch. The others in the package do, and are loade
 from __future__ import annotations
 
 import contextlib
-import contextvars
 import pathlib
 import sys
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any
 
 from anabranch._base.factory import is_factory
+from anabranch._memory.context import in_dry_run as in_dry_run
+from anabranch._memory.context import reading_from as reading_from
+from anabranch._memory.context import shared_process as shared_process
 from anabranch._model.spans import bytes_of
 from anabranch._moved import keep_attributes
 from anabranch.errors import AnabranchError
@@ -21,13 +23,6 @@ if TYPE_CHECKING:
     from anabranch.budget.site import Budget
 
 keep_attributes(__name__)
-
-# Set in the thread of a simulated site. The site plans as usual, but cannot measure its own memory.
-shared_process = contextvars.ContextVar("shared_process", default=False)
-# True while fit runs only to be measured. Values that depend on the model are meaningless then.
-in_dry_run = contextvars.ContextVar("in_dry_run", default=False)
-# The folder of the checkpoint that is being read, which may have moved since it was written.
-reading_from: contextvars.ContextVar[pathlib.Path | None] = contextvars.ContextVar("folder", default=None)
 
 
 def limit_of(max_memory: int | str | None) -> int:

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 import numpy as np
 
 from anabranch._base.vectors import Sliced
-from anabranch._model.frozen_blocks import marked
+from anabranch._wire.block_marks import marked
 from anabranch._wire.features import PREFIX
 from anabranch._wire.records import Fields
 from anabranch.codec import place

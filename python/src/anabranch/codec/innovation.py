@@ -10,8 +10,7 @@ import numpy as np
 from anabranch.codec import UpdateEncoder
 from anabranch.codec.segments import place
 from anabranch._wire.records import Fields
-from anabranch._transport.topics import Vector
-from anabranch._base.vectors import Sliced
+from anabranch._base.vectors import Sliced, Vector
 
 STEPS = 2**16  # in which an expectation is halved
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 import math
-from typing import Callable, Iterable, Iterator, Mapping
+from typing import Callable, Iterable, Iterator, Mapping, Protocol
 
 import numpy as np
 import numpy.typing as npt
@@ -23,9 +23,9 @@ from anabranch.privacy.keys import KeyStream
 from anabranch.privacy.masked_buffers import MaskedBuffers, is_wide
 from anabranch.privacy.ranges import OutOfRange
 from anabranch.privacy.sparse_update import SparseUpdate
-from anabranch._wire.records import Fields
+from anabranch._wire.records import Fields, Records
 from anabranch._wire.signature import Signer
-from anabranch._transport.topics import Topics
+from anabranch.privacy.model_key import ModelKey
 from anabranch._base.vectors import Sliced
 
 LOG = logging.getLogger("anabranch.privacy")
@@ -36,10 +36,18 @@ UNCHANGED = {"count": 0, "indexCode": (GAP_VARINT, {}), "valueCode": (HIDDEN, {}
 Doubles = npt.NDArray[np.float64]
 
 
+class _Federation(Protocol):
+    """What protecting an update needs from the transport."""
+
+    federation: str
+    records: Records
+    model_key: ModelKey
+
+
 class ProtectedUpdate:
     """With secrets of its own: two payloads under one mask would show their difference."""
 
-    def __init__(self, announcement: Fields, head: Fields, topics: Topics, signer: Signer | None) -> None:
+    def __init__(self, announcement: Fields, head: Fields, topics: _Federation, signer: Signer | None) -> None:
         """head: the fields that all its parts have"""
         self._plan, self._topics = announcement["plan"], topics
         self._announcement = announcement

@@ -10,9 +10,9 @@ import shutil
 import threading
 from collections.abc import Sequence
 
+from anabranch._storage.vector_file import VectorFile, writing_to
 from anabranch._transport.block_cache import BlockCache
 from anabranch._transport.topics import Topics
-from anabranch._transport.vector_file import VectorFile, writing_to
 from anabranch._wire.records import Fields
 
 Content = tuple[int, bytes]  # a block and its announced digest

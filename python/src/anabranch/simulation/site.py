@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, cast
 
 from anabranch._site.client import Client
 from anabranch._site.state import State
+from anabranch._storage.vector_file import VectorFile
 from anabranch._transport.cluster import Cluster, Record
 from anabranch._transport.topics import Announcements, Topics
-from anabranch._transport.vector_file import VectorFile
 from anabranch._wire.records import Fields
 from anabranch.simulation.feed import Subscription
 from anabranch.simulation.producer import SiteCluster

@@ -9,7 +9,7 @@ import tempfile
 from collections.abc import Iterator
 from typing import Generic, TypeVar
 
-from anabranch._transport.vector_file import writing_to
+from anabranch._storage.vector_file import writing_to
 
 T = TypeVar("T")
 

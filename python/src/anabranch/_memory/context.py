@@ -1,0 +1,13 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What code below the memory budget needs to know about the calling thread."""
+from __future__ import annotations
+
+import contextvars
+import pathlib
+
+# Set in the thread of a simulated site. The site plans as usual, but cannot measure its own memory.
+shared_process = contextvars.ContextVar("shared_process", default=False)
+# True while fit runs only to be measured. Values that depend on the model are meaningless then.
+in_dry_run = contextvars.ContextVar("in_dry_run", default=False)
+# The folder of the checkpoint that is being read, which may have moved since it was written.
+reading_from: contextvars.ContextVar[pathlib.Path | None] = contextvars.ContextVar("folder", default=None)
