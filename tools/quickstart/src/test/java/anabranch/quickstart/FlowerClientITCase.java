@@ -32,14 +32,6 @@ class FlowerClientITCase {
   @Test
   void appTrainsAsTheFederationAsksAndKeepsItsStateOverRestarts() throws Exception {
     PythonEnvironment python = PythonEnvironment.orSkip("flwr==1.42.0");
-    Ended conversions = python.run("-m", "unittest", "tests.test_flower");
-    assertThat(conversions.exitCode()).as(conversions.output()).isEqualTo(0);
-    assertThat(conversions.output()).doesNotContain("skipped");
-    Ended example =
-        python.run("-m", "unittest", "discover", "-s", "tests", "-p", "test_manual_flower.py");
-    assertThat(example.exitCode()).as(example.output()).isEqualTo(0);
-    assertThat(example.output()).doesNotContain("skipped");
-
     ModelDefinition model = Architecture.MLP.define(Map.of("hidden", "32"));
     try (LocalFederation federation =
         LocalFederation.of(

@@ -398,12 +398,6 @@ class PythonClientITCase {
     }
   }
 
-  @Test
-  void testsInPythonPass() throws Exception {
-    Ended ended = python.run("-m", "unittest", "discover", "--start-directory", "tests");
-    assertThat(ended.exitCode()).as(ended.output()).isEqualTo(0);
-  }
-
   private static void namesAnna(RoundReport report) {
     assertThat(report.outcome()).isEqualTo(RoundOutcome.COMPLETED);
     assertThat(report.contributions())

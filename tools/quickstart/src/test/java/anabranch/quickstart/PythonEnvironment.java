@@ -18,7 +18,7 @@ final class PythonEnvironment {
   /** What a process has printed, both streams, and how it ended. */
   record Ended(int exitCode, String output) {}
 
-  /** Only ends a hung process. The longest one runs all unit tests, beside other clusters. */
+  /** Only ends a hung process. */
   private static final Duration PATIENCE = Duration.ofMinutes(20);
 
   private static final Path PACKAGE = Path.of("../..", "python").toAbsolutePath().normalize();
