@@ -17,9 +17,9 @@ from pathlib import Path
 from typing import Any
 from unittest import mock
 
-import anabranch
-
 AUDIT = "anabranch.audit"
+# As in docs/api.md. Every other module is internal, including the underscore packages.
+SUPPORTED = "anabranch", "anabranch.methods", "anabranch.flower"
 
 
 def _load(module: str) -> types.ModuleType:
@@ -113,7 +113,7 @@ def options(module: str) -> dict[str, list[str]]:
 
 
 def _defined(source: Path) -> list[str]:
-    """Returns the names that a module defines. A package also exports what it imports."""
+    """Returns the names that a module defines, or exports with ``import name as name``."""
     names = []
     for node in ast.parse(source.read_text(encoding="utf-8")).body:
         if isinstance(node, (ast.FunctionDef, ast.ClassDef)):
@@ -121,29 +121,32 @@ def _defined(source: Path) -> list[str]:
         elif isinstance(node, (ast.Assign, ast.AnnAssign)):
             stored = [name for name in ast.walk(node) if isinstance(name, ast.Name)]
             names += [name.id for name in stored if isinstance(name.ctx, ast.Store)]
-        elif isinstance(node, ast.ImportFrom) and source.stem == "__init__":
-            names += [alias.asname or alias.name for alias in node.names]
+        elif isinstance(node, ast.ImportFrom):
+            names += [alias.name for alias in node.names if alias.asname == alias.name]
     return [name for name in names if not name.startswith("_")]
 
 
+def _members(owner: type) -> dict[str, list[str] | None]:
+    """Returns the public members of a class, including those that it inherits within the package."""
+    found = {}
+    for base in owner.__mro__:
+        for name in vars(base) if base.__module__.startswith("anabranch") else ():
+            if name == "__init__" or not name.startswith("_"):
+                member = getattr(owner, name)
+                known = inspect.isfunction(member) or inspect.ismethod(member)
+                found[name] = parameters(member) if known else None
+    return found
+
+
 def record() -> dict[str, list[str] | None]:
-    """Returns the parameters of each ``module:name`` (None if it is no function) and the options."""
-    root = Path(anabranch.__file__).parent
+    """Returns the parameters of each supported ``module:name`` (None unless a function) and the options."""
     found: dict[str, list[str] | None] = {}
-    for source in sorted(root.rglob("*.py")):
-        parts = source.relative_to(root.parent).with_suffix("").parts
-        module = _load(".".join(parts).removesuffix(".__init__"))
-        for name in _defined(source):
-            if not hasattr(module, name):
-                continue
+    for module in map(_load, SUPPORTED):
+        for name in getattr(module, "__all__", None) or _defined(Path(inspect.getfile(module))):
             value, key = getattr(module, name), f"{module.__name__}:{name}"
             found[key] = parameters(value) if inspect.isfunction(value) else None
-            if inspect.isclass(value) and value.__module__ == module.__name__:
-                for member in vars(value):
-                    if member == "__init__" or not member.startswith("_"):
-                        method = getattr(value, member)
-                        known = inspect.isfunction(method) or inspect.ismethod(method)
-                        found[f"{key}.{member}"] = parameters(method) if known else None
+            if inspect.isclass(value):
+                found.update({f"{key}.{member}": each for member, each in _members(value).items()})
     found.update({f"{AUDIT}:{name}": traits for name, traits in options(AUDIT).items()})
     return found
 

@@ -11,7 +11,7 @@ from unittest import mock
 
 import numpy as np
 from offline_site import OfflineSite
-from public_api import breaks, incompatibilities
+from public_api import breaks, incompatibilities, record
 
 from anabranch.errors import AnabranchError
 from anabranch.simulate import require_finite, tell
@@ -26,7 +26,17 @@ class PublicApiTest(unittest.TestCase):
         self.assertTrue(releases)
         for release in releases:
             with self.subTest(release.parent.name):
-                self.assertEqual(breaks(json.loads(release.read_text(encoding="utf-8"))), [])
+                file = release.with_name("accepted.txt")
+                accepted = file.read_text(encoding="utf-8").splitlines() if file.exists() else []
+                found = breaks(json.loads(release.read_text(encoding="utf-8")))
+                self.assertEqual([each for each in found if each not in accepted], [])
+
+    def test_only_the_supported_api_is_recorded(self) -> None:
+        recorded = record()
+        self.assertIn("*max_memory=None", recorded["anabranch:join"])
+        self.assertIn("anabranch:Invitation.__init__", recorded)
+        self.assertEqual({key.partition(":")[0] for key in recorded},
+                         {"anabranch", "anabranch.methods", "anabranch.flower", "anabranch.audit"})
 
     def test_removals_are_reported(self) -> None:
         removed: dict[str, list[str] | None] = {
