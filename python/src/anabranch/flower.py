@@ -8,6 +8,7 @@
 """
 from __future__ import annotations
 
+import dataclasses
 import importlib
 import os
 import pathlib
@@ -25,6 +26,8 @@ from anabranch._transport.console import Console
 from anabranch.errors import AnabranchError, Away, WarnOnce
 from anabranch._base.formats import require_format
 from anabranch.invitation import Invitation, invitation
+from anabranch._join.options import SiteOptions
+from anabranch._wire.notices import Notice
 from anabranch.join import Result
 from anabranch.join import join as take_part
 from anabranch._model.manifest import some
@@ -61,7 +64,9 @@ def join(invite: str | os.PathLike[str] | Invitation, app: Any, model: Any = Non
          samples: int | None = None, alone: bool = True, rounds: int | None = None,
          state: str | os.PathLike[str] | None = None, quiet: bool = False,
          floor: PrivacyFloor = PrivacyFloor(), metric: Metric = None,
-         methods: Iterable[ClientMethod] = ()) -> Result:
+         methods: Iterable[ClientMethod] = (), evaluate: Any = None,
+         on_notice: Callable[[Notice], None] | None = None, memory: int | str | None = None,
+         max_memory: int | str | None = None) -> Result:
     """Takes part in a federation with an app of Flower's, until the federation is finished.
 
     app: a ClientApp, or a NumPyClient
@@ -74,12 +79,16 @@ def join(invite: str | os.PathLike[str] | Invitation, app: Any, model: Any = Non
         the pyproject.toml of this folder
 
     What the app keeps in context.state is there in the next round, and after a restart. The others are as
-    in anabranch.join; `alone` needs a model.
+    in anabranch.join; `alone` needs a model, and `evaluate` replaces the app's function in evaluation rounds.
+    `memory` and `max_memory` are refused, because they cannot limit a model that the app builds itself.
 
     Client methods that adjust gradients (scaffold, fedcomgate, admm, lotteryfl) are skipped and ditto keeps
     no personal model, because the app trains a model of its own.
     """
-    invited = invitation(invite)
+    options, invited = SiteOptions.of(locals()), invitation(invite)
+    if memory is not None or max_memory is not None:
+        raise AnabranchError("memory and max_memory cannot limit a Flower app, which builds a model of its own: "
+                             "pass the model and its training loop to anabranch.join")
     if not isinstance(app, ClientApp):
         client = app
         if isinstance(app, type) or not hasattr(app, "to_client"):
@@ -89,12 +98,10 @@ def join(invite: str | os.PathLike[str] | Invitation, app: Any, model: Any = Non
     folder = pathlib.Path(state) if state else default_folder(invited.federation, invited.client)
     site = Site(app, invited, folder, node_config or {}, run_config or {})
     # Alone it would begin where the model has begun, which only a given one knows.
-    alone = alone and model is not None
+    options = dataclasses.replace(options, alone=model is not None and alone, evaluate=evaluate or site.evaluate)
     if model is None:
         model = announced_model(invited, site.is_numpy, Console(quiet))
-    return take_part(invited, model, site, test=test, samples=samples, alone=alone, rounds=rounds,
-                     evaluate=site.evaluate, state=state, quiet=quiet, floor=floor, metric=metric,
-                     methods=methods)
+    return take_part(invited, model, site, rounds=rounds, state=state, **vars(options))
 
 
 class Site:

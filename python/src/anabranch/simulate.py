@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import concurrent.futures
 import ctypes
+import dataclasses
 import json
 import numbers
 import os
@@ -26,19 +27,23 @@ from anabranch._base.factory import is_factory
 from anabranch._model.finite import value_problem
 from anabranch._data.inputs import count_rows, hold_out
 from anabranch.invitation import Invitation
+from anabranch._join.options import SiteOptions
+from anabranch._join.site import Site as JoinedSite
 from anabranch.join import Result, join
 from anabranch._server.jvm import Jvm
 from anabranch.methods import ClientMethod, by_name
 from anabranch._model.model import model_of
 from anabranch._wire.notices import Notice
+from anabranch.privacy.floor import PrivacyFloor
 from anabranch.privacy.model_key import ModelKey
 from anabranch.privacy.update import CLIPPED_AT_SITE
 from anabranch.simulation.progress import Watchdog
 from anabranch.publish import describe, write
 from anabranch._base.randomness import exclusive, secret, seeded
 from anabranch._wire.records import Fields
-from anabranch._loop.score import Metric, require_metric, verdict
+from anabranch._loop.score import Metric, verdict
 from anabranch.simulation.simulated_sites import Budgets, RepeatedFactory, budgets
+from anabranch.simulation.site import simulated_link
 from anabranch.simulation.transport import Transport
 from anabranch._transport.topics import Announcements
 from anabranch._storage.vector_file import FLOAT_BYTES
@@ -60,7 +65,9 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
              methods: Iterable[ClientMethod] = (), keys: str | os.PathLike[str] | None = None,
              example: Any = None, stages: int | None = None, blocks: Any = None, local: Collection[str] = (),
              base: Literal["kafka", "external"] = "kafka", micro_batches: bool = False,
-             memory: Budgets = None, max_memory: Budgets = None) -> dict[str, Result]:
+             memory: Budgets = None, max_memory: Budgets = None, alone: bool | Literal["live"] = True,
+             evaluate: Any = None, floor: PrivacyFloor = PrivacyFloor(),
+             on_notice: Callable[[Notice], None] | None = None) -> dict[str, Result]:
     """Runs a federation on this computer: the broker, the Flink job and a client for each data set.
 
         results = anabranch.simulate(Readmission, fit, [load(f"hospital{n}.csv") for n in range(1, 7)])
@@ -85,6 +92,8 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
     memory, max_memory: as in `join`; one size for all sites, a dict by site name, or a list. Each site uses
         the plan that it would choose in a process of its own, but the sites share this process, whose memory
         is not limited. If `model` is a factory, sites with `max_memory` call it instead of getting a copy
+    alone: whether to train each site's local-only baseline for the comparison; "live" is as in `join`
+    evaluate, floor, on_notice: as in `join`, for every site. A floor without keys gets the simulation's
     quiet: prints nothing
 
     Returns what `join` returns, by the sites' names, and prints for each whether it was worth it. The sites
@@ -107,12 +116,17 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
     tests: Sites = dict.fromkeys(data, reusable(test))
     if test is None:
         data, tests = held_out(data)
-    require_metric(metric, next(iter(tests.values())))
     limits = {"memory": budgets("memory", memory, data),
               "max_memory": budgets("max_memory", max_memory, data)}
     if limits["memory"] and example is None:
         raise AnabranchError("`memory` needs `example`, a batch from which the memory of training is "
                              "measured")
+    common = SiteOptions.of(locals())
+    options = {name: dataclasses.replace(common, test=tests[name], samples=counts.get(name), quiet=True,
+                                         **{kind: sizes.get(name) for kind, sizes in limits.items()})
+               for name in data}
+    for each in options.values():
+        each.validate()
     makes = is_factory(model)
     factory = RepeatedFactory(model) if makes else None
     first = factory.first if factory else model
@@ -122,6 +136,12 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
     published = model_of(first)
     manifest = describe(published, local, example=example, micro_batches=micro_batches, base=base, **staged)
     console = Console(quiet)
+
+    def noticed(notice: Notice) -> None:
+        say_if_local(notice, console)
+        if on_notice:
+            on_notice(notice)
+
     console.now("starting the broker")
     retry = {} if any(key.startswith("round.retry.") for key in settings or {}) else QUICK_RETRY
     config = {"cohort.size": len(data), "round.limit": rounds, "round.deadline": "30d", **retry,
@@ -136,10 +156,9 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
         console.now("starting the job")
         console.say(f"{len(data)} sites, {rounds} rounds; Flink's web UI: {jvm.submit()}")
         turn = threading.Lock()
-        sites = {name: Site(Invitation(jvm.federation, [jvm.brokers], name), models[name],
-                            in_turn(turn, fit), own, tests[name], pathlib.Path(folder, name), metric, counts.get(name),
-                            lambda notice: say_if_local(notice, console), methods, floor=jvm.floor,
-                            **{kind: sizes[name] for kind, sizes in limits.items() if name in sizes})
+        shared = {"floor": _with_keys(floor, jvm.floor), "on_notice": noticed}
+        sites = {name: Site(Invitation(jvm.federation, [jvm.brokers], name), models[name], in_turn(turn, fit),
+                            own, state=pathlib.Path(folder, name), **{**vars(options[name]), **shared})
                  for name, own in data.items()}
         results = run(sites, jvm, rounds, console, methods, size)
     for name, result in results.items():
@@ -148,6 +167,13 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
     if not quiet:
         print(table(results, data, counts))
     return results
+
+
+def _with_keys(floor: PrivacyFloor, simulated: PrivacyFloor) -> PrivacyFloor:
+    """A floor that names no protection gets that of the simulation, whose keys the user may not have."""
+    if floor.protection != "plain":
+        return floor
+    return dataclasses.replace(simulated, noise=floor.noise, epsilon=floor.epsilon, delta=floor.delta)
 
 
 def site_samples(samples: Mapping[str, int] | Sequence[int] | None, sites: Collection[str]) -> dict[str, int]:
@@ -201,10 +227,14 @@ class Site:
         """Joins, to the end."""
         self._thread = threading.get_ident()
         shared_process.set(True)
+        options = {"test": self._test, "metric": self._metric, "samples": self._samples, "quiet": True,
+                   "on_notice": self._on_notice, "methods": self._methods, **self._options}
         try:
-            return join(self._invitation, self._model, self._fit, data=self._data, test=self._test,
-                        state=self._state, quiet=True, metric=self._metric, samples=self._samples,
-                        on_notice=self._on_notice, methods=self._methods, **self._options)
+            if link := simulated_link.get():
+                site = JoinedSite(self._invitation, self._model, self._fit, self._data, SiteOptions(**options))
+                with link.backend(self._state) as backend:
+                    return site.run(backend)
+            return join(self._invitation, self._model, self._fit, data=self._data, state=self._state, **options)
         except AnabranchError as problem:
             raise AnabranchError(f"{self._invitation.client}: {problem}") from None
         finally:
@@ -335,7 +365,7 @@ class Commentary:
         self._note = note
         self._console.say(f"round {report['round']}: {', '.join(filter(None, parts))}")
         if report["modelVersion"] >= self._rounds:
-            self._console.now("training local-only baselines for comparison")
+            self._console.now("evaluating the sites")
         else:
             self._console.progress("rounds", report["modelVersion"], self._rounds)
 
@@ -389,15 +419,16 @@ def table(results: Mapping[str, Result], data: Sites, counts: Mapping[str, int] 
     width = max(map(len, results))
     rows: list[str] = []
     measure = ""
+    compared = any(result.alone for result in results.values())
     personal = any(result.personal_score for result in results.values())
     for name, result in results.items():
-        if result.together and result.alone:
+        if result.together:
             samples = (counts or {}).get(name) or count_rows(data[name]) or ""
             if measure != result.together.name:
                 measure = result.together.name
-                rows.append(f"{'':{width}}  samples  {measure} together{'  personal' * personal}  alone")
+                rows.append(f"{'':{width}}  samples  {measure} together{'  personal' * personal}{'  alone' * compared}")
             own = result.personal_score or result.together
             rows.append(f"{name:{width}}  {samples:>7}  {result.together.value:{len(measure) + 9}.3f}  "
                         + f"{own.value:8.3f}  " * personal
-                        + f"{result.alone.value:5.3f}  {verdict(own, result.alone)}")
-    return "\n".join(rows)
+                        + (f"{result.alone.value:5.3f}  {verdict(own, result.alone)}" if result.alone else ""))
+    return "\n".join(row.rstrip() for row in rows)

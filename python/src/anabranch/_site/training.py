@@ -34,6 +34,7 @@ from anabranch._site.method_residual import TensorResiduals
 from anabranch._methods.method_run import MethodRun
 from anabranch._model.model import Adjust, Array, Arrays, Model, TorchModel, storage_of
 from anabranch._base.randomness import preserved, secret
+from anabranch._base.vectors import Sliced
 from anabranch._wire.records import Fields
 from anabranch._wire.reported import as_number, limited, sendable
 from anabranch._loop.score import Metric, Score, score
@@ -136,7 +137,7 @@ class Training:
             plan = extension.narrow(plan, manifest)
         return plan
 
-    def load(self, vectors: Vectors) -> Version:
+    def load(self, vectors: Mapping[int, Sliced]) -> Version:
         """Gives the model the federation's values."""
         assert self._layout
         self.settle()

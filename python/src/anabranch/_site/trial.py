@@ -12,12 +12,15 @@ from typing import Any
 
 from anabranch._data.readings import Readings, is_token_sequence, leaves
 from anabranch._loop.ask import Ask
-from anabranch._model.model import Array, batch_rows
+from anabranch._model.model import Arrays, batch_rows
 from anabranch._model.wrappers import unwrap
+from anabranch._site.state import State
 from anabranch._site.training import Training
 from anabranch._wire.records import Fields
 from anabranch.errors import AnabranchError
 
+TRIAL = {"epochs": 1, "batchSize": 32, "learningRate": 0.01, "momentum": 0.0, "proximal": 0.0, "extra": {},
+         "lambda": 0.0, "gamma": 0.0, "stage": 1}
 ADVICE = "Pass the number of rows as samples= to join or simulate"
 
 
@@ -38,7 +41,14 @@ class Trial:
     read_steps: bool = False
 
 
-def count_by_trial(training: Training, initial: dict[str, Array], settings: Fields,
+def count_samples(training: Training, initial: Arrays, kept: State,
+                  readings: Readings | None = None) -> int:
+    """Tries the user's loop for an epoch and counts what it trains on."""
+    earlier, kept.samples = kept.samples, 0  # the trial's ask must not depend on earlier data
+    return count_by_trial(training, initial, TRIAL, readings, earlier)
+
+
+def count_by_trial(training: Training, initial: Arrays, settings: Fields,
                    readings: Readings | None, earlier: int) -> int:
     """The site's rows, with a warning if they stay uncertain. earlier: the count of the last join, or 0."""
     torch = sys.modules.get("torch")
@@ -100,7 +110,7 @@ def _either(counts: list[int]) -> str:
     return " or ".join(map(str, counts))
 
 
-def _run(training: Training, initial: dict[str, Array], settings: Fields, steps: int) -> Trial:
+def _run(training: Training, initial: Arrays, settings: Fields, steps: int) -> Trial:
     trial = Trial()
 
     class Watched(Ask):

@@ -1,13 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The topics, client and state that `join` uses in the thread of a simulated site."""
+"""The topics, client and state of a simulated site."""
 from __future__ import annotations
 
+import contextlib
 import contextvars
 import pathlib
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, cast
 
+from anabranch._base._durable import without_syncing
+from anabranch._join.site import Backend
 from anabranch._site.client import Client
 from anabranch._site.state import State
 from anabranch._storage.vector_file import VectorFile
@@ -45,6 +48,12 @@ class Link(Topics):
 
     def _manifest_record(self, digest: bytes) -> Record:
         return self.transport.manifest_record(digest)
+
+    @contextlib.contextmanager
+    def backend(self, folder: pathlib.Path) -> Iterator[Backend]:
+        """The transport and storage for this site."""
+        with without_syncing():
+            yield Backend(SimulatedState(folder, self.federation, self._site), lambda: self, SimulatedClient)
 
     def outcome(self, plan_id: int, patient: bool) -> str | None:
         """Returns the outcome in this site's receipt for a plan, where announcements do not list it."""

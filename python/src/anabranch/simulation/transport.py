@@ -68,7 +68,7 @@ class Transport:
 
     @contextlib.contextmanager
     def site(self, name: str) -> Iterator[None]:
-        """Makes `join` in this thread use the transport. Waits until the site may work."""
+        """Makes the simulated site in this thread use the transport. Waits until the site may work."""
         self.scheduler.acquire()
         token = simulated_link.set(Link(self, name))
         try:

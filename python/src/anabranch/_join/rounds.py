@@ -1,0 +1,48 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs a site's client to the end, and downloads the final weights."""
+from __future__ import annotations
+
+from anabranch._base.schedule import Backoff
+from anabranch._model import adapter
+from anabranch._site.client import Client
+from anabranch._site.training import Training
+from anabranch._transport.console import Console
+from anabranch._wire.records import Fields
+from anabranch.errors import Away
+
+
+def take_part(client: Client, training: Training, console: Console, rounds: int | None) -> bool:
+    """Answers plans to the end, then gives the model the newest weights; returns whether it was the end."""
+    console.say(f"{client.me} joins '{client.topics.federation}' with {client.state.samples} samples")
+    try:
+        try:
+            newest = client.take_part(rounds)
+        finally:
+            if client.newest:
+                client.check_in("LEAVING")
+        backoff = Backoff()
+        while True:
+            try:
+                bring_home(client, training, newest)
+                return bool(newest["state"] == "FINISHED")
+            except Away as away:
+                if backoff.failed():
+                    console.say(f"{away}; retrying until the newest weights are downloaded")
+    except KeyboardInterrupt:
+        console.say("left the federation; call join again to resume")
+        try:
+            if client.newest:
+                bring_home(client, training, client.newest)
+        except Away:
+            console.say("the model has the weights of an earlier round")
+        return False
+
+
+def bring_home(client: Client, training: Training, newest: Fields) -> None:
+    """Gives the model the weights of an announcement."""
+    manifest = client.manifest(newest)
+    deployed = manifest["stages"][-1] if manifest["stages"] else None
+    blocks = (sorted(deployed["trainBlocks"] + deployed["holdBlocks"]) if deployed
+              else [block["index"] for block in manifest["blocks"]])
+    training.load(client.download(newest, blocks))
+    training.base = adapter.unchanged_base(manifest, newest, training.model)

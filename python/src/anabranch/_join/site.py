@@ -1,0 +1,144 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Connects a user's model and loop with the transport and storage that the site is given."""
+from __future__ import annotations
+
+import contextlib
+import functools
+from collections.abc import Callable, Sequence
+from typing import Any, NamedTuple
+
+from anabranch._base.factory import is_factory
+from anabranch._data.batches import reusable
+from anabranch._data.inputs import count_rows, possible_rows
+from anabranch._join.options import SiteOptions
+from anabranch._join.result import Result
+from anabranch._join.rounds import take_part
+from anabranch._methods.personal import personal_model
+from anabranch._model.model import model_of
+from anabranch._model.spans import bytes_of
+from anabranch._site.alone import Alone
+from anabranch._site.client import Client
+from anabranch._site.early_manifest import downloaded_base, early_manifest
+from anabranch._site.external_base import ExternalBase
+from anabranch._site.state import State
+from anabranch._site.training import Fit, Training
+from anabranch._site.trial import Trial, count_samples, resolve
+from anabranch._transport.console import Console
+from anabranch._transport.topics import Topics
+from anabranch._wire.records import Fields
+from anabranch.budget import build, site_budget
+from anabranch.errors import AnabranchError
+from anabranch.invitation import Invitation
+from anabranch.methods import BUILT_IN, by_name
+from anabranch.stages.extension import Stages
+
+
+class Backend(NamedTuple):
+    """A site's storage and transport.
+
+    connect: called inside the memory budget, so that the transport counts toward it
+    """
+
+    state: State
+    connect: Callable[[], Topics]
+    client: type[Client]
+    take_part: Callable[[Client, Training, Console, int | None], bool] = take_part
+
+
+class Site:
+    """One site for one run. The constructor checks the arguments, and creates no file or connection."""
+
+    def __init__(self, invited: Invitation, model: Any, fit: Fit, data: Any, options: SiteOptions) -> None:
+        if not invited.client:
+            raise AnabranchError("this invitation has no client name")
+        if not callable(fit):
+            raise AnabranchError("fit must be a function: def fit(model, ask)")
+        options.validate()
+        self._methods = [method for method in by_name(options.methods).values() if method not in BUILT_IN]
+        if not is_factory(model):
+            model_of(model)
+        self._invited, self._model, self._fit, self._options = invited, model, fit, options
+        self._console, self._memory = Console(options.quiet), bytes_of(options.memory)
+        self._test, self._samples, self._readings = reusable(options.test), options.samples, None
+        if data is not None:
+            given = data if isinstance(data, (tuple, list)) else (data,)
+            self._samples = self._samples or count_rows(given)
+            if self._samples == 0:
+                raise AnabranchError("`data` has no rows: a site needs at least one to take part")
+            self._readings = None if self._samples else possible_rows(given)
+            self._fit = behind_ask(fit, given)
+        if self._memory and not self._samples and not self._readings:
+            raise AnabranchError("with `memory`, pass `data` or `samples`: counting would train the whole "
+                                 "model")
+
+    def run(self, backend: Backend, rounds: int | None = None) -> Result:
+        """Takes part until the federation ends, or for this many receipts."""
+        options, console, self._state = self._options, self._console, backend.state
+        with contextlib.ExitStack() as stack:
+            stack.callback(console.now, "")
+            self._budget = stack.enter_context(
+                site_budget(options.max_memory, self._state.folder, console.say))
+            self._training = training = Training(
+                model_of(build(self._model, self._budget)), self._fit, self._test, self._state,
+                self._invited.federation, console, options.evaluate, options.metric, self._invited.client)
+            topics = backend.connect()
+            self._prepare(topics)
+            client = backend.client(self._invited, topics, self._state, training, console, self._memory,
+                                    options.floor, self._methods)
+            client.on_notice = options.on_notice
+            if self._budget:
+                self._budget.declare = functools.partial(declare_memory, client)
+            try:
+                finished = backend.take_part(client, training, console, rounds)
+            finally:
+                client.close()
+                training.settle()
+            return self._result(client, finished)
+
+    def _prepare(self, topics: Topics) -> None:
+        training, options, test, base = self._training, self._options, self._test, ExternalBase()
+        training.extensions += [base, Stages(training.warn)]
+        manifest = early_manifest(topics, training.model) if callable(test) or not self._samples else None
+        if manifest:
+            base.prepare(training.model, manifest)
+        training.keeps_initial = bool(options.alone) and not self._memory and test is not None
+        self._alone = Alone(training, None, self._state, self._console)
+        if options.alone == "live":
+            training.beside = self._alone.metrics
+        if self._budget:
+            self._budget.attach(training, self._state, test, options.evaluate, self._methods)
+        elif test is not None:
+            training.score()  # unusable test data must fail before other sites wait for this one
+        self._state.samples = self._samples or self._count(manifest)
+        self._state.save()
+
+    def _count(self, manifest: Fields | None) -> int:
+        training, model = self._training, self._training.model
+        if self._memory and self._readings:
+            return resolve(self._readings, Trial(), training.warn)
+        replaced = downloaded_base(manifest, model) if manifest and not training.keeps_initial else set()
+        initial = model.snapshot(model.types().keys() - model.external - replaced)
+        return count_samples(training, initial, self._state, self._readings)
+
+    def _result(self, client: Client, finished: bool) -> Result:
+        training, state, budget = self._training, self._state, self._budget
+        score = None if self._test is None else training.score
+        together = score() if score else None
+        personal = personal_model(training.model, by_name(self._methods), state.folder, training.asked, score,
+                                  training.warn)
+        baseline = None
+        if training.keeps_initial and finished and state.rounds and training.asked:
+            baseline = budget.baseline(self._alone.best) if budget else self._alone.best()
+        return Result(training.model.module, state.rounds, together, baseline, self._console.rounds, finished,
+                      client.notices, training.base, budget.description if budget else None, *personal)
+
+
+def declare_memory(client: Client, size: int) -> None:
+    """Tells the job the memory by which it assigns spans to this site."""
+    client.declared_memory = size
+    client.check_in()
+
+
+def behind_ask(fit: Fit, given: Sequence[Any]) -> Fit:
+    """A loop that gets its data from here."""
+    return lambda model, ask: fit(model, ask, *given)
