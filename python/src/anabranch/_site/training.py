@@ -7,11 +7,9 @@ import dataclasses
 import math
 import pathlib
 import secrets
-import shutil
 import time
 from typing import Any, Callable, Collection, Iterator, Mapping, Protocol, runtime_checkable
 
-import numpy as np
 
 from anabranch._site import fit_result
 from anabranch.codec._noised import ZERO_UPDATE, has_noise, protects_sites
@@ -21,16 +19,11 @@ from anabranch.codec import UpdateEncoder
 from anabranch._transport.console import Console
 from anabranch.errors import AnabranchError, SitOut, WarnOnce
 from anabranch._loop.extension import SiteExtension
-from anabranch._model.finite import value_problem
 from anabranch._model.fixed import published_value
-from anabranch._model.frozen_blocks import marked
 from anabranch.codec.innovation import is_asked
 from anabranch._site.local import LocalTensors
-from anabranch.codec.lookahead import looks_ahead, starting_point
 from anabranch._wire.features import users_extras
 from anabranch._model.manifest import Layout, some
-from anabranch._methods.method_loop import Loop
-from anabranch._site.method_residual import TensorResiduals
 from anabranch._methods.method_run import MethodRun
 from anabranch._model.model import Adjust, Array, Arrays, Model, TorchModel, storage_of
 from anabranch._base.randomness import preserved, secret
@@ -39,6 +32,7 @@ from anabranch._wire.records import Fields
 from anabranch._wire.reported import as_number, limited, sendable
 from anabranch._loop.score import Metric, Score, score
 from anabranch._model.snapshot import Snapshot
+from anabranch._site.round_training import RoundTraining
 from anabranch._site.state import State
 from anabranch._loop.stepped import recording_steps
 from anabranch._loop.steps import METRIC as STEPS, StepCounter
@@ -77,12 +71,12 @@ class Training:
         self.call: Callable[[str, Callable[[], Any]], Any] = lambda what, function: function()
         self._layout: Layout | None = None
         self._local = LocalTensors(state)
-        self.warn = WarnOnce(site)
+        self.warn, self.say = WarnOnce(site), console.say
         self.extensions: list[SiteExtension] = []
         self.keeps_initial = False
         self.base: frozenset[str] = frozenset()  # see Result
         self._initial: Snapshot | None = None
-        self._stepped: set[str] = set()
+        self.stepped: set[str] = set()
         self._changed: set[str] = set()
         self._frozen: set[str] = set()  # when the last fit began
         model.scratch = state.folder
@@ -160,123 +154,29 @@ class Training:
                    encoder: UpdateEncoder) -> Trained:
         """Trains between the hooks of a client method, if there is one."""
         assert self._layout
-        layout, plan = self._layout, announcement["plan"]
-        blocks = plan["assignment"]["trainBlocks"]
         self.settle()
-        beside = self.beside()
-        version = self.load(received)
-        names = [name for name in self.model.types() if name not in self.model.external]
-        # What stays with this client is in no block, and is always its own to train.
-        trained = frozenset(name for name in names if layout.block.get(name, blocks[0]) in blocks)
-        sent = [name for name in names if name in trained and name in layout.block]
-        frozen = self.model.frozen()
-
-        proximal = np.float32(plan["training"]["proximal"])
-
-        def restrict(gradients: dict[str, Array]) -> dict[str, Array]:
-            if plan["encoding"]["restricted"]:
-                graded = {layout.block[name] for name in gradients if name in layout.block}.intersection(blocks)
-                kept = layout.arrays(encoder.restrict(layout.vectors(gradients, graded)))
-                gradients = {name: kept.get(name, array) for name, array in gradients.items()}
-            return gradients
-
-        def adjust(gradients: dict[str, Array]) -> dict[str, Array]:
-            gradients = restrict(gradients)
-            if proximal:
-                now = self.model.read(gradients)
-                gradients = {name: array + proximal * (now[name] - version.array(name))
-                             if name in trained and name in layout.block else array
-                             for name, array in gradients.items()}
-            return gradients
-
-        adjusts = plan["encoding"]["restricted"] or proximal
+        plan, beside = announcement["plan"], self.beside()
+        round_ = RoundTraining(self, self._state, self._layout, announcement, received, encoder)
         self._state.asked = asked_by(plan)
         metrics = {**self.held_out(plan["assignment"]), **beside}
-        if looks_ahead(plan):  # after scoring, which has to describe the published model
-            residual = self._state.residual_on_disk(announcement, encoder.segments)
-            version = Version(self.model, layout, starting_point(received, encoder.segments, residual))
-            version.load()
-        local = self.model.read({name for name in names if name not in layout.block})
-        folder = self._state.training(announcement)
-
-        def undo() -> None:
-            self.model.write(local)
-            shutil.rmtree(folder.parent, ignore_errors=True)  # its checkpoints hold the discarded values
-            if isinstance(self._fit, Revertible):
-                self._fit.revert()
-
-        def local_now() -> set[str]:  # a loop can add arrays to a dict
-            return self.model.types().keys() - layout.block.keys() - self.model.external
-
-        thawed: set[str] | None = None  # the frozen tensors that had changed at the last call of `stored`
-
-        def stored() -> set[str]:
-            nonlocal thawed
-            thawed = version.changed(frozen.intersection(sent), self.model.views())
-            return local_now() | (trained - frozen) | thawed
-
-        def fit(checkpoints: pathlib.Path, hook: Adjust | None) -> dict[str, float]:
-            nonlocal thawed
-            thawed = None
-            measured = self.fit(plan["round"], encoder.seed, trained, hook, checkpoints, local=local.keys(),
-                                stored=stored)
-            views = self.model.views()
-            version.require_shapes(views)
-            # Storing the result of fit has just compared the frozen tensors, unless it was restored.
-            changed = (version.changed(sent, views) if thawed is None or not plan["round"]
-                       else version.changed(set(sent) - frozen, views) | thawed)
-            own = self.model.read(local)
-            problems = [*(version.value_problem(name, views[name]) for name in sent if name in changed),
-                        *(value_problem(name, own[name], local[name], False) for name in local if name in own)]
-            if problem := next(filter(None, problems), None):
-                raise SitOut(f"fit produced {problem}: check the data for NaN or extreme values, or lower "
-                             "the learning rate")
-            self._changed = changed | self._stepped.intersection(sent)
-            return measured
-
         try:
-            uploaded: Arrays = {}
-            if method:
-                uploaded, measured = method.train(Loop(
-                    self.model, layout, trained, encoder.seed, folder, fit,
-                    restrict if plan["encoding"]["restricted"] else None, lambda: self._changed, version.array,
-                    lambda: self.held_out(plan["assignment"]), self.warn, self._console.say,
-                    TensorResiduals(self._state, announcement, encoder, layout)))
-                encoder.method = method.segments
-                self._changed = method.tensors(version.changed(sent, self.model.views()))
-            else:
-                measured = fit(folder, adjust if adjusts else None)
-            own = self.model.read(local_now())
+            uploaded, measured = round_.train(method)
         except SitOut as reason:
-            undo()
             if not protects_sites(plan):
                 raise
             self.warn(f"round {plan['round']}: {reason}. {ZERO_UPDATE}")
-            version.load()
-            return Trained(version.vectors(blocks), version.vectors(blocks), self._limited(metrics, 0))
-        except BaseException:
-            self.model.write(local)  # the checkpoints stay, so that the round can be resumed
-            raise
+            return round_.zero_update(self._limited(metrics, 0))
+        self._changed = round_.changed
         if has_noise(plan):
-            self._explain_fixed_tensors(plan, manifest, sent, frozen)
-        self._local.stage(plan["planId"], own, undo)
-        metrics = self._limited({**metrics, **measured}, INNOVATION_METRICS if is_asked(plan) else 0)
-        old, new = version.vectors(blocks), version.trained_vectors(blocks, uploaded)
-        if all(isinstance(vector, np.ndarray) for vector in received.values()):
-            old, new = ({block: vector[:] for block, vector in each.items()} for each in (old, new))
-        return Trained(old, new, metrics)
+            round_.explain_fixed_tensors(manifest)
+        self._local.stage(plan["planId"], self.model.read(round_.local_names()), round_.undo())
+        reserved = INNOVATION_METRICS if is_asked(plan) else 0
+        return round_.update(uploaded, self._limited({**metrics, **measured}, reserved))
 
-    def _explain_fixed_tensors(self, plan: Fields, manifest: Fields, sent: list[str], frozen: set[str]) -> None:
-        """Warns where the site's training differs from the tensors that a round with noise changes."""
-        assert self._layout
-        blocks = marked(manifest)
-        kept = {name for name in sent if self._layout.block[name] in blocks}
-        if dropped := sorted(kept & self._changed):
-            self.warn(f"the changes of {some(dropped)} are dropped: with noise, tensors that were frozen at "
-                      "publish stay frozen. To train them, publish the model with them unfrozen")
-        if protects_sites(plan) and (noised := sorted(frozen.intersection(sent) - kept - self._changed)):
-            self.warn(f"{some(noised)} are frozen at this site but get noise. To keep them as they are, "
-                      "freeze them before publish")
+    def revert(self) -> None:
+        """Undoes the last call of a loop that keeps local state outside the model."""
+        if isinstance(self._fit, Revertible):
+            self._fit.revert()
 
     def _limited(self, metrics: dict[str, float], reserved: int) -> dict[str, float]:
         declared = self._state.samples
@@ -330,7 +230,7 @@ class Training:
         stored: returns the names of the tensors that are stored for that case; by default all
         """
         if round_ and (returned := fit_result.restore(folder, self.model)):
-            self._stepped = returned.stepped
+            self.stepped = returned.stepped
             return sendable(returned.metrics, self.warn)
         asked = settings or self.asked
         assert asked
@@ -340,7 +240,7 @@ class Training:
         ask = amend(dataclasses.replace(ask, _counter=counter, _unchanged=lambda: self._unchanged(stored)))
         start = time.perf_counter()
         with self.model.training(trained, adjust, local), counter.counting(), \
-                recording_steps(self.model) as self._stepped, contextlib.ExitStack() as stack:
+                recording_steps(self.model) as self.stepped, contextlib.ExitStack() as stack:
             for extension in self.extensions:
                 ask = stack.enter_context(extension.around_fit(ask))
             with secret(self.warn) if ask.noise_multiplier else contextlib.nullcontext():
@@ -354,7 +254,7 @@ class Training:
                       f"checkpoint. Return '{STEPS}' from fit, or use ask.each_epoch or ask.keep")
         if round_:
             fit_result.store(folder, self.model, stored() if stored else self.model.types().keys() - self.model.external,
-                             fit_result.FitResult(metrics, self._stepped))
+                             fit_result.FitResult(metrics, self.stepped))
         return metrics
 
     def _call_fit(self, ask: Ask) -> dict[str, float]:

@@ -1,0 +1,163 @@
+# SPDX-License-Identifier: Apache-2.0
+"""One round's training, from the received version to the vectors of the update."""
+from __future__ import annotations
+
+import pathlib
+import shutil
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+import numpy as np
+
+from anabranch._methods.method_loop import Loop
+from anabranch._methods.method_run import MethodRun
+from anabranch._model.finite import value_problem
+from anabranch._model.layout import Layout, some
+from anabranch._model.model import Adjust, Array, Arrays
+from anabranch._site.client import Trained, Vectors
+from anabranch._site.method_residual import TensorResiduals
+from anabranch._site.state import State
+from anabranch._wire.block_marks import marked
+from anabranch._wire.records import Fields
+from anabranch.codec import UpdateEncoder
+from anabranch.codec._noised import protects_sites
+from anabranch.codec.lookahead import looks_ahead, starting_point
+from anabranch.errors import SitOut
+
+if TYPE_CHECKING:
+    from anabranch._site.training import Training
+
+
+class RoundTraining:
+    """The constructor loads the received version into the model.
+
+    changed: the shared tensors that were stepped or changed
+    """
+
+    def __init__(self, training: Training, state: State, layout: Layout, announcement: Fields,
+                 received: Vectors, encoder: UpdateEncoder) -> None:
+        self._training, self._model, self._state, self._layout = training, training.model, state, layout
+        self._announcement, self._plan = announcement, announcement["plan"]
+        self._received, self._encoder = received, encoder
+        self._blocks = blocks = self._plan["assignment"]["trainBlocks"]
+        self._version = training.load(received)
+        names = [name for name in self._model.types() if name not in self._model.external]
+        # Local tensors are in no block, and every round may train them.
+        self._trained = frozenset(name for name in names if layout.block.get(name, blocks[0]) in blocks)
+        self._sent = [name for name in names if name in self._trained and name in layout.block]
+        self._frozen = self._model.frozen()
+        self._thawed: set[str] | None = None  # the frozen tensors that had changed when `_stored` last ran
+        self.changed: set[str] = set()
+
+    def train(self, method: MethodRun | None) -> tuple[Arrays, dict[str, float]]:
+        """Returns the values to upload instead of the model's, and the metrics."""
+        plan = self._plan
+        if looks_ahead(plan):  # not in the constructor, because scores describe the published model
+            residual = self._state.residual_on_disk(self._announcement, self._encoder.segments)
+            self._version = self._training.load(
+                starting_point(self._received, self._encoder.segments, residual))
+        self._local = self._model.read(self.local_names())
+        self._folder = self._state.training(self._announcement)
+        try:
+            if method:
+                return self._train_with(method)
+            adjusts = plan["encoding"]["restricted"] or plan["training"]["proximal"]
+            return {}, self._fit(self._folder, self._adjust if adjusts else None)
+        except SitOut:
+            self.undo()()
+            raise
+        except BaseException:
+            self._model.write(self._local)  # the checkpoints stay, so that the round can be resumed
+            raise
+
+    def _train_with(self, method: MethodRun) -> tuple[Arrays, dict[str, float]]:
+        training, plan, encoder = self._training, self._plan, self._encoder
+        trained = method.train(Loop(
+            self._model, self._layout, self._trained, encoder.seed, self._folder, self._fit,
+            self._restrict if plan["encoding"]["restricted"] else None, lambda: self.changed,
+            self._version.array, lambda: training.held_out(plan["assignment"]), training.warn, training.say,
+            TensorResiduals(self._state, self._announcement, encoder, self._layout)))
+        encoder.method = method.segments
+        self.changed = method.tensors(self._version.changed(self._sent, self._model.views()))
+        return trained
+
+    def undo(self) -> Callable[[], None]:
+        """Returns the function that undoes a skipped round. It keeps none of the round's vectors alive."""
+        training, local, folder = self._training, self._local, self._folder
+
+        def undo() -> None:
+            training.model.write(local)
+            shutil.rmtree(folder.parent, ignore_errors=True)  # its checkpoints hold the discarded values
+            training.revert()
+
+        return undo
+
+    def local_names(self) -> set[str]:
+        """The tensors that stay at the site. A loop can add such arrays to a dict."""
+        return self._model.types().keys() - self._layout.block.keys() - self._model.external
+
+    def update(self, uploaded: Arrays, metrics: dict[str, float]) -> Trained:
+        """The vectors before and after training."""
+        old, new = self._version.vectors(self._blocks), self._version.trained_vectors(self._blocks, uploaded)
+        if all(isinstance(vector, np.ndarray) for vector in self._received.values()):
+            return Trained({block: vector[:] for block, vector in old.items()},
+                           {block: vector[:] for block, vector in new.items()}, metrics)
+        return Trained(old, new, metrics)
+
+    def zero_update(self, metrics: dict[str, float]) -> Trained:
+        """Resets the model, and returns vectors without a change."""
+        self._version.load()
+        return Trained(self._version.vectors(self._blocks), self._version.vectors(self._blocks), metrics)
+
+    def explain_fixed_tensors(self, manifest: Fields) -> None:
+        """Warns where the site's training differs from the tensors that a round with noise changes."""
+        blocks, warn = marked(manifest), self._training.warn
+        kept = {name for name in self._sent if self._layout.block[name] in blocks}
+        if dropped := sorted(kept & self.changed):
+            warn(f"the changes of {some(dropped)} are dropped: with noise, tensors that were frozen at "
+                 "publish stay frozen. To train them, publish the model with them unfrozen")
+        noised = sorted(self._frozen.intersection(self._sent) - kept - self.changed)
+        if noised and protects_sites(self._plan):
+            warn(f"{some(noised)} are frozen at this site but get noise. To keep them as they are, "
+                 "freeze them before publish")
+
+    def _restrict(self, gradients: dict[str, Array]) -> dict[str, Array]:
+        layout = self._layout
+        graded = {layout.block[name] for name in gradients if name in layout.block}.intersection(self._blocks)
+        kept = layout.arrays(self._encoder.restrict(layout.vectors(gradients, graded)))
+        return {name: kept.get(name, array) for name, array in gradients.items()}
+
+    def _adjust(self, gradients: dict[str, Array]) -> dict[str, Array]:
+        if self._plan["encoding"]["restricted"]:
+            gradients = self._restrict(gradients)
+        if proximal := np.float32(self._plan["training"]["proximal"]):
+            now = self._model.read(gradients)
+            gradients = {name: array + proximal * (now[name] - self._version.array(name))
+                         if name in self._trained and name in self._layout.block else array
+                         for name, array in gradients.items()}
+        return gradients
+
+    def _stored(self) -> set[str]:
+        self._thawed = self._version.changed(self._frozen.intersection(self._sent), self._model.views())
+        return self.local_names() | (self._trained - self._frozen) | self._thawed
+
+    def _fit(self, checkpoints: pathlib.Path, hook: Adjust | None) -> dict[str, float]:
+        self._thawed = None
+        measured = self._training.fit(self._plan["round"], self._encoder.seed, self._trained, hook,
+                                      checkpoints, local=self._local.keys(), stored=self._stored)
+        self._check_result()
+        return measured
+
+    def _check_result(self) -> None:
+        version, sent, local, views = self._version, self._sent, self._local, self._model.views()
+        version.require_shapes(views)
+        # Storing the result of fit has just compared the frozen tensors, unless it was restored.
+        changed = (version.changed(sent, views) if self._thawed is None or not self._plan["round"]
+                   else version.changed(set(sent) - self._frozen, views) | self._thawed)
+        own = self._model.read(local)
+        problems = [*(version.value_problem(name, views[name]) for name in sent if name in changed),
+                    *(value_problem(name, own[name], local[name], False) for name in local if name in own)]
+        if problem := next(filter(None, problems), None):
+            raise SitOut(f"fit produced {problem}: check the data for NaN or extreme values, or lower "
+                         "the learning rate")
+        self.changed = changed | self._training.stepped.intersection(sent)
