@@ -35,6 +35,10 @@ class Ask:
     """The round's training settings, passed to `fit(model, ask)`.
 
     round: the round number, from 1; 0 in dry runs and for the local-only baseline
+    purpose: "train" in the one call per round whose result is uploaded; write your own files only then.
+        Extra calls, which are undone, have "baseline" (local-only training), "plan" (a dry run for
+        max_memory), "count" (counting rows) or "personal" (a second pass, as in Ditto). `evaluate=` gets
+        "evaluate"
     epochs: passes over the data, at least 1. If the federation sets `training.steps`, the last may be partial
     batch_size: samples per step
     learning_rate: the optimizer's learning rate
@@ -46,7 +50,7 @@ class Ask:
     stage: the stage of block-wise training, from 1
     lambda_, gamma: weights of nHSIC(X; Z) and nHSIC(Y; Z) in the loss; 0 without a curriculum
     seed: random seed for this client and round, from 0 to 2^63 - 1. It is derived from the public plan,
-        unless noise_multiplier is above 0: then it is secret and differs on every call
+        unless noise_multiplier is above 0: then it is secret and differs on every call. See also `seed32`
     extra: the strings in the federation's `training.extra`
     folder: a folder for your own checkpoints. It is empty when a round's training starts, survives a crash,
         and is deleted when the training ends
@@ -59,8 +63,8 @@ class Ask:
         generators are then seeded by the operating system: do not reseed them. The loop must return
         {"noisySteps": ask.steps}, or nothing is sent. The local-only baseline gets noise_clip but no noise
     samples: the rows that this site joined with; 0 while they are being counted
-    schedule_round: the round for schedules such as gradual unfreezing. It equals `round`, but also counts
-        the rounds of the local-only baseline
+    schedule_round: the round for schedules such as gradual unfreezing. It counts completed training rounds,
+        or those of the local-only baseline, from 1
     """
 
     round: int
@@ -89,6 +93,29 @@ class Ask:
     _mentor: Callable[[Any, Any], Any] | None = _private()
     _pack: Callable[[Any], Any] | None = _private()  # prepares a checkpoint for pickling
     _unchanged: Callable[[], Collection[Any]] | None = _private()  # storage that a checkpoint can omit
+    purpose: str = dataclasses.field(default="train", kw_only=True)
+    _persisted: Any = _private()
+
+    @property
+    def seed32(self) -> int:
+        """`seed` reduced to the 32 bits that `numpy.random.seed` and `transformers.set_seed` accept."""
+        return self.seed % 2**32
+
+    def persist(self, *state: Any) -> None:
+        """Gives objects the state that they had when the previous round's `fit` returned, even after a restart.
+
+            optimizer = torch.optim.Adam(model.parameters())
+            scheduler = torch.optim.lr_scheduler.StepLR(optimizer, 5)
+            ask.persist(optimizer, scheduler)
+
+        Call it before training, with the same objects in the same order in every round. They may be created
+        inside or outside `fit`. A skipped round does not advance them, and `each_epoch` checkpoints them too.
+
+        state: anything with state_dict and load_state_dict, a torch.Generator, a numpy.random.Generator, or a
+            dict of values that can be pickled
+        """
+        for each in state if self._persisted else ():
+            self._persisted.add(each, self)
 
     def mentor(self, loss: Any, labels: Any) -> Any:
         """Adds the nHSIC terms of block-wise training to a custom loss, the mean over one batch.
@@ -129,6 +156,8 @@ class Ask:
             begin = kept["epochs"]
             for each, held in zip(state, kept["state"]):
                 restore(each, held)
+            if self._persisted:
+                self._persisted.load_state_dict(kept.get("persisted", []))
             if kept["random"] and not self.noise_multiplier:
                 set_global_random(kept["random"])
         not_before = 0.0
@@ -139,6 +168,7 @@ class Ask:
             if now >= not_before and epoch + 1 < self.epochs:
                 omitted = self._unchanged() if self._unchanged else ()
                 self.keep({"epochs": epoch + 1, "state": [held_of(each, omitted) for each in state],
+                           "persisted": self._persisted.state_dict() if self._persisted else [],
                            "random": None if self.noise_multiplier else global_random()})
                 taken = time.monotonic() - now
                 not_before = 0.0 if taken < SHORT else now + (REST + 1) * taken

@@ -12,7 +12,8 @@ from anabranch.errors import AnabranchError
 # Everything else stays. That includes the journal `releases`: a privacy budget belongs to the site's data,
 # so a new federation must not refund it.
 FILES_OF_A_RUN = ("state.json", "run.json", "update-*.records", "residual-*", "block-*", "local.npz", "alone",
-                  "training", "local.staged", "flower", "method-*.npz", "method.staged")
+                  "training", "local.staged", "flower", "method-*.npz", "method.staged", "initial",
+                  "persisted-*")
 MARKER = "moving-to"  # names the target while files are being moved, so that a restart completes the move
 
 
