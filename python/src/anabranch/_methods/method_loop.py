@@ -2,6 +2,7 @@
 """The site's training loop, as a client method drives it."""
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import pathlib
 from collections.abc import Callable, Collection
@@ -22,6 +23,7 @@ class Loop:
     published: the received values of a shared tensor
     score: the test metrics of the model as it is
     residual: the flat residual of error feedback of a shared tensor; None if there is none
+    apart: surrounds a further pass, given its number, and undoes it in the loop's own state
     """
 
     model: Model
@@ -37,3 +39,4 @@ class Loop:
     warn: Callable[[str], None]
     say: Callable[[str], None]
     residual: Callable[[str], Array] | None = None
+    apart: Callable[[int], contextlib.AbstractContextManager[object]] = contextlib.nullcontext

@@ -116,6 +116,12 @@ class MethodRun:
         """Whether the update is to contain changes."""
         return self._round.uploads
 
+    @property
+    def may_train_again(self) -> bool:
+        """Whether the method could call `MethodRound.train`."""
+        is_known = type(self.method).__module__.startswith("anabranch.")
+        return self.method.name == "ditto" if is_known else overrides(self.method, "after_training")
+
     def tensors(self, changed: Collection[str]) -> set[str]:
         """The tensors that the update has as trained, given those that differ from the received ones."""
         if self._is_plain:
@@ -361,7 +367,7 @@ class MethodRun:
         folder = self._loop.folder.with_name(f"pass-{self._passes}")
         folder.mkdir(exist_ok=True)
         tensors, names = self._tensors, list(self._round.started)
-        with self._trying([*names, *tensors.buffers]):
+        with self._trying([*names, *tensors.buffers]), self._loop.apart(self._passes):
             tensors.write({**self._round.started, **start})
             with outside_the_hook():
                 score = self._loop.score()

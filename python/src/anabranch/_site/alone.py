@@ -5,12 +5,19 @@ from __future__ import annotations
 import dataclasses
 import functools
 import math
+import pathlib
+import tempfile
+from collections.abc import Mapping
 
 from anabranch._loop.ask import read, write
 from anabranch._transport.console import Console
 from anabranch._site.local import renamed
 from anabranch._model.model import Array, Arrays
-from anabranch._base.randomness import global_random, set_global_random
+from anabranch._loop.loop_state import LoopState, stepping
+from anabranch._memory.errors import OverBudget, TrainAgain
+from anabranch._model.views import TensorView
+from anabranch._site.persisted import PREFIX
+from anabranch.errors import AnabranchError
 from anabranch._loop.score import Score
 from anabranch._model.snapshot import Snapshot
 from anabranch._site.state import State
@@ -28,62 +35,101 @@ class Alone:
         self._weights: Arrays = {}  # those that have been trained, at least
         self._newest: Score | None = None
         self._best: Score | None = None
+        self._loop: LoopState | None = None  # between the rounds of a live baseline
+        self._folder: tempfile.TemporaryDirectory[str] | None = None
+        self._is_withheld = False
 
     def _load(self) -> None:
         """Not before the first use: joining a new run moves the files of an earlier one aside."""
         found: tuple[int, dict[str, Array], Score, Score] | None = None if self._loaded else read(self._file)
         self._loaded = True
         # Scores by another metric cannot be compared, so the baseline is then trained again.
-        if found and found[0] <= self._kept.rounds and found[2].name == self._training.score().name:
+        if (found and found[0] <= self._kept.rounds and self._has_only_weights()
+                and found[2].name == self._training.score().name):
             self._rounds, self._weights, self._newest, self._best = found
             self._weights = renamed(self._weights, self._training.model)
+
+    def _has_only_weights(self) -> bool:
+        """Whether the stored weights suffice to continue after a restart."""
+        return self._training.origin().loop.is_stateless and not any(self._kept.folder.glob(f"{PREFIX}*"))
 
     def metrics(self) -> dict[str, float]:
         """Its score now, as `aloneAuc` or the like. A restart goes on from here."""
         self._load()
-        if self._rounds < self._kept.rounds:
-            self._catch_up()
+        if self._rounds < self._kept.rounds and self._try_to_catch_up(continues=True):
             write(self._file, (self._rounds, dict(self._weights), self._newest, self._best))
         measured = self._newest.metrics() if self._newest else {}
         return {name.replace("heldOut", "alone"): value for name, value in measured.items()
                 if name != "heldOutSamples"}
 
     def best(self) -> Score | None:
-        """Its best score after any round; None if a person has not waited for it."""
+        """Its best score after any round; None if it has failed, or a person has not waited for it."""
         self._load()
-        if self._rounds >= self._kept.rounds:
-            return self._best
-        self._console.say(f"training the local-only baseline, {self._kept.rounds - self._rounds} rounds")
         try:
-            self._catch_up()
+            if self._rounds < self._kept.rounds and not self._is_withheld:
+                self._console.say(f"training the local-only baseline, {self._kept.rounds - self._rounds} rounds")
+                self._try_to_catch_up(continues=False)
             return self._best
         except KeyboardInterrupt:
             self._console.say("the comparison was interrupted")
             return None
+        finally:
+            self.close()
 
-    def _catch_up(self) -> None:
-        training, model = self._training, self._training.model
-        together, random = model.snapshot(), global_random()
+    def close(self) -> None:
+        """Deletes what the baseline's calls have persisted."""
+        if self._folder:
+            self._folder.cleanup()
+            self._folder = None
+
+    def _try_to_catch_up(self, continues: bool) -> bool:
+        if self._is_withheld:
+            return False
         try:
-            initial = training.initial() if self._initial is None else self._initial
-            model.write(initial)
-            model.write(self._weights)
-            frozen = model.frozen()
+            self._catch_up(continues)
+            return True
+        except (TrainAgain, OverBudget):  # the budget tries a leaner plan, or explains
+            raise
+        except (Exception, SystemExit) as problem:
+            self._is_withheld, self._newest, self._best = True, None, None
+            reason = problem if isinstance(problem, AnabranchError) else f"fit raised {problem!r}"
+            self._training.warn(f"the local-only baseline is withheld: {reason}")
+            return False
 
-            def altered() -> set[str]:
-                views = model.views()
-                return {name for name in together if not (
-                    name in frozen and isinstance(initial, Snapshot) and initial.has(name, views[name]))}
-
-            for round_ in range(self._rounds + 1, self._kept.rounds + 1):
-                self._console.progress("local-only baseline", round_ - 1, self._kept.rounds)
-                training.fit(0, round_, frozenset(together), None, self._kept.task_folder(f"alone {round_}"),
-                             amend=functools.partial(dataclasses.replace, schedule_round=round_), stored=altered)
-                self._newest = training.score()
-                if (self._best is None or math.isnan(self._best.value)
-                        or self._newest.value > self._best.value):
-                    self._best = self._newest
-            self._rounds, self._weights = self._kept.rounds, model.snapshot(altered())
+    def _catch_up(self, continues: bool) -> None:
+        training, model, origin = self._training, self._training.model, self._training.origin()
+        self._folder = self._folder or tempfile.TemporaryDirectory(prefix="baseline-", dir=self._kept.folder)
+        together, folder = model.snapshot(), pathlib.Path(self._folder.name)
+        try:
+            with training.calls.extra("baseline", folder / PREFIX), stepping(origin.require_original):
+                (self._loop or origin.loop).restore()
+                self._train(origin.weights() if self._initial is None else self._initial, folder)
+                self._loop = training.calls.record() if continues else None
         finally:
             model.write(together)
-            set_global_random(random)
+
+    def _train(self, initial: Arrays, folder: pathlib.Path) -> None:
+        training, model = self._training, self._training.model
+        model.write(initial)
+        model.write(self._weights)
+        frozen, names = model.frozen(), frozenset(model.types().keys() - model.external)
+
+        def is_initial(name: str, views: Mapping[str, TensorView]) -> bool:
+            return isinstance(initial, Snapshot) and initial.has(name, views[name])
+
+        def altered() -> set[str]:
+            views = model.views()
+            return {name for name in names if not (name in frozen and is_initial(name, views))}
+
+        for round_ in range(self._rounds + 1, self._kept.rounds + 1):
+            self._console.progress("local-only baseline", round_ - 1, self._kept.rounds)
+            with tempfile.TemporaryDirectory(dir=folder) as checkpoints:
+                training.fit(0, round_, names, None, pathlib.Path(checkpoints), stored=altered,
+                             amend=functools.partial(dataclasses.replace, schedule_round=round_))
+            self._newest = training.score()
+            if self._best is None or math.isnan(self._best.value) or self._newest.value > self._best.value:
+                self._best = self._newest
+        views = model.views()
+        if not training.stepped and all(is_initial(name, views) for name in names):
+            raise AnabranchError("fit did not train the model that it was given")
+        self._rounds, self._weights = self._kept.rounds, model.snapshot(altered())

@@ -2,13 +2,16 @@
 """One round's training, from the received version to the vectors of the update."""
 from __future__ import annotations
 
+import contextlib
+import functools
 import pathlib
 import shutil
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 
 import numpy as np
 
+from anabranch._loop.loop_state import LoopState
 from anabranch._methods.method_loop import Loop
 from anabranch._methods.method_run import MethodRun
 from anabranch._model.finite import value_problem
@@ -16,6 +19,7 @@ from anabranch._model.layout import Layout, some
 from anabranch._model.model import Adjust, Array, Arrays
 from anabranch._site.client import Trained, Vectors
 from anabranch._site.method_residual import TensorResiduals
+from anabranch._site.persisted import PREFIX
 from anabranch._site.state import State
 from anabranch._wire.block_marks import marked
 from anabranch._wire.records import Fields
@@ -58,6 +62,7 @@ class RoundTraining:
                 starting_point(self._received, self._encoder.segments, residual))
         self._local = self._model.read(self.local_names())
         self._folder = self._state.training(self._announcement)
+        self._training.calls.plan_id = plan["planId"]
         try:
             if method:
                 return self._train_with(method)
@@ -72,14 +77,29 @@ class RoundTraining:
 
     def _train_with(self, method: MethodRun) -> tuple[Arrays, dict[str, float]]:
         training, plan, encoder = self._training, self._plan, self._encoder
+        start = training.calls.record() if method.may_train_again else None
         trained = method.train(Loop(
             self._model, self._layout, self._trained, encoder.seed, self._folder, self._fit,
             self._restrict if plan["encoding"]["restricted"] else None, lambda: self.changed,
             self._version.array, lambda: training.held_out(plan["assignment"]), training.warn, training.say,
-            TensorResiduals(self._state, self._announcement, encoder, self._layout)))
+            TensorResiduals(self._state, self._announcement, encoder, self._layout),
+            functools.partial(self._apart, start)))
         encoder.method = method.segments
         self.changed = method.tensors(self._version.changed(self._sent, self._model.views()))
         return trained
+
+    @contextlib.contextmanager
+    def _apart(self, start: LoopState | None, number: int) -> Iterator[None]:
+        """A further pass starts where the round's first one did, so that a schedule does not run ahead."""
+        local = self._model.read(self.local_names())
+        try:
+            with self._training.calls.extra("personal", self._state.folder / f"{PREFIX}pass{number}-"):
+                if start:
+                    start.restore()
+                self._model.write(self._local)
+                yield
+        finally:
+            self._model.write(local)
 
     def undo(self) -> Callable[[], None]:
         """Returns the function that undoes a skipped round. It keeps none of the round's vectors alive."""

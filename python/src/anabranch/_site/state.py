@@ -71,6 +71,8 @@ class State:
     out counts from the receipt FOLDED on.
     """
 
+    survives_restarts = True
+
     def __init__(self, folder: pathlib.Path, federation: str, client: str) -> None:
         """Takes up what is there. AnabranchError if another process has it, or it is of another client."""
         self.folder = folder
@@ -400,6 +402,15 @@ class State:
         task = f"{plan['planId']} {self.samples} {plan['assignment']['trainBlocks']} " + " ".join(
             block["digest"].hex() for block in announcement["blocks"])
         return self.task_folder(task)
+
+    def recount(self, samples: int) -> None:
+        """Stores the rows that the running training has counted. That training keeps its folder."""
+        name = self.folder / "training" / "task"
+        with writing_to(self.folder):
+            plan, _, rest = name.read_text(encoding="utf-8").split(" ", 2)
+            name.write_text(f"{plan} {samples} {rest}", encoding="utf-8")
+        self.samples = samples
+        self.save()
 
     def task_folder(self, task: str) -> pathlib.Path:
         """The folder of a training that goes by this name; that of another is deleted."""

@@ -11,7 +11,9 @@ import time
 from typing import Any, Callable, Collection, Iterator, Mapping, Protocol, runtime_checkable
 
 
-from anabranch._site import fit_result
+from anabranch._site import fit_result, persisted
+from anabranch._site.calls import Calls
+from anabranch._site.origin import Origin
 from anabranch.codec._noised import ZERO_UPDATE, has_noise, protects_sites
 from anabranch._loop.ask import Ask
 from anabranch._site.client import Trained, Vectors
@@ -75,7 +77,8 @@ class Training:
         self.extensions: list[SiteExtension] = []
         self.keeps_initial = False
         self.base: frozenset[str] = frozenset()  # see Result
-        self._initial: Snapshot | None = None
+        self.calls = Calls(model, fit, state, self.say, self.warn)
+        self._origin: Origin | None = None
         self.stepped: set[str] = set()
         self._changed: set[str] = set()
         self._frozen: set[str] = set()  # when the last fit began
@@ -83,9 +86,13 @@ class Training:
 
     def initial(self) -> Snapshot:
         """The weights with which the model came. Copied at the first call."""
-        if self._initial is None:
-            self._initial = self.model.snapshot()
-        return self._initial
+        return self.origin().weights()
+
+    def origin(self) -> Origin:
+        """The weights and loop state with which the site came. Recorded at the first call."""
+        if self._origin is None:
+            self._origin = Origin(self.model, self.calls, self._state)
+        return self._origin
 
     @property
     def asked(self) -> Fields | None:
@@ -103,7 +110,7 @@ class Training:
         self._layout = layout = Layout(manifest, self.model, self._federation)
         self.settle()
         if self.keeps_initial:
-            self.initial()
+            self.origin()
         here = self.model.read(layout.fixed)
         local = self._local.load(self.model, self.warn)
         replaced = {name: value for name, (setting, shape) in layout.fixed.items() if name not in local
@@ -118,6 +125,7 @@ class Training:
 
     def settle(self) -> None:
         """Keeps the local tensors of the last training if its update was written, else restores them."""
+        persisted.commit(self._state.folder, self._state.has_answered)
         self._local.settle()
 
     def trained_tensors(self) -> set[str]:
@@ -175,6 +183,7 @@ class Training:
 
     def revert(self) -> None:
         """Undoes the last call of a loop that keeps local state outside the model."""
+        persisted.discard(self._state.folder)
         if isinstance(self._fit, Revertible):
             self._fit.revert()
 
@@ -196,6 +205,7 @@ class Training:
         if evaluate := self._evaluate:
             ask = self._ask(plan["round"], plan["seed"], frozenset(), None,
                             self._state.task_folder("evaluation"), asked_by(plan))
+            ask = dataclasses.replace(ask, purpose="evaluate")
             with preserved(), self.model.evaluating(), self._scoring(assignment):
                 own = self.call("evaluate", lambda: evaluate(self.model.module, ask))
         return limited({**self.held_out(assignment), **beside, **sendable(own, self.warn)}, 0, self.warn)
@@ -243,7 +253,8 @@ class Training:
                 recording_steps(self.model) as self.stepped, contextlib.ExitStack() as stack:
             for extension in self.extensions:
                 ask = stack.enter_context(extension.around_fit(ask))
-            with secret(self.warn) if ask.noise_multiplier else contextlib.nullcontext():
+            with self.calls.around_fit(ask) as ask, \
+                    secret(self.warn) if ask.noise_multiplier else contextlib.nullcontext():
                 measured = self._call_fit(ask)
         metrics = {"seconds": time.perf_counter() - start, **counter.metrics()}
         for extension in self.extensions:

@@ -122,13 +122,13 @@ def _run(training: Training, initial: Arrays, settings: Fields, steps: int) -> T
             return _plain, (dict(vars(self)),)
 
     # Not in the state's training folder, which may hold the checkpoint of an interrupted round.
-    with tempfile.TemporaryDirectory(prefix="anabranch-") as folder, training.model.counting() as counted, \
-            _observing(training.model.module, trial):
-        try:
+    try:
+        with tempfile.TemporaryDirectory(prefix="anabranch-") as folder, training.calls.extra("count"), \
+                training.model.counting() as counted, _observing(training.model.module, trial):
             metrics = training.fit(0, 0, frozenset(initial), None, pathlib.Path(folder), settings,
                                    amend=lambda ask: Watched(**{**vars(ask), "steps": steps}))
-        finally:
-            training.model.write(initial)
+    finally:
+        training.model.write(initial)
     trial.rows, trial.reported = int(metrics.get("samples", counted[0])), "samples" in metrics
     return trial
 

@@ -16,7 +16,7 @@ from anabranch._loop.ask import Ask
 from anabranch._loop.extension import SiteExtension
 from anabranch._memory.allocator import trim
 from anabranch._memory.errors import OverBudget, TrainAgain, mib
-from anabranch._memory.process import MIB, Meter
+from anabranch._memory.process import MIB, Meter, eager_free
 from anabranch._model.layout import Layout
 from anabranch._model.model import Model, TorchModel
 from anabranch._model.wrappers import unwrap
@@ -137,6 +137,12 @@ class Budget(SiteExtension):
             raise SitOut(f"in stage {assignment['stage']}, {problem}")
         raise AnabranchError(problem)
 
+    @contextlib.contextmanager
+    def resumed(self) -> Iterator[None]:
+        """Applies the budget again after `join` has returned, still counted from its start."""
+        with contextlib.nullcontext() if self._meter.shared else eager_free(), self.guard:
+            yield
+
     def baseline(self, train: Callable[[], T]) -> T | None:
         """Trains the local-only baseline, or says why it does not fit."""
         assert self._training.asked
@@ -200,8 +206,9 @@ class Budget(SiteExtension):
         self._rehearsal = rehearsal, trial
         with tempfile.TemporaryDirectory(prefix="dry-run-", dir=self._folder) as folder, seeded(trial.seed):
             try:
-                self._training.fit(0, trial.seed, trained, None, pathlib.Path(folder),
-                                   {**settings, "epochs": 1, "steps": 0}, amend=amend)
+                with self._training.calls.extra("plan", values=False):
+                    self._training.fit(0, trial.seed, trained, None, pathlib.Path(folder),
+                                       {**settings, "epochs": 1, "steps": 0}, amend=amend)
             except Enough:
                 pass
             finally:

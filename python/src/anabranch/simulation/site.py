@@ -106,6 +106,8 @@ class SimulatedClient(Client):
 class SimulatedState(State):
     """State in a private folder that is deleted at the end, so it holds no lock open and is not synced."""
 
+    survives_restarts = False
+
     def __init__(self, folder: pathlib.Path, federation: str, client: str) -> None:
         super().__init__(folder, federation, client)
         self.close()
