@@ -113,7 +113,7 @@ def main():
         return
     torch.manual_seed(10 * args.seed + args.site)
     print(anabranch.join(invitation, Admission(), trainer(*load(args.site)), test=load(testing=True),
-                         state=args.state))
+                         alone=True, state=args.state))
 
 
 if __name__ == "__main__":

@@ -61,7 +61,7 @@ Settings = Mapping[str, "bool | int | float | str"]
 
 def join(invite: str | os.PathLike[str] | Invitation, app: Any, model: Any = None, *,
          node_config: Settings | None = None, run_config: Settings | None = None, test: Any = None,
-         samples: int | None = None, alone: bool = True, rounds: int | None = None,
+         samples: int | None = None, alone: bool | None = None, rounds: int | None = None,
          state: str | os.PathLike[str] | None = None, quiet: bool = False,
          floor: PrivacyFloor = PrivacyFloor(), metric: Metric = None,
          methods: Iterable[ClientMethod] = (), evaluate: Any = None,

@@ -30,7 +30,7 @@ from anabranch._site.trial import TRIAL, count_samples
 
 
 def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, data: Any = None,
-         test: Any = None, samples: int | None = None, alone: bool | Literal["live"] = True,
+         test: Any = None, samples: int | None = None, alone: bool | Literal["live"] | None = None,
          evaluate: Fit | None = None, rounds: int | None = None,
          state: str | os.PathLike[str] | None = None, quiet: bool = False,
          memory: int | str | None = None, floor: PrivacyFloor = PrivacyFloor(), metric: Metric = None,
@@ -52,8 +52,9 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
         is better. By default it is inferred from the model's output and the targets
     samples: the number of training rows, which is this client's weight. The default is the rows of `data`;
         if these are unclear, fit is first called for one epoch, and the rows that reach the model are counted
-    alone: whether to train a local-only baseline at the end, for the same number of rounds. With "live" it is
-        trained round by round, which doubles the time, and its score is reported to the dashboard
+    alone: when to train the local-only baseline, which needs `test` and calls fit once more for each round.
+        By default only when `result.alone` is read; with True before join returns; with False never. With
+        "live" it is trained round by round, and its score is reported to the dashboard
     evaluate: evaluate(model, ask) returns metrics for evaluation rounds, in addition to those of `test`;
         the metric "heldOutSamples" is their weight
     rounds: leave after this many receipts
@@ -65,7 +66,7 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
         local-only baseline then, because it would train the whole model
     max_memory: an upper bound on how much this process's resident memory grows during the call, such as
         "256mb"; see docs/memory.md. Pass a function as `model`, so that the weights are never all in memory.
-        To plan, fit is first called with ask.round == 0 in dry runs whose results are discarded
+        To plan, fit is first called with ask.purpose == "plan" in dry runs, which are undone
     floor: this client's minimum privacy policy; without one it accepts any plan
     on_notice: called with each entry of `Result.notices` when it arises
     methods: client methods that the federation may ask for with `training.method`, in addition to the

@@ -29,6 +29,7 @@ from anabranch._data.inputs import count_rows, hold_out
 from anabranch.invitation import Invitation
 from anabranch._join.options import SiteOptions
 from anabranch._join.site import Site as JoinedSite
+from anabranch._site.calls import announcement as extra_calls
 from anabranch.join import Result, join
 from anabranch._server.jvm import Jvm
 from anabranch.methods import ClientMethod, by_name
@@ -123,6 +124,7 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
                              "measured")
     common = SiteOptions.of(locals())
     options = {name: dataclasses.replace(common, test=tests[name], samples=counts.get(name), quiet=True,
+                                         alone=alone or False,
                                          **{kind: sizes.get(name) for kind, sizes in limits.items()})
                for name in data}
     for each in options.values():
@@ -155,6 +157,9 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
         write(published, {**manifest, "ring": jvm.ring}, Invitation(jvm.publish_to, [jvm.brokers]))
         console.now("starting the job")
         console.say(f"{len(data)} sites, {rounds} rounds; Flink's web UI: {jvm.submit()}")
+        for purpose, happens in ("baseline", alone), ("plan", limits["max_memory"]):
+            if happens:
+                console.say(extra_calls(purpose))
         turn = threading.Lock()
         shared = {"floor": _with_keys(floor, jvm.floor), "on_notice": noticed}
         sites = {name: Site(Invitation(jvm.federation, [jvm.brokers], name), models[name], in_turn(turn, fit),
@@ -228,7 +233,7 @@ class Site:
         self._thread = threading.get_ident()
         shared_process.set(True)
         options = {"test": self._test, "metric": self._metric, "samples": self._samples, "quiet": True,
-                   "on_notice": self._on_notice, "methods": self._methods, **self._options}
+                   "alone": True, "on_notice": self._on_notice, "methods": self._methods, **self._options}
         try:
             if link := simulated_link.get():
                 site = JoinedSite(self._invitation, self._model, self._fit, self._data, SiteOptions(**options))

@@ -24,7 +24,7 @@ class SiteOptions:
     metric: Metric = None
     evaluate: Fit | None = None
     samples: int | None = None
-    alone: bool | Literal["live"] | None = True
+    alone: bool | Literal["live"] | None = None
     quiet: bool = False
     memory: int | str | None = None
     max_memory: int | str | None = None

@@ -4,15 +4,20 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import shutil
+import sys
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
+from anabranch._base._durable import make_private_folder
 from anabranch._base.factory import is_factory
 from anabranch._data.batches import reusable
 from anabranch._data.inputs import count_rows, possible_rows
 from anabranch._join.options import SiteOptions
-from anabranch._join.result import Result
+from anabranch._join.result import OnRequest, Result
 from anabranch._join.rounds import take_part
+from anabranch._loop.loop_state import in_use
+from anabranch._loop.score import Score
 from anabranch._methods.personal import personal_model
 from anabranch._model.model import model_of
 from anabranch._model.spans import bytes_of
@@ -81,8 +86,10 @@ class Site:
             self._training = training = Training(
                 model_of(build(self._model, self._budget)), self._fit, self._test, self._state,
                 self._invited.federation, console, options.evaluate, options.metric, self._invited.client)
+            stack.enter_context(in_use(training.model))
             topics = backend.connect()
             self._prepare(topics)
+            stack.callback(self._alone.close)
             client = backend.client(self._invited, topics, self._state, training, console, self._memory,
                                     options.floor, self._methods)
             client.on_notice = options.on_notice
@@ -101,7 +108,8 @@ class Site:
         manifest = early_manifest(topics, training.model) if callable(test) or not self._samples else None
         if manifest:
             base.prepare(training.model, manifest)
-        training.keeps_initial = bool(options.alone) and not self._memory and test is not None
+        can_compare = test is not None and not self._memory
+        training.keeps_initial = (options.alone is None or bool(options.alone)) and can_compare
         self._alone = Alone(training, None, self._state, self._console)
         if options.alone == "live":
             training.beside = self._alone.metrics
@@ -126,11 +134,29 @@ class Site:
         together = score() if score else None
         personal = personal_model(training.model, by_name(self._methods), state.folder, training.asked, score,
                                   training.warn)
-        baseline = None
+        baseline: Any = None
         if training.keeps_initial and finished and state.rounds and training.asked:
-            baseline = budget.baseline(self._alone.best) if budget else self._alone.best()
+            baseline = self._baseline() if self._options.alone else OnRequest(self._baseline_later)
         return Result(training.model.module, state.rounds, together, baseline, self._console.rounds, finished,
                       client.notices, training.base, budget.description if budget else None, *personal)
+
+    def _baseline(self) -> Score | None:
+        return self._budget.baseline(self._alone.best) if self._budget else self._alone.best()
+
+    def _baseline_later(self) -> Score | None:
+        """Trains the baseline after `run` has returned."""
+        folder, torch = self._state.folder, sys.modules.get("torch")
+        with contextlib.ExitStack() as stack:
+            stack.callback(self._console.now, "")
+            if not folder.exists():  # a temporary state folder is gone by now
+                make_private_folder(folder)
+                stack.callback(shutil.rmtree, folder, ignore_errors=True)
+            if torch:  # results are often read under no_grad
+                stack.enter_context(torch.inference_mode(False))
+                stack.enter_context(torch.enable_grad())
+            if self._budget:
+                stack.enter_context(self._budget.resumed())
+            return self._baseline()
 
 
 def declare_memory(client: Client, size: int) -> None:

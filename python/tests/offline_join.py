@@ -1,0 +1,74 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs `join` as the only site of a federation, without a broker."""
+import pathlib
+import tempfile
+import types
+from unittest import mock
+
+from offline_site import published
+
+import anabranch
+from anabranch._join.options import SiteOptions
+from anabranch._join.site import Backend, Site
+from anabranch._memory.errors import TrainAgain
+from anabranch._methods.method_run import MethodRun, requested
+from anabranch._site.state import State
+from anabranch._site.trial import TRIAL
+from anabranch.errors import SitOut
+from anabranch.methods import by_name
+
+DENSE = {"restricted": False, "reference": "DELTA", "index": "DENSE", "errorFeedback": False}
+
+
+class OfflineFederation:
+    """Each update becomes the next version.
+
+    updates: the sample count and the metrics of each
+    """
+
+    def __init__(self, case, module, rounds, local=(), **settings):
+        temporary = tempfile.TemporaryDirectory()
+        case.addCleanup(temporary.cleanup)
+        self.folder = pathlib.Path(temporary.name, "state")
+        self.manifest, self.version = published(module, local)
+        self.rounds, self.settings, self.updates, self.skips = rounds, {**TRIAL, **settings}, [], []
+
+    def join(self, model, fit, data=None, rounds=None, **options):
+        site = Site(anabranch.Invitation("f", client="anna"), model, fit, data,
+                    SiteOptions(**{"quiet": True, **options}))
+        self.state, client = State(self.folder, "f", "anna"), mock.Mock(notices=[], newest=None)
+        try:
+            return site.run(Backend(self.state, mock.MagicMock, lambda *_: client, self._take_part), rounds)
+        finally:
+            self.state.close()
+
+    def _take_part(self, client, training, console, rounds):
+        training.require_fit(self.manifest)
+        last = len(self.updates) + rounds if rounds else self.rounds
+        while len(self.updates) < last:
+            try:
+                self._train(training)
+            except TrainAgain:
+                continue
+            except SitOut as reason:
+                self.skips.append(str(reason))
+                assert len(self.skips) < 5, self.skips
+        training.load(self.version)
+        return last == self.rounds
+
+    def _train(self, training):
+        number = len(self.updates) + len(self.skips) + 1
+        plan = training.narrow({
+            "planId": -number, "round": number, "draw": None, "training": self.settings, "encoding": DENSE,
+            "protection": None,
+            "assignment": {"trainBlocks": list(self.version), "holdBlocks": [],
+                           "lambda": 0, "gamma": 0, "stage": 1, "spans": []}}, self.manifest)
+        announcement = {"blocks": [], "manifest": b"m", "sequence": number, "plan": plan,
+                        "modelVersion": len(self.updates)}
+        method = MethodRun(*requested(plan, by_name(())), announcement, self.state.samples, {})
+        trained = training.train_with(method, announcement, self.manifest, self.version,
+                                      types.SimpleNamespace(seed=2**40 + number))
+        self.version = {block: vector.copy() for block, vector in trained.new.items()}
+        self.state.prepare(announcement, self.state.samples, trained.metrics, [b"update"], {})
+        self.state.settle(True)
+        self.updates.append((self.state.samples, trained.metrics))
