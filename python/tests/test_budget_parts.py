@@ -277,7 +277,7 @@ class RoundTest(Case):
         with self.budget() as budget, warned() as texts:
             trained = self.train(self.site(budget, torch.nn.Linear(200, 200), fit), 1)
         self.assertEqual(trained.metrics["ran"], 1)
-        self.assertRegex(texts[0], "dry run.*constant outputs.*ask.round is 0")
+        self.assertRegex(texts[0], "(?s)dry run.*constant outputs.*ask.round is 0")
 
     def test_a_round_resumes_from_its_checkpoint(self) -> None:
         first, x, epochs = torch.nn.Linear(200, 200), torch.randn(8, 200), []
