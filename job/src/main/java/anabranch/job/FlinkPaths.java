@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.job;
 
+import anabranch.protocol.Internal;
 import java.nio.file.Path;
 
 /**
  * Converts between local paths and the text that Flink takes for them. That text looks like a URI,
  * but Flink does not decode it: {@code %20} would name a different folder than a space.
  */
+@Internal
 public final class FlinkPaths {
 
   private FlinkPaths() {}

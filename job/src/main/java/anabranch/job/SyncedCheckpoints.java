@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.job;
 
+import anabranch.protocol.Internal;
 import anabranch.protocol.storage.Directories;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -24,6 +25,7 @@ import org.apache.flink.runtime.state.storage.FileSystemCheckpointStorage;
  * disk. Flink itself syncs neither state files nor folders, and then deletes the checkpoint before.
  * The JobManager syncs the TaskManagers' files, so all must run on one machine.
  */
+@Internal
 public final class SyncedCheckpoints implements CheckpointStorageFactory<CheckpointStorage> {
 
   /** Selects this storage for a job. */

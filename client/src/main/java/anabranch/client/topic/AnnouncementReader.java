@@ -3,6 +3,7 @@ package anabranch.client.topic;
 
 import anabranch.client.link.Bandwidth;
 import anabranch.client.link.BandwidthLimiter;
+import anabranch.protocol.Internal;
 import anabranch.protocol.Topics;
 import anabranch.protocol.avro.Records;
 import anabranch.protocol.message.Announcement;
@@ -84,6 +85,7 @@ public final class AnnouncementReader implements AutoCloseable {
   }
 
   /** What an announcement of the last poll says about a client's sessions. Internal. */
+  @Internal
   public Optional<SessionNote> sessionNote(Announcement announcement, String clientId) {
     return notices.sessionNote(announcement.sequence(), clientId);
   }

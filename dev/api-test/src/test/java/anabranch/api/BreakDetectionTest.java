@@ -95,9 +95,29 @@ class BreakDetectionTest {
     }
   }
 
+  @Test
+  void internalTypesAndMembersAreNotRecorded(@TempDir Path folder) throws Exception {
+    String source =
+        """
+        import anabranch.protocol.Internal;
+        public class Api {
+          @Internal public static class Hidden { public static class Nested {} }
+          @Internal public int field;
+          @Internal public Api() {}
+          @Internal public void hidden() {}
+          public void kept() {}
+        }
+        """;
+    ClassPool pool = new ClassPool(true);
+    pool.insertClassPath(compile(folder.resolve("classes"), source).toString());
+
+    assertThat(JavaSignatures.describe(pool, List.of("Api", "Api$Hidden", "Api$Hidden$Nested")))
+        .containsExactly("Api", " kept ()V");
+  }
+
   private static Path compile(Path folder, String source) throws Exception {
     Path file = Files.writeString(Files.createDirectory(folder).resolve("Api.java"), source);
-    String[] arguments = {"-proc:none", "-cp", folder.toString(), file.toString()};
+    String[] arguments = {"-proc:none", file.toString()};
     assertThat(ToolProvider.getSystemJavaCompiler().run(null, null, null, arguments)).isZero();
     return folder;
   }

@@ -51,6 +51,9 @@ final class JavaSignatures {
   private static final Set<String> OF_OBJECT =
       Set.of("toString ()Ljava/lang/String;", "hashCode ()I", "equals (Ljava/lang/Object;)Z");
 
+  /** By name, because the release on the class path may predate the annotation. */
+  private static final String INTERNAL = "anabranch.protocol.Internal";
+
   private JavaSignatures() {}
 
   /** Describes the matching public types of the project's jars on the class path. */
@@ -71,7 +74,7 @@ final class JavaSignatures {
     return describe(new ClassPool(true), names);
   }
 
-  /** Describes the public ones among the named types. */
+  /** Describes the public ones among the named types, except for those marked internal. */
   static List<String> describe(ClassPool pool, List<String> names) throws NotFoundException {
     List<String> lines = new ArrayList<>();
     for (String name : names.stream().sorted().distinct().toList()) {
@@ -85,7 +88,10 @@ final class JavaSignatures {
   }
 
   private static boolean isReachable(CtClass type) throws NotFoundException {
-    return type == null || isVisible(type.getModifiers()) && isReachable(type.getDeclaringClass());
+    return type == null
+        || isVisible(type.getModifiers())
+            && !type.hasAnnotation(INTERNAL)
+            && isReachable(type.getDeclaringClass());
   }
 
   private static boolean isVisible(int flags) {
@@ -107,10 +113,10 @@ final class JavaSignatures {
   private static List<String> members(CtClass type) {
     List<String> lines = new ArrayList<>();
     Stream.of(type.getDeclaredFields())
-        .filter(field -> isVisible(field.getModifiers()))
+        .filter(field -> isVisible(field.getModifiers()) && !field.hasAnnotation(INTERNAL))
         .forEach(field -> lines.add(member(field.getName(), field, null)));
     Stream.of(type.getDeclaredBehaviors())
-        .filter(method -> isVisible(method.getModifiers()))
+        .filter(method -> isVisible(method.getModifiers()) && !method.hasAnnotation(INTERNAL))
         .filter(method -> !OF_OBJECT.contains(method.getName() + " " + method.getSignature()))
         .forEach(
             method -> {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.kafka.broker;
 
+import anabranch.protocol.Internal;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -19,6 +20,7 @@ import org.apache.kafka.common.KafkaException;
  * @param foreign check-ins that the broker let through under another name than the login's
  * @param refused records beyond a limit, and malformed batches
  */
+@Internal
 public record LoginTraffic(long sent, long foreign, long refused) {
 
   public static final LoginTraffic NONE = new LoginTraffic(0, 0, 0);

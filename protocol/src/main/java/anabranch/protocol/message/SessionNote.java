@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.protocol.message;
 
+import anabranch.protocol.Internal;
 import anabranch.protocol.model.Digest;
 import java.nio.ByteBuffer;
 import java.util.Optional;
@@ -15,6 +16,7 @@ import java.util.Optional;
  * @param replaced the tag of the session that the latest new one has replaced, or {@link #NONE}
  * @param sender the tag of the session that the announcement's receipt is for, or {@link #NONE}
  */
+@Internal
 public record SessionNote(String clientId, String replaced, String sender) {
   public static final String NONE = "-";
 

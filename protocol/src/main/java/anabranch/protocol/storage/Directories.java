@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.protocol.storage;
 
+import anabranch.protocol.Internal;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
 import java.nio.file.AccessDeniedException;
@@ -10,6 +11,7 @@ import java.nio.file.StandardOpenOption;
 import java.util.stream.Stream;
 
 /** Syncing a file stores its content but not its name, which belongs to the directory. */
+@Internal
 public final class Directories {
   private Directories() {}
 

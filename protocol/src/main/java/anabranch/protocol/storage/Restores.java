@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.protocol.storage;
 
+import anabranch.protocol.Internal;
 import java.time.Instant;
 
 /**
@@ -10,6 +11,7 @@ import java.time.Instant;
  * numbers therefore take the time of the restore, which exceeds every number that a client has seen
  * and also differs between two restores of one backup.
  */
+@Internal
 public final class Restores {
   private static final int SHIFT = 24;
 

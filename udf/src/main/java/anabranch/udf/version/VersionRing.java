@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.version;
 
+import anabranch.protocol.Internal;
 import anabranch.protocol.Topic;
 import anabranch.protocol.avro.Records;
 import anabranch.protocol.message.Announcement;
@@ -13,6 +14,7 @@ import java.util.function.Consumer;
  * Applies {@code model.ring} to a model that was published with a smaller ring. Readers find a
  * version by its time and number, so only the keys of its records depend on the ring.
  */
+@Internal
 public final class VersionRing {
 
   /** Begins the keys of index records on {@code <f>.receipts}. No client id contains a slash. */

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.local.versions;
 
+import anabranch.protocol.Internal;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.Outcome;
 import anabranch.protocol.message.RoundReceipts;
@@ -14,6 +15,7 @@ import java.util.Set;
 import java.util.TreeMap;
 
 /** Tells a new incident from a site that is an outlier in every round, as a large one is. */
+@Internal
 public final class OutlierStreaks {
 
   private final Set<String> current = new HashSet<>();

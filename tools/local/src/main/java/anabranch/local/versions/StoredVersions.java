@@ -12,6 +12,7 @@ import anabranch.client.topic.KafkaConnection;
 import anabranch.client.topic.ModelCache;
 import anabranch.client.topic.ModelIncompleteException;
 import anabranch.protocol.Bytes;
+import anabranch.protocol.Internal;
 import anabranch.protocol.Topic;
 import anabranch.protocol.Topics;
 import anabranch.protocol.avro.Records;
@@ -42,6 +43,7 @@ import java.util.stream.Stream;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 
 /** Finds the versions that a federation's topics hold, by number or as {@code best}. */
+@Internal
 public final class StoredVersions {
 
   /** The name of the best version. */

@@ -9,6 +9,7 @@ import anabranch.client.topic.ModelIncompleteException;
 import anabranch.client.topic.RoundReportReader;
 import anabranch.job.config.FederationConfig;
 import anabranch.job.kafka.TopicSnapshot;
+import anabranch.protocol.Internal;
 import anabranch.protocol.Topics;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.BlockVersion;
@@ -31,6 +32,7 @@ import java.util.stream.Stream;
  * Keeps the versions of a {@link VersionChoice} on the topics. A block is copied only when the ring
  * is about to replace it, so frozen blocks and a steadily improving best version cost no copy.
  */
+@Internal
 public final class VersionKeeper implements AutoCloseable {
 
   private static final long PERIOD_MILLIS = 250;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.round.ledger;
 
+import anabranch.protocol.Internal;
 import anabranch.protocol.message.SessionNote;
 import anabranch.protocol.message.SiteNotice;
 import java.io.DataInput;
@@ -14,6 +15,7 @@ import java.util.TreeMap;
 /**
  * Tracks the client ids that more than one session has used, and whose update each receipt is for.
  */
+@Internal
 public final class Sessions {
   /** Every site downloads a note for each, so only the most recent are kept. */
   private static final int MAX_SHARED = 200;

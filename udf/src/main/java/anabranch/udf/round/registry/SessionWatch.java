@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.round.registry;
 
+import anabranch.protocol.Internal;
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.udf.round.ledger.SiteNotices;
 import java.util.function.LongSupplier;
@@ -10,6 +11,7 @@ import java.util.function.LongSupplier;
  *
  * @param round gives the newest round's number
  */
+@Internal
 public record SessionWatch(SiteNotices notices, LongSupplier round)
     implements ClientRegistry.SessionListener {
   @Override
