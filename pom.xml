@@ -6,6 +6,7 @@
 
   <groupId>anabranch</groupId>
   <artifactId>anabranch</artifactId>
+  <!-- Fixed, because plug-ins and scripts name it. The release number is anabranch.release. -->
   <version>0.1.0-SNAPSHOT</version>
   <packaging>pom</packaging>
   <name>Anabranch</name>
@@ -34,6 +35,8 @@
 
   <!-- Every version of every dependency and plugin stands here and nowhere else. -->
   <properties>
+    <!-- python/version.py has the same value. -->
+    <anabranch.release>0.3.0.dev</anabranch.release>
     <maven.compiler.release>17</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
 
@@ -72,6 +75,7 @@
     <japicmp.version>0.26.1</japicmp.version>
     <jmh.version>1.37</jmh.version>
 
+    <maven-antrun-plugin.version>3.1.0</maven-antrun-plugin.version>
     <maven-clean-plugin.version>3.4.1</maven-clean-plugin.version>
     <maven-resources-plugin.version>3.3.1</maven-resources-plugin.version>
     <maven-compiler-plugin.version>3.14.0</maven-compiler-plugin.version>
@@ -507,6 +511,10 @@
   <build>
     <pluginManagement>
       <plugins>
+        <plugin>
+          <artifactId>maven-antrun-plugin</artifactId>
+          <version>${maven-antrun-plugin.version}</version>
+        </plugin>
         <plugin>
           <artifactId>maven-clean-plugin</artifactId>
           <version>${maven-clean-plugin.version}</version>

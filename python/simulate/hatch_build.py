@@ -25,7 +25,7 @@ class Jars(BuildHookInterface):  # type: ignore[type-arg]
         root = pathlib.Path(self.root).resolve().parents[1]
         if not (root / "tools/cli/pom.xml").is_file():
             raise SystemExit("the jars are built from the repository: install python/simulate of a clone")
-        if not is_built(root):
+        if not is_built(root) or not names_commit(root):
             build(root)
         launcher = root / "tools/cli/target/launcher"
         job, cli = output(root, "job", "-cluster"), output(root, "tools/cli")
@@ -82,6 +82,16 @@ def is_built(root: pathlib.Path) -> bool:
     return ((root / "tools/cli/target/launcher/classpath").is_file()
             and all(is_newer(output(root, module), module) for module in MODULES)
             and is_newer(output(root, "job", "-cluster"), *JOB_MODULES))
+
+
+def names_commit(root: pathlib.Path) -> bool:
+    """Whether ``anabranch --version`` would print the checkout's commit, if it has one."""
+    cli = output(root, "tools/cli")
+    if not cli or not shutil.which("git"):
+        return True
+    commit = subprocess.run(["git", "--git-dir=.git", "rev-parse", "HEAD"], cwd=root, capture_output=True)
+    with zipfile.ZipFile(cli) as archive:
+        return commit.stdout.strip() in archive.read("anabranch/cli/version.properties")
 
 
 def build(root: pathlib.Path) -> None:

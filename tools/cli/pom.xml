@@ -118,6 +118,35 @@
           </execution>
         </executions>
       </plugin>
+      <plugin>
+        <artifactId>maven-antrun-plugin</artifactId>
+        <executions>
+          <execution>
+            <id>record-the-version</id>
+            <phase>generate-resources</phase>
+            <goals>
+              <goal>run</goal>
+            </goals>
+            <configuration>
+              <target>
+                <!-- Outside a clone, pass -Danabranch.commit=HASH; Ant keeps the first value. -->
+                <exec executable="git" dir="${project.basedir}/../.." outputproperty="anabranch.commit"
+                      errorproperty="git.error" resultproperty="git.status" failifexecutionfails="false">
+                  <arg line="--git-dir=.git rev-parse HEAD"/>
+                </exec>
+                <echo file="${project.build.directory}/version.properties"
+                      message="release=${anabranch.release}${line.separator}commit=${anabranch.commit}"/>
+                <!-- An unchanged file keeps its time, so that dependent modules are not compiled again. -->
+                <copy todir="${project.build.outputDirectory}/anabranch/cli" overwrite="true">
+                  <fileset file="${project.build.directory}/version.properties">
+                    <different targetdir="${project.build.outputDirectory}/anabranch/cli"/>
+                  </fileset>
+                </copy>
+              </target>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
     </plugins>
   </build>
 </project>
