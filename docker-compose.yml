@@ -172,7 +172,7 @@ services:
       - -c
       - >-
         flink list | grep -q anabranch: ||
-        flink run --detached --parallelism 2 job/target/job-0.1.0-SNAPSHOT-cluster.jar
+        flink run --detached --parallelism 2 job/target/anabranch-job.jar
         --config deploy/federation.yaml --set=kafka.bootstrap-servers=broker:19092
     depends_on:
       model:

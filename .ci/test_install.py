@@ -184,8 +184,10 @@ class InstallationTest(unittest.TestCase):
                     entry, = (each for each in archive.namelist() if each.endswith(f"info/licenses/{name}"))
                     self.assertEqual(archive.read(entry), (ROOT / name).read_bytes())
                 self.assertNotRegex(" ".join(archive.namelist()), r"kafka-clients\S*\.jar")
+        commit = subprocess.check_output(["git", "rev-parse", "HEAD"], cwd=ROOT, text=True)[:8]
+        self.assertRegex(operator.run("anabranch --version"), rf"anabranch \d\S+ \(commit {commit}\)")
         operator.run("anabranch jar")
-        job, = ROOT.glob("job/target/job-*-cluster.jar")
+        job = ROOT / "job/target/anabranch-job.jar"
         self.assertTrue((operator.folder / "anabranch-job.jar").read_bytes() == job.read_bytes())
         self.assertIn("See 'python -m anabranch jar --help'", operator.run("python -m anabranch jar", 2))
         self.assertIn("in a source checkout", operator.run("anabranch quickstart", 1))

@@ -37,7 +37,7 @@ FROM flink:2.2.1-java17 AS flink
 RUN mkdir -p plugins/s3-fs-presto && cp opt/flink-s3-fs-presto-*.jar plugins/s3-fs-presto/
 # ND4J for report.similarity: in Flink's lib/, where its native code is loaded once.
 COPY --from=build --chown=flink:flink /anabranch/deploy/target/nd4j/ lib/
-COPY --from=build --chown=flink:flink /anabranch/job/target/job-*-cluster.jar job/target/
+COPY --from=build --chown=flink:flink /anabranch/job/target/anabranch-job.jar /anabranch/job/target/job-*-cluster.jar job/target/
 COPY --chown=flink:flink deploy/federation.yaml deploy/
 COPY --chown=flink:flink deploy/flink/config.yaml conf/
 # Volumes that are mounted here take the owner along.

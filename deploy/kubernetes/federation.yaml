@@ -64,7 +64,7 @@ spec:
   taskManager:
     resource: {memory: 2g, cpu: 1}
   job:
-    jarURI: local:///opt/flink/job/target/job-0.1.0-SNAPSHOT-cluster.jar
+    jarURI: local:///opt/flink/job/target/anabranch-job.jar
     args: [--config, /etc/anabranch/federation.yaml]
     parallelism: 2
     upgradeMode: savepoint

@@ -74,4 +74,10 @@ class JobJarITCase {
         .noneMatch(name -> name.startsWith("org/bytedeco/"))
         .noneMatch(name -> name.startsWith("ai/djl/"));
   }
+
+  @Test
+  void pathOfEarlierReleasesHasTheSameJar() {
+    assertThat(Repository.ROOT.resolve("job/target/job-0.1.0-SNAPSHOT-cluster.jar"))
+        .hasSameBinaryContentAs(Repository.ROOT.resolve(Repository.JOB_JAR));
+  }
 }

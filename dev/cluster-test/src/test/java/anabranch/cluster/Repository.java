@@ -15,8 +15,7 @@ final class Repository {
       Path.of(System.getProperty("anabranch.root", "../..")).toAbsolutePath().normalize();
 
   /** The job's jar, relative to the root, as the README names it. */
-  static final String JOB_JAR =
-      "job/target/job-%s-cluster.jar".formatted(System.getProperty("anabranch.version"));
+  static final String JOB_JAR = "job/target/anabranch-job.jar";
 
   /** The federation of the README, relative to the root. */
   static final String FEDERATION = "deploy/federation.yaml";
