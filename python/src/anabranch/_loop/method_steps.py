@@ -6,12 +6,12 @@ import collections
 import contextlib
 import math
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from typing import Any
 
 import numpy as np
 
-from anabranch._base.step_hooks import around_steps
+from anabranch._base.step_observer import Step, StepObserver
 from anabranch._model.model import Array, Arrays, Model, TorchModel
 
 TOLERANCE = 0.01  # of a learning rate that is inferred from a loop's result
@@ -26,52 +26,38 @@ class StepWatch:
     rates: the learning rates that were used
     optimizers: the names of those that are not SGD
     is_plain: whether every step was a multiple of the adjusted gradient, weight decay aside
-    is_repeat: whether this step's gradients were already adjusted, for an optimizer that wraps this one
     """
 
     def __init__(self, model: Model, measures: bool, on_first_step: Callable[[], None]) -> None:
         """measures: whether `walked` is needed"""
         parameters = model.parameters() if isinstance(model, TorchModel) else {}
-        self._names = {id(parameter): name for name, parameter in parameters.items()}
+        self._observer = StepObserver(parameters, after=self._after)
         self._measures, self._on_first_step = measures, on_first_step
-        self._stepping: Any = None
         self._velocity: dict[str, float] = {}
         self._sums: dict[str, Array] = {}
         self.steps: collections.Counter[str] = collections.Counter()
         self.walked: dict[str, float] = {}
         self.rates: set[float] = set()
         self.optimizers: set[str] = set()
-        self.is_plain, self.is_repeat = True, False
+        self.is_plain = True
 
-    @contextlib.contextmanager
-    def watching(self) -> Iterator[None]:
+    @property
+    def is_repeat(self) -> bool:
+        """Whether this step's gradients were already adjusted, for an optimizer that wraps this one."""
+        return self._observer.is_repeat
+
+    def watching(self) -> contextlib.AbstractContextManager[None]:
         """Surrounds the call of the training loop."""
-        with around_steps(self._before, self._after) if self._names else contextlib.nullcontext():
-            yield
+        return self._observer.observing()
 
-    def _own(self, optimizer: Any) -> list[tuple[str, dict[str, Any]]]:
-        return [(self._names[id(parameter)], group) for group in optimizer.param_groups
-                for parameter in group["params"]
-                if id(parameter) in self._names and parameter.grad is not None]
-
-    def _before(self, optimizer: Any) -> None:
-        if self._own(optimizer):
-            # L-BFGS computes new gradients several times in one step.
-            self.is_repeat = (self._stepping is not None
-                              and not isinstance(optimizer, sys.modules["torch"].optim.LBFGS))
-            self._stepping = optimizer
-
-    def _after(self, optimizer: Any) -> None:
-        # Of nested optimizers, the innermost finishes first and is the one that updates the weights.
-        if self._stepping is None or not self._own(optimizer):
-            return
-        self._stepping, self.is_repeat = None, False
+    def _after(self, step: Step) -> None:
+        optimizer = step.optimizer
         is_sgd = isinstance(optimizer, sys.modules["torch"].optim.SGD)
         if not is_sgd:
             self.optimizers.add(type(optimizer).__name__)
         if not self.steps:
             self._on_first_step()
-        for name, group in self._own(optimizer):
+        for name, group in step.groups.items():
             self.steps[name] += 1
             if is_sgd and self._measures:
                 self._walk(name, group)
@@ -87,7 +73,7 @@ class StepWatch:
 
     def adjusted(self, gradients: Arrays) -> None:
         """Takes the gradients that the loop is about to use."""
-        if self._stepping is not None:
+        if self._observer.is_stepping:
             return
         if not self.steps:
             self._on_first_step()

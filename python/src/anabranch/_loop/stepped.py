@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterator
-from typing import Any
 
-from anabranch._base.step_hooks import around_steps
+from anabranch._base.step_observer import Step, StepObserver
 from anabranch._model.model import Model, TorchModel
 
 
@@ -14,15 +13,10 @@ from anabranch._model.model import Model, TorchModel
 def recording_steps(model: Model) -> Iterator[set[str]]:
     """Yields a set that receives the name of every parameter that is stepped with a gradient."""
     stepped: set[str] = set()
-    if not isinstance(model, TorchModel):
-        yield stepped
-        return
-    names = {id(parameter): name for name, parameter in model.parameters().items()}
 
-    def record(optimizer: Any) -> None:
-        for group in optimizer.param_groups:
-            stepped.update(names[id(p)] for p in group["params"] if id(p) in names and p.grad is not None)
+    def record(step: Step) -> None:
+        stepped.update(step.groups)
 
-    # Also afterwards, because an optimizer with a closure computes the gradients inside its step.
-    with around_steps(record, record):
+    parameters = model.parameters() if isinstance(model, TorchModel) else {}
+    with StepObserver(parameters, record, record).observing():
         yield stepped

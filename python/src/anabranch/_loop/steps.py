@@ -2,12 +2,13 @@
 """Counts the optimizer steps of a PyTorch training loop, for the metric `steps`."""
 from __future__ import annotations
 
+import collections
 import contextlib
 import sys
-from collections.abc import Collection, Iterator
+from collections.abc import Collection
 from typing import Any
 
-from anabranch._base.step_hooks import around_steps
+from anabranch._base.step_observer import Step, StepObserver
 
 METRIC = "steps"
 
@@ -26,9 +27,9 @@ class StepCounter:
         torch = sys.modules.get("torch")
         inner = getattr(module, "_orig_mod", module)  # torch.compile adds a prefix to the names
         named = inner.named_parameters() if torch and isinstance(inner, torch.nn.Module) else ()
-        self._counts = {id(parameter): 0 for name, parameter in named if name not in local}
+        self._parameters = {name: parameter for name, parameter in named if name not in local}
+        self._counts: collections.Counter[str] = collections.Counter()
         self._earlier: int | None = None if resumed else 0
-        self._stepping = False
 
     @property
     def total(self) -> int | None:
@@ -49,24 +50,11 @@ class StepCounter:
         """Whether steps were seen, but the loop resumed from a checkpoint without a count."""
         return self._earlier is None and any(self._counts.values())
 
-    @contextlib.contextmanager
-    def counting(self) -> Iterator[None]:
+    def counting(self) -> contextlib.AbstractContextManager[None]:
         """Surrounds the call of the training loop."""
-        with around_steps(self._before_step, self._after_step) if self._counts else contextlib.nullcontext():
-            yield
+        # The counter is part of `ask`, which a loop may copy or pickle, so it lets go of the parameters.
+        parameters, self._parameters = self._parameters, {}
+        return StepObserver(parameters, after=self._count).observing()
 
-    def _own(self, optimizer: Any) -> list[Any]:
-        return [parameter for group in optimizer.param_groups for parameter in group["params"]
-                if id(parameter) in self._counts]
-
-    def _before_step(self, optimizer: Any) -> None:
-        if self._own(optimizer):
-            self._stepping = True
-
-    def _after_step(self, optimizer: Any) -> None:
-        # An optimizer that wraps or extends another runs the hooks twice. Only the inner step counts.
-        if self._stepping and (own := self._own(optimizer)):
-            self._stepping = False
-            for parameter in own:
-                if parameter.grad is not None:
-                    self._counts[id(parameter)] += 1
+    def _count(self, step: Step) -> None:
+        self._counts.update(step.groups.keys())
