@@ -8,13 +8,14 @@ from typing import NamedTuple
 
 HEADER = "anabranch-notices"
 _SESSION = "session:"  # before the site's name in a note on its sessions, which is not for the user
+BEST = "/best"  # in place of a site's name in the note that names the best version
 REMEMBERED = 800  # twice what one announcement can hold
 
 
 class Notice(NamedTuple):
     """What happened to one site's update in one round.
 
-    kind: SKIPPED, REJECTED, CLIPPED, CAPPED, OUTLIER or REPLACED
+    kind: SKIPPED, REJECTED, CLIPPED, CAPPED, OUTLIER, REPLACED, MISSED or UNTRAINED
     message: the cause, with the tensor and the setting involved
     """
 
@@ -34,7 +35,7 @@ class Inbox:
         self._taken: dict[Notice, bool] = {}
 
     def read(self, headers: Mapping[str, bytes | None]) -> dict[str, str]:
-        """Reads the headers of one announcement. Returns its notes on sessions, by site."""
+        """Reads the headers of one announcement. Returns its notes on sessions by site, and `BEST`."""
         try:
             notices = [Notice(int(each["round"]), str(each["clientId"]), str(each["kind"]),
                               str(each["message"]))
@@ -42,12 +43,12 @@ class Inbox:
         except (ValueError, KeyError, TypeError):
             return {}  # Not written by the job. The announcement itself is still valid.
         for notice in notices:
-            if not notice.site.startswith(_SESSION):
+            if not notice.site.startswith((_SESSION, BEST)):
                 self._taken.setdefault(notice, False)
         for oldest in list(self._taken)[:-REMEMBERED]:
             del self._taken[oldest]
         return {notice.site.removeprefix(_SESSION): notice.message for notice in notices
-                if notice.site.startswith(_SESSION)}
+                if notice.site.startswith((_SESSION, BEST))}
 
     def take(self) -> list[Notice]:
         """Returns the notices that have arrived since the last call."""
