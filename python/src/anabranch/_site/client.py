@@ -15,7 +15,7 @@ from anabranch.codec import UpdateEncoder, draws
 from anabranch.codec.hooks import SegmentHooks
 from anabranch.codec.update import has_common_positions
 from anabranch.errors import AnabranchError, Away, SitOut
-from anabranch._wire.features import declare_all, transferring
+from anabranch._wire.features import PROVISIONAL, declare_all, transferring
 from anabranch.codec.innovation import Novelty, is_asked
 from anabranch.invitation import Invitation
 from anabranch._methods.method_run import MethodRun, needs_run, requested
@@ -31,7 +31,9 @@ from anabranch._wire.records import Fields
 from anabranch._transport.runs import RunStart, follows_restore
 from anabranch._base.schedule import Backoff, CheckIns
 from anabranch._model.spans import within
+from anabranch._site import server_facts
 from anabranch._site.state import State
+from anabranch._transport.heartbeat import heartbeat
 from anabranch._transport.topics import RING, Receipts, Topics, Vector
 from anabranch._transport.transfer import MEASURE_SECONDS, Transfers
 from anabranch._transport.transport_memory import release_buffers
@@ -142,6 +144,9 @@ class Client:
         self._session = OwnSession(self.me, state.session)
         self.notices: list[Notice] = []  # about this client
         self.on_notice: Callable[[Notice], None] | None = None
+        # Counts the rows if `state.samples` is 0 and the first round may not count them. It is told why.
+        self.count_samples: Callable[[str], int] | None = None
+        self._provisional = False  # whether the last check-in was without a count
         self.newest: Fields | None = None  # announcement
         self.receipts_left: int | None = None  # to take, None: until the federation is finished
         self._open: Fields | None = None  # the announcement whose plan is to be answered
@@ -189,6 +194,7 @@ class Client:
                         model_wait()
                     elif self.check_ins.is_due():
                         self.manifest(self.newest)  # whose model does not fit is not to be waited for
+                        self._count_if_needed(self.newest)
                         self.check_in()
                     self.advance()
                     if self.newest:
@@ -278,13 +284,27 @@ class Client:
             return
         self.uplink.check_in(check_in)
         self.check_ins.checked_in()
+        self._provisional = not self.state.samples
         if self._older is None:
             plan = self.newest["plan"] if self.newest else None
             self._older = plan["planId"] if plan else 0
 
     def _check_in(self, status: str, agent: str) -> Fields:
-        return {"clientId": self.me, "session": self.state.session, "status": status,
-                "samples": self.state.samples, "memoryBytes": self._declared(), "agent": declare_all(agent)}
+        samples = self.state.samples
+        return {"clientId": self.me, "session": self.state.session, "status": status, "samples": samples or 1,
+                "memoryBytes": self._declared(), "agent": declare_all(agent) + ("" if samples else f",{PROVISIONAL}")}
+
+    def _count_if_needed(self, announcement: Fields) -> None:
+        if not self.state.samples and (reason := server_facts.count_needed_by(self.topics, announcement)):
+            if not self.count_samples:
+                raise AnabranchError(f"the site must know its rows before it trains, because of {reason}: "
+                                     "pass samples=")
+            self.state.samples = self.count_samples(reason)
+            self.state.save()
+
+    def _report_work(self, plan_id: int) -> None:
+        if not self._transfers.is_downloading:  # a download extends the deadline only while it advances
+            self.uplink.keep_alive(self._check_in("READY", transferring(AGENT, plan_id)))
 
     def _report_transfer(self, plan_id: int) -> None:
         self.uplink.report(self._check_in("READY", transferring(AGENT, plan_id)))
@@ -318,7 +338,7 @@ class Client:
 
     def is_drawn(self, plan: Fields) -> bool:
         """Whether a plan asks this client to answer."""
-        draw, samples = plan["draw"], self.state.samples
+        draw, samples = plan["draw"], self.state.samples or 1
         if not draw:
             return self.me in plan["cohort"]
         share = samples if draw["share"] == "SAMPLES" else 1
@@ -418,9 +438,13 @@ class Client:
                 if self.state.pending:  # nobody waits for that one any more
                     self._settle("LOST")
                 try:
-                    self._train(self._open)
+                    with heartbeat(plan, self._report_work):
+                        self._count_if_needed(self._open)  # the settings may have changed since the check-in
+                        self._train(self._open)
                 except _MayBeOutdated:
                     return
+            if self._provisional and self.state.samples:
+                self.check_in()
             if self.state.pending:
                 self._transfers.uploading()
                 if not self.uplink.deliver(self.state):
@@ -515,6 +539,9 @@ class Client:
             trained = self.trainer.train_with(run, task, manifest, received, encoder)
         else:
             raise AnabranchError(f"the client method '{method.name}' needs a trainer with train_with")
+        self.state.samples = self.state.samples or int(trained.metrics.get("samples", 0))
+        if not self.state.samples:
+            raise SitOut("the rows that were trained on could not be counted: pass samples=")
         tensors = self.trainer.trained_tensors() if hasattr(self.trainer, "trained_tensors") else None
         return _Work(frozen.first_plan(plan), plan["assignment"], trained, received, run, encoder.method,
                      tensors)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import threading
 import time
 from collections.abc import Iterator
 from typing import Any
@@ -58,6 +59,7 @@ class Uplink:
         self._part_at = 0.0  # when the last part was acknowledged
         self._window = 1  # parts; on a slow link more would only delay check-ins and the next round
         self._stalled = STALLED
+        self._lock = threading.RLock()  # for what may run beside `keep_alive`
         self.observer = Observer()  # of uploads
 
     def _hand_over(self, topic: str, value: bytes) -> Sent:
@@ -117,28 +119,40 @@ class Uplink:
 
     def check_in(self, check_in: Fields) -> None:
         """Returns when the cluster has the check-in. After Away, calling again waits on."""
-        if self._checking_in is None:
-            self._checking_in = self._hand_over("clients", self._records.encode("ClientCheckIn", check_in))
-        while not self._checking_in.answered:
-            self._poll(0.1)
-            self._cluster.require_access()
-            self._require_progress()
-        error, self._checking_in = self._checking_in.error, None
-        if error:
-            raise self._cluster.problem(error, f"{self._federation}.clients")
+        with self._lock:
+            if self._checking_in is None:
+                self._checking_in = self._hand_over("clients", self._records.encode("ClientCheckIn", check_in))
+            while not self._checking_in.answered:
+                self._poll(0.1)
+                self._cluster.require_access()
+                self._require_progress()
+            error, self._checking_in = self._checking_in.error, None
+            if error:
+                raise self._cluster.problem(error, f"{self._federation}.clients")
 
     def report(self, check_in: Fields) -> None:
         """Sends a check-in without waiting for it, unless the previous one is still under way."""
-        self._poll(0)
-        if self._reporting is None or self._reporting.answered:
-            self._reporting = self._hand_over("clients", self._records.encode("ClientCheckIn", check_in))
+        with self._lock:
+            self._poll(0)
+            if self._reporting is None or self._reporting.answered:
+                self._reporting = self._hand_over("clients", self._records.encode("ClientCheckIn", check_in))
+
+    def keep_alive(self, check_in: Fields) -> None:
+        """Like `report`, but replaces a dead connection. Another thread may call it during training."""
+        with self._lock:
+            with contextlib.suppress(Away):
+                self._poll(0)
+                if self._unanswered:
+                    self._require_progress()
+            self.report(check_in)
 
     def skip(self, skip: Fields) -> None:
         """Tells the job that a plan is skipped. On a slow link the producer keeps trying in the background."""
-        try:
-            self._await(self._hand_over("updates", self._records.encode("ClientSkip", skip)), 1)
-        except Away:
-            pass
+        with self._lock:
+            try:
+                self._await(self._hand_over("updates", self._records.encode("ClientSkip", skip)), 1)
+            except Away:
+                pass
 
     def leave(self, check_in: Fields) -> None:
         """Says good-bye, if that can be done in a moment."""

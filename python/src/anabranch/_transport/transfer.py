@@ -122,6 +122,12 @@ class Transfers(Observer):
             if transfer.elapsed >= self._report_seconds():
                 self._report_progress(at_once=True)  # so that training has the whole deadline
 
+    @property
+    def is_downloading(self) -> bool:
+        """Whether a download is under way."""
+        transfer = self._current
+        return transfer is not None and transfer.direction == "download"
+
     def uploading(self) -> None:
         """An upload begins or continues."""
         if self._current is None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from anabranch._wire.records import Fields
 
 FEATURES = "skip-reports", "rollback", "buffer-range", "schemas", "tensor-lists", "lookahead", "fixed-uploads"
+PROVISIONAL = "provisional-count"  # a feature only of a site that has not counted its rows yet
 PREFIX = "anabranch."  # of the keys in a plan's training.extra that are reserved for the protocol
 
 
@@ -14,12 +15,12 @@ def declare_all(agent: str) -> str:
 
 
 def transferring(agent: str, plan_id: int) -> str:
-    """Returns an agent string that tells the job of an advancing transfer for a plan."""
+    """Returns an agent string that tells the job of training or an advancing transfer for a plan."""
     return f"{agent} transfer={plan_id}"
 
 
 def max_deadline_millis(plan: Fields) -> int:
-    """Returns how long advancing transfers can keep a plan open, or 0 if its deadline is fixed."""
+    """Returns how long training and transfers can keep a plan open, or 0 if its deadline is fixed."""
     millis = plan["training"]["extra"].get(PREFIX + "max-deadline", "")
     return int(millis) if millis.isdecimal() else 0
 
