@@ -11,6 +11,7 @@ import collections
 import contextlib
 import functools
 import gc
+import operator
 import random
 import sys
 import threading
@@ -26,11 +27,12 @@ from anabranch._base.step_hooks import around_steps
 from anabranch._loop.references import References, attributes
 from anabranch._model.model import Model, TorchModel, storage_of
 from anabranch._model.snapshot import Snapshot
-from anabranch._model.views import TorchView
+from anabranch._model.views import ArrayView, TensorView, TorchView
 
 _MOST_OBJECTS = 20_000  # that are searched, nearest first
 _LARGEST_ARRAY = 1 << 20  # bytes; larger NumPy arrays in a module are data
-_MAPPINGS = dict, collections.OrderedDict, collections.defaultdict, collections.Counter
+_LONGEST = 20_000  # entries; longer containers are data, and their copies would count toward max_memory
+MAPPINGS = dict, collections.OrderedDict, collections.defaultdict, collections.Counter
 _SEQUENCES = list, set, collections.deque
 _ATOMS = frozenset((type(None), bool, int, float, str, bytes))
 
@@ -76,6 +78,7 @@ class LoopState:
     values: whether to copy the values of other tensors to disk. A dry run does not write to them
     optimizers, schedulers: those that were found
     is_stateless: whether nothing was found outside the model
+    reached: without `values`, the objects that the search has passed
     """
 
     def __init__(self, model: Model, roots: Iterable[Any], values: bool = True) -> None:
@@ -89,16 +92,22 @@ class LoopState:
         self._recorded: dict[int, Any] = {}
         self._undo: list[tuple[Any, Callable[[], object]]] = []
         self._uncopied: list[tuple[Any, Any]] = []
-        self._found: collections.deque[Any] = collections.deque(roots)
+        self._found: collections.deque[Any] = collections.deque()
+        self._empty: dict[int, tuple[Any, list[Any]]] = {}  # by owner; each module has a dozen, for hooks
+        self.reached: list[Any] = []
         self.optimizers: list[Any] = []
         self.schedulers: list[Any] = []
         with exclusive:
             self._random = global_random()
             if isinstance(model, TorchModel):
                 self._record(model.module, model.module)
-            inside = len(self._undo)
+            inside = len(self._undo), len(self._empty)
+            of_model, self._found = self._found, collections.deque(roots)
             self._search()
-            self.is_stateless = len(self._undo) == inside and not self.optimizers
+            self._references.leave_roots()
+            self._found = of_model
+            self._search()
+            self.is_stateless = (len(self._undo), len(self._empty)) == inside and not self.optimizers
             self._copy_values()
 
     def restore(self) -> None:
@@ -107,6 +116,9 @@ class LoopState:
             for owner, undo in self._undo:
                 if not self._is_foreign(owner):
                     undo()
+            for owner, containers in self._empty.values():
+                for each in () if self._is_foreign(owner) else containers:
+                    each.clear()
             set_global_random(self._random)
 
     def add(self, value: Any) -> None:
@@ -131,12 +143,14 @@ class LoopState:
             if type(value) in _ATOMS or id(value) in seen or id(value) in self._recorded:
                 continue
             seen[id(value)] = value
-            if _has_state_dict(value) or self._is_weights(value):
+            if has_state_dict(value) or self._is_weights(value):
                 self._record(value, value)
             elif self._is_tensor(value) or self._record_generator(value, value):
                 continue
             else:
                 self._found += self._references.of(value)
+                if not self._values:
+                    self.reached.append(value)
             if type(value) is types.FunctionType:
                 for variable in self._references.assigned_by(value):
                     self._undo.append((None, functools.partial(variable.set, variable.get())))
@@ -148,7 +162,7 @@ class LoopState:
             value, owner = pending.pop()
             if id(value) in self._recorded:
                 continue
-            owner = value if _has_state_dict(value) else owner
+            owner = value if has_state_dict(value) else owner
             if value is owner and self._is_foreign(owner):
                 continue
             held = self._record_one(value, owner)
@@ -161,9 +175,15 @@ class LoopState:
     def _record_one(self, value: Any, owner: Any) -> Iterable[Any] | None:
         """Returns what the value holds, or None if it is not part of its owner's state."""
         kind = type(value)
-        if kind in _MAPPINGS:
+        if kind in MAPPINGS or kind in _SEQUENCES or kind is tuple:
+            if len(value) > _LONGEST:
+                return ()
+            if not value and kind is not tuple:
+                self._empty.setdefault(id(owner), (owner, []))[1].append(value)
+                return ()
+        if kind in MAPPINGS:
             entries = dict(value)
-            self._undo.append((owner, functools.partial(_refill_mapping, value, entries)))
+            self._undo.append((owner, functools.partial(refill_mapping, value, entries)))
             return entries.values()
         if kind in _SEQUENCES:
             items = list(value)
@@ -174,8 +194,8 @@ class LoopState:
         if self._is_tensor(value):
             self._record_tensor(value, owner)
         elif kind is np.ndarray:
-            if value.flags.writeable and value.nbytes <= _LARGEST_ARRAY:
-                self._undo.append((owner, functools.partial(np.copyto, value, value.copy())))
+            if value.flags.writeable and value.nbytes <= _LARGEST_ARRAY and value.dtype.kind in "biufc":
+                self._uncopied.append((value, owner))
         elif not self._record_generator(value, owner):
             return self._fields_of(value) if value is owner or self._is_plain_object(value) else None
         return ()
@@ -186,6 +206,8 @@ class LoopState:
             self.optimizers.append(value)
         elif "last_epoch" in fields:
             self.schedulers.append(value)
+        elif "_initialize_hook" in fields:  # a lazy module changes its class in its first call
+            self._undo.append((value, functools.partial(setattr, value, "__class__", type(value))))
         self._found.append(type(value))
         return (fields,)
 
@@ -210,23 +232,25 @@ class LoopState:
 
     def _record_tensor(self, tensor: Any, owner: Any) -> None:
         torch = self._torch
+        if torch.nn.parameter.is_lazy(tensor):
+            self._undo.append((owner, functools.partial(_uninitialize, tensor, type(tensor), tensor.data)))
         if type(tensor) not in (torch.Tensor, torch.nn.Parameter) or tensor.layout is not torch.strided:
             return
         if tensor.is_leaf:
             self._undo.append((owner, functools.partial(_set_gradient, tensor, tensor.requires_grad,
                                                         tensor.grad is not None)))
-        if storage_of(tensor) in self._federated or tensor.is_meta or not tensor.is_leaf:
+        if tensor.is_meta or not tensor.is_leaf:
             return
-        if self._values:
+        if not self._values:  # a dry run cannot write to a tensor, but it can assign to `data` and `grad`
+            self._undo.append((owner, functools.partial(_rebind, tensor, tensor.data, tensor.grad)))
+        elif storage_of(tensor) not in self._federated:
             self._uncopied.append((tensor, owner))
-        else:
-            self._undo.append((owner, functools.partial(setattr, tensor, "data", tensor.data)))
 
     def _copy_values(self) -> None:
-        views = {}
-        for number, (tensor, _) in enumerate(self._uncopied):
+        views: dict[str, TensorView] = {}
+        for number, (each, _) in enumerate(self._uncopied):
             with contextlib.suppress(TypeError):  # quantized types, which NumPy lacks, are not trained
-                views[str(number)] = TorchView(tensor)
+                views[str(number)] = TorchView(each) if self._is_tensor(each) else ArrayView({"": each}, "")
         snapshot = Snapshot.take(views, self._model.scratch)
         for name in views:
             tensor, owner = self._uncopied[int(name)]
@@ -239,7 +263,7 @@ class LoopState:
 
     def _is_weights(self, value: Any) -> bool:
         """Whether a dict or list holds a copy of the model's tensors, as a hand-written EMA does."""
-        if type(value) in _MAPPINGS and 0 < len(value) <= 2 * len(self._shapes):
+        if type(value) in MAPPINGS and 0 < len(value) <= 2 * len(self._shapes):
             entries = dict(value)
             return all(map(self._is_tensor, entries.values())) and not self._shapes.keys().isdisjoint(entries)
         if type(value) is list and 1 < len(value) <= len(self._shapes) and all(map(self._is_tensor, value)):
@@ -253,21 +277,38 @@ class LoopState:
         return key in _in_use and key not in self._own
 
 
-def _has_state_dict(value: Any) -> bool:
+def has_state_dict(value: Any) -> bool:
+    """Whether this is a module, an optimizer or the like."""
     return hasattr(type(value), "state_dict") and hasattr(type(value), "load_state_dict")
 
 
-def _refill_mapping(mapping: dict[Any, Any], entries: dict[Any, Any]) -> None:
-    if list(map(id, mapping)) != list(map(id, entries)):
+def refill_mapping(mapping: dict[Any, Any], entries: dict[Any, Any]) -> None:
+    """Gives a dict these entries, in their order."""
+    if not _are_identical(mapping, entries):
         mapping.clear()
     for key, value in entries.items():
         mapping[key] = value
 
 
 def _refill(container: Any, items: list[Any]) -> None:
-    if list(map(id, container)) != list(map(id, items)):
+    if not _are_identical(container, items):
         container.clear()
         (container.update if isinstance(container, set) else container.extend)(items)
+
+
+def _are_identical(first: Any, second: Any) -> bool:
+    return len(first) == len(second) and all(map(operator.is_, first, second))
+
+
+def _rebind(tensor: Any, data: Any, gradient: Any) -> None:
+    if tensor.is_leaf:
+        tensor.data, tensor.grad = data, gradient
+
+
+def _uninitialize(tensor: Any, kind: type, data: Any) -> None:
+    if type(tensor) is not kind:
+        _rebind(tensor, data, None)
+        tensor.__class__ = kind
 
 
 def _set_gradient(tensor: Any, required: bool, present: bool) -> None:
@@ -278,6 +319,9 @@ def _set_gradient(tensor: Any, required: bool, present: bool) -> None:
 
 
 def _write(tensor: Any, shape: Any, values: Snapshot) -> None:
+    if type(tensor) is np.ndarray:
+        np.copyto(tensor, values[""])
+        return
     if tensor.shape != shape:
         tensor.data = tensor.new_zeros(shape)
     values.restore({"": TorchView(tensor)})

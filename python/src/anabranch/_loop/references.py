@@ -67,6 +67,10 @@ class References:
     def __init__(self) -> None:
         self._home: str | None = None
 
+    def leave_roots(self) -> None:
+        """No function that is found from now on is `fit`."""
+        self._home = self._home or ""
+
     def is_own(self, module: object) -> bool:
         """Whether the code of this module is followed."""
         return is_users(module) or str(module).partition(".")[0] == self._home
@@ -89,6 +93,8 @@ class References:
             yield from (value.__func__, value.__self__)
         elif kind in (staticmethod, classmethod):
             yield value.__func__
+        elif kind is property:
+            yield value.fget
         elif issubclass(kind, functools.partial):
             yield from (value.func, value.args, value.keywords)
         elif issubclass(kind, dict):
@@ -98,7 +104,7 @@ class References:
         elif issubclass(kind, type):
             if self.is_own(value.__module__):
                 yield from (*vars(value).values(), *value.__bases__)
-        elif not issubclass(kind, types.ModuleType) and not _is_infrastructure(kind):
+        elif not issubclass(kind, types.ModuleType) and not is_infrastructure(kind):
             yield from (kind, *attributes(value).values())
 
     def _of_function(self, function: types.FunctionType) -> Iterator[Any]:
@@ -118,7 +124,7 @@ class References:
                 yield from (vars(value).get(name) for _, name in names)
 
 
-def _is_infrastructure(kind: type) -> bool:
+def is_infrastructure(kind: type) -> bool:
     """Loggers, threads and this package's own objects lead to everything else in the process."""
     module = str(kind.__module__)
     package = module.partition(".")[0]
