@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import copy
+import gc
 import io
 import pathlib
 import sys
@@ -36,6 +37,8 @@ class Case(unittest.TestCase):
         self.addCleanup(folder.cleanup)
         self.folder = pathlib.Path(folder.name)
         self.addCleanup(shared_process.reset, shared_process.set(True))
+        gc.freeze()  # a budget collects garbage often, which is slow once Transformers is imported
+        self.addCleanup(gc.unfreeze)
         torch.manual_seed(0)
 
     @contextlib.contextmanager
@@ -277,7 +280,7 @@ class RoundTest(Case):
         with self.budget() as budget, warned() as texts:
             trained = self.train(self.site(budget, torch.nn.Linear(200, 200), fit), 1)
         self.assertEqual(trained.metrics["ran"], 1)
-        self.assertRegex(texts[0], "(?s)dry run.*constant outputs.*ask.round is 0")
+        self.assertRegex(texts[0], "(?s)dry run.*constant outputs.*ask.purpose")
 
     def test_a_round_resumes_from_its_checkpoint(self) -> None:
         first, x, epochs = torch.nn.Linear(200, 200), torch.randn(8, 200), []

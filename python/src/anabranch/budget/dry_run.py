@@ -86,6 +86,11 @@ class DryRun:
         """Whether the tensor's storage is from this run."""
         return storage_key(tensor) in self._created
 
+    def meaningless(self) -> list[Any]:
+        """The storages from this run that are still alive and lack their real values."""
+        storages = (each() for key, each in self._created.copy().items() if key in self._derived)
+        return [each for each in storages if each is not None]
+
     def __call__(self, operator: Any, args: Any, kwargs: Any) -> Any:
         facts = facts_of(operator)
         if facts.aliases:

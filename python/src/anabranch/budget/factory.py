@@ -38,6 +38,9 @@ def build_mapped(factory: Callable[[], Any], guard: Guard) -> Any:
     if not isinstance(module, torch.nn.Module):
         raise AnabranchError(f"max_memory requires a torch.nn.Module, not {type(module).__name__}")
     for name, tensor in (*module.named_parameters(), *module.named_buffers()):
+        if torch.nn.parameter.is_lazy(tensor):
+            raise AnabranchError(f"tensor '{name}' belongs to a lazy module and has no shape yet: call the "
+                                 "model on one batch when you build it")
         if tensor.is_meta:
             raise AnabranchError(f"tensor '{name}' is on the meta device. Build the model as usual: with "
                                  "max_memory, a factory's weights take no memory")

@@ -41,7 +41,8 @@ class Measurement:
     last_record: the steps before the largest batch
     is_partial: whether the batch with the longest rows had fewer rows than others
     trained: bytes of the parameters that require gradients, as float32
-    kept: bytes of optimizer state that outlives `fit`
+    kept: bytes of the tensors that outlive `fit`
+    cached: the part of `kept` that is not optimizer state
     unexplained: the most resident bytes that were not tensors of the run
     """
 
@@ -53,6 +54,7 @@ class Measurement:
     normalizes: bool = False
     trained: int = 0
     kept: int = 0
+    cached: int = 0
     unexplained: int = 0
 
 
@@ -125,12 +127,17 @@ class Rehearsal:
                 longest = max(self._largest, key=lambda batch: batch[::-1])
                 found.is_partial = longest[0] < max(self._largest)[0]
 
+    def dry_run(self) -> DryRun:
+        """The handler that has seen the operators."""
+        return self._dry
+
     def finish(self) -> Measurement:
-        """The result. Call it when no frame of `fit` is alive."""
+        """The result. Call it when no frame of `fit` is alive, and before the loop's state is restored."""
         state = sum(self._optimizers.values())
-        if self._optimizers:
+        if self._optimizers or self._dry.live:
             gc.collect()
-        self.found.kept = sum(self._optimizers.values())
+        self.found.cached = self._dry.live
+        self.found.kept = sum(self._optimizers.values()) + self.found.cached
         if self.found.steps == 1:  # a second step would begin with what the first has left
             self.found.peaks = tuple(peak + state for peak in self.found.peaks)
         return self.found

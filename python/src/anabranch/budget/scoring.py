@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable
+import gc
+from collections.abc import Callable, Iterator
 from typing import Any
 
 import numpy as np
@@ -12,9 +13,12 @@ from anabranch._base.randomness import preserved
 from anabranch._data.batches import interpretations, is_divisible, labelled_batches
 from anabranch._data.forward import Forward, predictions_of
 from anabranch._data.inputs import take_rows, to_numpy
+from anabranch._loop.loop_state import LoopState
 from anabranch._memory.errors import OverBudget
+from anabranch._memory.process import MIB
 from anabranch._model.model import Array, TorchModel
 from anabranch._model.wrappers import unwrap
+from anabranch.budget.caches import Caches
 from anabranch.budget.dry_run import DryRun
 from anabranch.budget.guard import Guard, Weights
 from anabranch.budget.pytorch import size_of, torch
@@ -29,25 +33,41 @@ class Scorer:
 
     room: bytes for one forward pass
     outputs: bytes for the predictions of all test rows
+    cached: bytes of the tensors that the model or a scoring function keeps
     least: bytes of the smallest forward pass, or of the user's own function
     """
 
     dataset_rows = 8
 
-    def __init__(self, guard: Guard, model: TorchModel) -> None:
-        self._guard, self._model = guard, model
+    def __init__(self, guard: Guard, model: TorchModel, caches: Caches) -> None:
+        self._guard, self._model, self._caches = guard, model, caches
         self._peaks: dict[Any, int] = {}
-        self.room = self.outputs = self.least = 0
+        self.room = self.outputs = self.cached = self.least = 0
 
-    def _dry_run(self) -> DryRun:
+    @property
+    def held(self) -> int:
+        """Bytes that stay in use while the site trains."""
+        return self.outputs + self.cached
+
+    @contextlib.contextmanager
+    def _dry_run(self, *roots: Any) -> Iterator[DryRun]:
         module = self._model.module
-        return DryRun(self._guard, [*module.parameters(), *module.buffers()])
+        dry = DryRun(self._guard, [*self._model.tensors().values(), *module.parameters(), *module.buffers()])
+        state = LoopState(self._model, roots, values=False)
+        with self._caches.restored(state.reached, lambda: dry):
+            try:
+                with dry.running():
+                    yield dry
+                if dry.live > self.cached + MIB:
+                    gc.collect()
+                    self.cached = max(self.cached, dry.live)
+            finally:
+                state.restore()
 
     def measure_function(self, function: Callable[[], Any]) -> None:
         """Measures a user's `test` or `evaluate`, whose batches cannot be split from outside."""
-        dry = self._dry_run()
         # It may reject the meaningless outputs of a dry run. The peak up to that point still counts.
-        with preserved(), self._model.evaluating(()), dry.running():
+        with preserved(), self._model.evaluating(()), self._dry_run(function) as dry:
             try:
                 self._guard.call("the scoring function", function)
             except OverBudget:
@@ -71,10 +91,10 @@ class Scorer:
                 raise
 
     def _measure_rows(self, test: Any) -> None:
-        dry, forward = self._dry_run(), Forward(unwrap(self._model.module))
+        forward = Forward(unwrap(self._model.module))
         row_bytes: dict[Any, int] = {}
         outputs = 0
-        with dry.running():
+        with self._dry_run() as dry:
             for x, y in labelled_batches(test, self.dataset_rows):
                 rows = len(y)
                 taken = min(2, rows) if is_divisible(x, rows) else rows  # squeeze() often fails on one row
@@ -107,9 +127,8 @@ class Scorer:
 
     def _peak(self, x: Any) -> int:
         if (signature := signature_of(x)) not in self._peaks or not signature:
-            dry = self._dry_run()
             # The real call reports a failure, and the guard checks it if only the dry run fails.
-            with contextlib.suppress(Exception), dry.running():
+            with self._dry_run() as dry, contextlib.suppress(Exception):
                 Forward(unwrap(self._model.module))(x)
             self._peaks[signature] = dry.take_peaks()[Weights.TILED]
         return self._peaks[signature]

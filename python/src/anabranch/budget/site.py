@@ -24,10 +24,11 @@ from anabranch._site.state import State
 from anabranch._site.training import Fit, Training, asked_by
 from anabranch._transport.transport_memory import transport_bytes
 from anabranch._wire.records import Fields
-from anabranch.budget import checkpoints
+from anabranch.budget import checkpoints, stale
 from anabranch.budget.accounts import Accounts
+from anabranch.budget.caches import Caches
 from anabranch.budget.factory import build_mapped
-from anabranch.budget.guard import Guard, unchecked
+from anabranch.budget.guard import Guard, Handler, unchecked
 from anabranch.budget.planner import Plan, Planner
 from anabranch.budget.recompute import recomputing
 from anabranch.budget.rehearsal import Enough, Measurement, Rehearsal
@@ -46,12 +47,14 @@ T = TypeVar("T")
 class Work:
     """One kind of training.
 
-    copies: bytes that the package holds throughout the round
+    cached: bytes that earlier rounds have cached, which its dry runs therefore did not create
+    copies: bytes that are held throughout the round
     ceiling: the highest peak that is still trusted, once a plan has needed more than its dry run
     """
 
     planner: Planner
     settings: Fields
+    cached: int = 0
     copies: int = 0
     ceiling: float = float("inf")
 
@@ -71,7 +74,7 @@ class Budget(SiteExtension):
         self._works: dict[object, Work] = {}
         self._chosen: tuple[Work, Plan] | None = None
         self._rehearsal: tuple[Rehearsal, Trial] | None = None
-        self._transport = 0
+        self._transport = self._cached = 0
 
     def build(self, factory: Callable[[], Any]) -> Any:
         """The factory's module, with mapped weights."""
@@ -87,7 +90,8 @@ class Budget(SiteExtension):
         self._training, self._state, self._model = training, state, training.model
         self._evaluate, self._methods = evaluate, list(methods)
         self._accounts = Accounts(self.guard.spool, self._model)
-        self._scorer = Scorer(self.guard, self._model)
+        self._caches = Caches(self._model.module)
+        self._scorer = Scorer(self.guard, self._model, self._caches)
         training.extensions.append(self)
         training.call = self.guard.call
         if callable(test):
@@ -111,6 +115,7 @@ class Budget(SiteExtension):
                                 and layout.block.get(name, blocks[0]) in blocks)
             work = self._work(trained, asked_by(plan), staged=bool(manifest["stages"]))
             work.copies = self._accounts.copies(plan, layout, work.planner.whole.trained, self._methods)
+            work.copies += work.cached
             return work
 
         whole = assignment["trainBlocks"]
@@ -141,6 +146,8 @@ class Budget(SiteExtension):
     def resumed(self) -> Iterator[None]:
         """Applies the budget again after `join` has returned, still counted from its start."""
         with contextlib.nullcontext() if self._meter.shared else eager_free(), self.guard:
+            self.guard.spool.drop_all()  # the caller may have used the model
+            _collect()
             yield
 
     def baseline(self, train: Callable[[], T]) -> T | None:
@@ -153,7 +160,8 @@ class Budget(SiteExtension):
         except OverBudget as problem:
             self._training.warn(f"the local-only baseline is skipped: {problem}")
             return None
-        work.copies = self._chosen[0].copies if self._chosen else 0
+        # The loop's optimizers and caches stay in memory while the baseline fills its own.
+        work.copies = self._chosen[0].copies + self._chosen[0].planner.whole.kept if self._chosen else 0
         while plan := self._choose(work):
             self._chosen = work, plan
             try:
@@ -186,10 +194,10 @@ class Budget(SiteExtension):
                 self._training.warn(
                     f"fit failed in the dry run that plans for max_memory, in which the model's outputs are "
                     f"meaningless ({type(problem).__name__}: {problem}). Training uses whole batches and "
-                    "stops if they do not fit. Skip the failing code when ask.round is 0")
+                    'stops if they do not fit. Skip the failing code when ask.purpose is "plan"')
                 unknown = Measurement((self._meter.limit, self._meter.limit, 0))
                 planner = Planner(lambda rows, recompute: None, batch_size_of(settings), unknown, False)
-            self._works[key] = Work(planner, settings)
+            self._works[key] = Work(planner, settings, self._cached)
         return self._works[key]
 
     def _rehearse(self, trained: frozenset[str], settings: Fields, staged: bool, trial: Trial) -> Measurement:
@@ -203,27 +211,30 @@ class Budget(SiteExtension):
                                             micro_batch_size=trial.rows))
             return asks[0]
 
-        self._rehearsal = rehearsal, trial
+        calls = self._training.calls
         with tempfile.TemporaryDirectory(prefix="dry-run-", dir=self._folder) as folder, seeded(trial.seed):
-            try:
-                with self._training.calls.extra("plan", values=False):
+            with self._caches.restored(calls.record(values=False).reached, rehearsal.dry_run), \
+                    calls.extra("plan", values=False):
+                self._rehearsal = rehearsal, trial
+                try:
                     self._training.fit(0, trial.seed, trained, None, pathlib.Path(folder),
                                        {**settings, "epochs": 1, "steps": 0}, amend=amend)
-            except Enough:
-                pass
-            finally:
-                self._rehearsal = None
+                except Enough:
+                    pass
+                finally:
+                    self._rehearsal = None
+                found = rehearsal.finish()
             if evaluate := self._evaluate:
                 self._evaluate = None  # once is enough
-                ask = dataclasses.replace(asks[0], round=0, trained=frozenset(), noise_multiplier=0)
+                ask = dataclasses.replace(asks[0], round=0, trained=frozenset(), noise_multiplier=0,
+                                          purpose="plan")
                 self._scorer.measure_function(lambda: evaluate(self._model.module, ask))
-        found = rehearsal.finish()
         self._accounts.observe(found.unexplained, self._meter.used() - before)
         return found
 
     def _between_fits(self, work: Work) -> int:
         """The peak while the site transfers or scores."""
-        return work.planner.whole.kept + self._scorer.outputs + max(self._transport, self._scorer.least)
+        return work.planner.whole.kept + self._scorer.held + max(self._transport, self._scorer.least)
 
     def _choose(self, work: Work) -> Plan | None:
         while True:
@@ -231,12 +242,12 @@ class Budget(SiteExtension):
             room = self._meter.limit - fixed - work.copies
             if room < self._between_fits(work):
                 return None
-            plan = work.planner.choose(int(min(room - self._scorer.outputs, work.ceiling)))
+            plan = work.planner.choose(int(min(room - self._scorer.held, work.ceiling)))
             if fixed == self._accounts.fixed:  # a further dry run may have imported more
                 return plan
 
     def _needed(self, work: Work, plan: Plan) -> int:
-        return work.copies + max(plan.peak + self._scorer.outputs, self._between_fits(work))
+        return work.copies + max(plan.peak + self._scorer.held, self._between_fits(work))
 
     def _smallest_budget(self, work: Work) -> int:
         return self._accounts.budget_for(self._needed(work, work.planner.leanest()))
@@ -269,11 +280,11 @@ class Budget(SiteExtension):
         if work is None:  # an evaluation round may come before any training
             self._accounts.observe(self._meter.used())
         held = work.copies + work.planner.whole.kept if work else 0
-        self._scorer.room = self._meter.limit - self._accounts.fixed - self._scorer.outputs - held
+        self._scorer.room = self._meter.limit - self._accounts.fixed - self._scorer.held - held
         self._accounts.is_settled = True
         token = score.batch_limit.set(self._scorer)
         try:
-            with self.guard.handled_by(self.guard.checked):
+            with self.guard.handled_by(self._checked()):
                 yield
         finally:
             score.batch_limit.reset(token)
@@ -292,6 +303,7 @@ class Budget(SiteExtension):
                 yield dataclasses.replace(ask, _pack=_nothing)
             return
         work, plan = self._chosen
+        self._cached = max(self._cached, work.planner.whole.cached)
         try:
             with self._following(plan), recomputing(module) if plan.recompute else contextlib.nullcontext():
                 yield dataclasses.replace(ask, micro_batch_size=plan.rows,
@@ -308,8 +320,12 @@ class Budget(SiteExtension):
     def _counting(self, ask: Ask) -> Iterator[None]:
         """The trial that counts samples precedes any plan, so it is a dry run too."""
         assert not ask.round, "narrow must choose a plan before a round"
+        rehearsal = Rehearsal(self.guard, self._model, shortcuts=False)
+        state = self._training.calls.record(values=False)
         try:
-            with Rehearsal(self.guard, self._model, shortcuts=False).running():
+            with self._caches.restored(state.reached, rehearsal.dry_run), contextlib.ExitStack() as stack:
+                stack.callback(state.restore)
+                stack.enter_context(rehearsal.running())
                 yield
         except AnabranchError:
             raise
@@ -318,6 +334,9 @@ class Budget(SiteExtension):
                 f"fit failed in the dry run that counts its samples ({type(problem).__name__}: {problem}). "
                 "With max_memory the model's outputs are meaningless there: pass data= or samples= to join"
             ) from problem
+
+    def _checked(self) -> Handler:
+        return stale.refusing(self.guard.checked, self._model.tensors().values())
 
     @contextlib.contextmanager
     def _following(self, plan: Plan) -> Iterator[None]:
@@ -329,7 +348,7 @@ class Budget(SiteExtension):
         token = checkpoints.loading_into.set(spool)
         try:
             with guard.handled_by(unchecked), spool.in_memory(moved), guard.using(plan.weights), \
-                    guard.handled_by(guard.checked):
+                    guard.handled_by(self._checked()):
                 yield
         finally:
             checkpoints.loading_into.reset(token)
