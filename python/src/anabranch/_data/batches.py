@@ -154,7 +154,7 @@ def _test_loader(test: Any, dataset_rows: int) -> Any:
 def split_targets(batch: Any) -> tuple[Any, Any]:
     """Separates the inputs of a batch from its targets: the last element, or an entry such as 'labels'."""
     if isinstance(batch, Mapping):
-        key = next((key for key in TARGET_KEYS if key in batch), None)
+        key = next((key for key in (*TARGET_KEYS, "seg") if key in batch), None)
         if key is None:
             raise AnabranchError(f"`test` has the entries {', '.join(map(str, batch))}, but no targets: name "
                                  f"them one of {', '.join(TARGET_KEYS)}, or pass (x, y)")

@@ -8,14 +8,19 @@ from collections.abc import Mapping
 from typing import Any
 
 from anabranch._data.inputs import is_array, like, to_numpy
+from anabranch._memory.errors import OverBudget
 from anabranch.errors import AnabranchError
 
 # Tried in this order, because only the module knows whether it wants float64 or integers as they are.
 CASTS = "none", "floats", "all"
+IMAGE_KEYS = "image", "img"  # as in MONAI, whose batches also hold metadata
 
 
 class Forward:
-    """Passes a tuple as positional arguments and a mapping as keyword arguments."""
+    """Passes a tuple as positional arguments and a mapping as keyword arguments.
+
+    If the module rejects a mapping, it gets the only entry or the image.
+    """
 
     def __init__(self, module: Any) -> None:
         self._module = module
@@ -24,8 +29,28 @@ class Forward:
         self._device = tensors[0].device if tensors else "cpu"
         self._dtype = next((t.dtype for t in tensors if t.is_floating_point()), self._torch.float32)
         self._cast: str | None = None
+        self._entry: Any = None
 
     def __call__(self, batch: Any) -> Any:
+        if self._cast or not isinstance(batch, Mapping):
+            return self._with_casts(batch if self._entry is None else batch[self._entry])
+        try:
+            return self._with_casts(batch)
+        except Exception as error:
+            entry = next((key for key in batch if len(batch) == 1 or key in IMAGE_KEYS), None)
+            if entry is None or isinstance(error, (OverBudget, MemoryError)):
+                raise
+            try:
+                output = self._with_casts(batch[entry])
+            except (OverBudget, MemoryError):
+                raise
+            except Exception as other:
+                raise AnabranchError(f"the model cannot be called on these inputs: {error.__cause__ or error}"
+                                     f". With '{entry}' alone: {other.__cause__ or other}") from other
+        self._entry = entry
+        return output
+
+    def _with_casts(self, batch: Any) -> Any:
         if self._cast:
             return self._call(batch, self._cast)
         errors = []
@@ -75,6 +100,8 @@ class Forward:
             value = torch.from_numpy(to_numpy(value, "the inputs").copy())
         if not isinstance(value, torch.Tensor):
             return value
+        if hasattr(value, "as_tensor"):  # MONAI's MetaTensor, whose operators a budget cannot predict
+            value = value.as_tensor()
         casts = cast == "all" and not value.is_complex() or cast == "floats" and value.is_floating_point()
         # A copy, so that an in-place layer cannot change the user's data.
         return value.to(self._device, self._dtype if casts else value.dtype, copy=True)
