@@ -83,14 +83,15 @@ class ReferenceTest(unittest.TestCase):
             y = self.random.integers(classes, size=(9, 4, 4))
             hot = np.moveaxis(np.eye(classes)[y], -1, 1)
             logits = self.noisy(hot)
-            expected = self.reference.f1_score(y.ravel(), logits.argmax(1).ravel(), average="macro")
+            expected = self.reference.f1_score(y.ravel(), logits.argmax(1).ravel(), average="macro",
+                                               labels=range(1, classes))
             for targets in (y, y[:, None], hot):
                 self.check(scored(logits, targets), "Dice", expected)
             if classes == 2:
                 self.check(scored(logits, 255 * y), "Dice", expected)
             y[:, 0] = 255
             self.check(scored(logits, y), "Dice", self.reference.f1_score(
-                y[:, 1:].ravel(), logits.argmax(1)[:, 1:].ravel(), average="macro"))
+                y[:, 1:].ravel(), logits.argmax(1)[:, 1:].ravel(), average="macro", labels=range(1, classes)))
 
     def test_tokens_in_separately_padded_batches(self):
         y = self.random.integers(5, size=(20, 7))

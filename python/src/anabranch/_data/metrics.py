@@ -13,14 +13,14 @@ from typing import NamedTuple
 import numpy as np
 
 from anabranch._base.vectors import Array
+from anabranch._data.tasks import IGNORED as IGNORED
+from anabranch._data.tasks import VOID, Summary, Task, distribution_axes, without_unit_axes
 from anabranch.errors import AnabranchError
 
 Measure = Callable[[Array, Array], float]
 
 CHOICES = "auc", "accuracy", "dice", "r2"
-IGNORED = -100  # the default ignore_index of PyTorch's losses
-VOID = 255  # unlabelled pixels in segmentation masks
-ENOUGH_VALUES = 10  # fewer regression targets can have just two values by chance
+SQUARES = np.dtype([("error", np.float64), ("total", np.float64)])  # one row of a large regression
 MAYBE_UNLABELLED = ("the task is ambiguous: besides 0 and 1, the test targets contain only -1 or 255. If "
                     "that marks missing labels, pass metric='auc', 'accuracy' or 'dice'; for a regression, "
                     "pass metric='r2'")
@@ -55,7 +55,7 @@ def macro_auc(answers: Array, truth: Array) -> float:
 
 
 def accuracy(answers: Array, truth: Array) -> float:
-    return float(np.mean(answers.argmax(axis=1) == truth))
+    return float(np.mean((answers.argmax(axis=1) if answers.ndim > 1 else answers) == truth))
 
 
 def element_accuracy(correct: Array, labelled: Array) -> float:
@@ -71,103 +71,70 @@ def dice(counts: Array, actual: Array) -> float:
 
 def explained(answers: Array, truth: Array) -> float:
     """R², with several targets weighted by their variance."""
-    truth = truth.astype(np.float64)
-    total = np.square(truth - truth.mean(axis=0)).sum()
-    return float(1 - np.square(truth - answers).sum() / total) if total else math.nan
+    if answers.dtype == SQUARES:
+        error, total = answers["error"].sum(), answers["total"].sum()
+    else:
+        truth = truth.astype(np.float64)
+        error, total = np.square(truth - answers).sum(), np.square(truth - truth.mean(axis=0)).sum()
+    return float(1 - error / total) if total else math.nan
 
 
 MEASURES: dict[str, Measure] = {
     "AUC": auc, "macro AUC": macro_auc, "accuracy": accuracy, "element accuracy": element_accuracy,
-    "Dice": dice, "R²": explained}
+    "next-token accuracy": element_accuracy, "Dice": dice, "R²": explained}
 
 
 def choose(answers: Array, truth: Array, metric: str | None = None) -> Scoring:
     """Applies the named metric, or infers one from the shapes and the targets."""
-    found = None
-    if answers.dtype.kind != "c" and truth.dtype.kind != "c":
-        outputs, targets = _without_unit_axes(answers), _without_unit_axes(truth)
-        if outputs.shape == targets.shape and outputs.ndim > 3 and answers.shape[1] == 1:
-            # Without its channel axis, the depth of a volume would be taken for channels.
-            outputs, targets = (each.reshape(len(each), each.shape[1], -1) for each in (outputs, targets))
-        found = _choose(outputs, targets, metric)
+    outputs, targets = without_unit_axes(answers, truth)
+    summary = Summary()
+    summary.add(outputs, targets)
+    task = summary.task(metric)
+    found = applied(task, outputs, targets, metric) if task else None
     if found is None:
-        problem = f"metric={metric!r} does not fit" if metric else "the task is ambiguous"
-        raise AnabranchError(
-            f"{problem}: the model's output has shape {answers.shape}, and the test targets have shape "
-            f"{truth.shape} with {len(np.unique(truth))} distinct values from {truth.min()} to "
-            f"{truth.max()}. Pass metric= ({', '.join(map(repr, CHOICES))} or a function of y_true and "
-            "y_pred), or pass `test` as a function that takes the model and returns its score")
-    return found
+        raise ambiguity(answers.shape, truth.shape, summary, metric)
+    return with_note(found)
 
 
-def _without_unit_axes(array: Array) -> Array:
-    return array.reshape(len(array), *(size for size in array.shape[1:] if size != 1))
+def ambiguity(outputs: tuple[int, ...], targets: tuple[int, ...], summary: Summary, metric: str | None
+              ) -> AnabranchError:
+    """Returns the error for outputs and targets of these shapes that no metric fits."""
+    problem = f"metric={metric!r} does not fit" if metric else "the task is ambiguous"
+    values = f" with values from {min(summary.values):g} to {max(summary.values):g}" if summary.values else ""
+    return AnabranchError(
+        f"{problem}: the model's output has shape {outputs}, and the test targets have shape {targets}"
+        f"{values}. Pass metric= ({', '.join(map(repr, CHOICES))} or a function of y_true and y_pred), or "
+        "pass `test` as a function that takes the model and returns its score")
 
 
-def _choose(answers: Array, truth: Array, metric: str | None) -> Scoring | None:
-    if answers.shape != truth.shape:
-        return None if metric == "r2" else _class_indices(answers, truth, metric)
-    if metric == "r2":
-        return _regression(answers, truth)
-    values = np.unique(truth)
-    if set(values[:3].tolist()) <= {0, 1} or set(values[:3].tolist()) <= {-1, 1}:
-        axis = _distribution_axis(truth)
-        if axis is None:
-            return _binary(answers, truth > 0, metric)
-        return _classes(np.moveaxis(answers, axis, 1), truth.argmax(axis=axis), metric)
-    if answers.dtype.kind in "iu" and metric in (None, "accuracy"):  # the model outputs class indices
+def applied(task: Task, answers: Array, truth: Array, metric: str | None) -> Scoring | None:
+    """Returns the metric's arguments for some rows, or None if it does not fit the task."""
+    if task.kind == "indices":  # the model outputs class indices
         return _elements(answers == truth, truth != IGNORED)
-    markers = set(values[:4].tolist()) - {0, 1}
-    if len(markers) == 1 and markers <= {-1, IGNORED, VOID} and (len(values) == 3 or IGNORED in markers):
-        if metric or IGNORED in markers or VOID in markers and truth.ndim > 2:
-            return _partly_labelled(answers, truth, metric)
-        return Scoring("R²", answers, truth, MAYBE_UNLABELLED)
-    axis = _distribution_axis(truth)
-    two_valued = len(values) == 2
-    if metric is None:
-        # Soft labels could be proportions to regress on, and two values could be class labels.
-        ambiguous = axis is not None or two_valued and truth.size >= ENOUGH_VALUES
-        return None if ambiguous else _regression(answers, truth)
-    if axis is not None:
-        return _classes(np.moveaxis(answers, axis, 1), truth.argmax(axis=axis), metric)
-    if two_valued and values[0] != IGNORED:
-        return _binary(answers, truth == values[1], metric)
-    return None
+    if task.kind == "one-hot":
+        return _classes(np.moveaxis(answers, task.axis, 1), truth.argmax(axis=task.axis), metric)
+    if task.kind == "classes":
+        labels = (truth if task.positive is None else truth == task.positive).astype(np.int64)
+        if task.void:
+            labels[labels == VOID] = IGNORED
+        return _classes(np.moveaxis(answers, task.axis, 1), labels, metric)
+    if task.kind == "binary":
+        return _binary(answers, truth == task.positive, metric, task.threshold)
+    if task.kind == "partly labelled":
+        return _partly_labelled(answers, truth, metric, task.threshold)
+    return Scoring("R²", answers, truth, MAYBE_UNLABELLED if task.kind == "maybe unlabelled" else "")
 
 
-def _distribution_axis(truth: Array) -> int | None:
-    """The axis along which the targets are one-hot or sum to 1."""
-    if truth.ndim < 2 or truth.min() < 0:
-        return None
-    return next((axis for axis in (1, truth.ndim - 1) if np.allclose(truth.sum(axis=axis), 1, atol=1e-3)),
-                None)
-
-
-def _regression(answers: Array, truth: Array) -> Scoring:
-    constant = (truth == truth[0]).all()
-    return Scoring("R²", answers, truth, "R² is undefined: all test targets are equal" if constant else "")
-
-
-def _class_indices(answers: Array, truth: Array, metric: str | None) -> Scoring | None:
-    """One output per class, and targets that are class indices."""
-    if answers.ndim != truth.ndim + 1:
-        return None
-    first, last = answers.shape[2:] == truth.shape[1:], answers.shape[:-1] == truth.shape
-    if not first and not last or first and last and answers.ndim == 3 and metric is None:
-        return None
-    answers = answers if first else np.moveaxis(answers, -1, 1)
-    classes, labels = answers.shape[1], truth.astype(np.int64)
-    if not np.array_equal(labels, truth):
-        return None
-    if classes == 2 and truth.ndim == 1 and np.isin(labels, (-1, 1)).all():
-        labels = np.maximum(labels, 0)
-    if truth.ndim > 2 and classes == 2 and np.isin(labels, (0, VOID)).all():  # a black and white image
-        labels = np.minimum(labels, 1)
-    elif truth.ndim > 2 and classes <= VOID:
-        labels[labels == VOID] = IGNORED
-    if not ((labels == IGNORED) | (labels >= 0) & (labels < classes)).all() or (labels == IGNORED).all():
-        return None
-    return _classes(answers, labels, metric)
+def with_note(scoring: Scoring) -> Scoring:
+    """Adds what the whole test set lacks for its metric."""
+    name, answers, truth, note = scoring
+    if name in ("AUC", "macro AUC"):
+        note = _missing(truth)
+    elif name == "Dice" and not truth.any():
+        note = "Dice is not informative: the test set has no positive class (label 1)"
+    elif name == "R²" and not (answers["total"] if answers.dtype == SQUARES else truth != truth[0]).any():
+        note = note or "R² is undefined: all test targets are equal"
+    return scoring._replace(note=note)
 
 
 def _classes(answers: Array, labels: Array, metric: str | None) -> Scoring | None:
@@ -175,7 +142,8 @@ def _classes(answers: Array, labels: Array, metric: str | None) -> Scoring | Non
     classes, labelled = answers.shape[1], labels != IGNORED
     if metric == "dice" or metric is None and labels.ndim > 2:
         predicted = np.where(labelled, answers.argmax(axis=1), IGNORED)
-        return _overlap((predicted == each, labels == each) for each in range(classes))
+        first = 1 if labels.ndim > 1 or classes == 2 else 0  # class 0 is the background, or the negative one
+        return _overlap((predicted == each, labels == each) for each in range(first, classes))
     if labels.ndim > 1:
         return None if metric == "auc" else _elements(answers.argmax(axis=1) == labels, labelled)
     answers, labels = answers[labelled], labels[labelled]
@@ -183,42 +151,35 @@ def _classes(answers: Array, labels: Array, metric: str | None) -> Scoring | Non
         return Scoring("accuracy", answers, labels)
     if classes == 2:
         return _binary(answers[:, 1] - answers[:, 0], labels == 1, "auc")
-    if _distribution_axis(answers) is None:  # logits of different rows are not comparable
+    if len(answers) and not distribution_axes(answers):  # logits of different rows are not comparable
         answers = answers - np.logaddexp.reduce(answers.astype(np.float64), axis=1, keepdims=True)
     return _binary(answers, labels[:, None] == np.arange(classes), "auc")
 
 
-def _binary(answers: Array, positive: Array, metric: str | None) -> Scoring | None:
+def _binary(answers: Array, positive: Array, metric: str | None, threshold: float = 0) -> Scoring | None:
     """Each output scores one yes-or-no target."""
     if metric == "auc" or metric is None and positive.ndim <= 2:
         if positive.ndim > 2:
             return None
-        return Scoring("AUC" if positive.ndim == 1 else "macro AUC", answers, positive, _missing(positive))
-    are_probabilities = answers.min() >= 0 and answers.max() <= 1
-    predicted = answers > (0.5 if are_probabilities else 0)
+        return Scoring("AUC" if positive.ndim == 1 else "macro AUC", answers, positive)
+    predicted = answers > threshold
     if metric == "accuracy":
         if positive.ndim == 1:
             return Scoring("accuracy", np.column_stack([~predicted, predicted]), positive)
         return _elements(predicted == positive, np.ones_like(positive))
     if positive.ndim == 2 or positive.ndim > 3:  # labels or channels on axis 1
         return _overlap([(predicted[:, each], positive[:, each]) for each in range(positive.shape[1])])
-    note = "" if positive.any() else "Dice is not informative: the test set has no positive class (label 1)"
-    return _overlap([(predicted, positive)])._replace(note=note)
+    return _overlap([(predicted, positive)])
 
 
-def _partly_labelled(answers: Array, truth: Array, metric: str | None) -> Scoring | None:
+def _partly_labelled(answers: Array, truth: Array, metric: str | None, threshold: float) -> Scoring | None:
     """Binary targets in which any value other than 0 and 1 marks a missing label."""
     positive, labelled = truth == 1, (truth == 0) | (truth == 1)
-    if not labelled.any():
-        return None
     if truth.ndim == 1:
-        return _binary(answers[labelled], positive[labelled], metric)
+        return _binary(answers[labelled], positive[labelled], metric, threshold)
     if truth.ndim == 2 and metric in (None, "auc"):
-        lacking = np.flatnonzero(~positive.any(axis=0) | ~(truth == 0).any(axis=0))
-        note = "macro AUC leaves out labels with only one class in the test set: "
-        return Scoring("macro AUC", answers, np.where(labelled, positive.astype(np.int8), IGNORED),
-                       note + ", ".join(map(str, lacking)) if len(lacking) else "")
-    predicted = answers > (0.5 if answers.min() >= 0 and answers.max() <= 1 else 0)
+        return Scoring("macro AUC", answers, np.where(labelled, positive.astype(np.int8), IGNORED))
+    predicted = answers > threshold
     if metric == "accuracy":
         return _elements(predicted == positive, labelled)
     return _binary(predicted & labelled, positive, metric)  # Dice ignores true negatives
@@ -226,7 +187,7 @@ def _partly_labelled(answers: Array, truth: Array, metric: str | None) -> Scorin
 
 def _missing(positive: Array) -> str:
     if positive.ndim == 2:
-        columns = np.flatnonzero(positive.all(axis=0) | ~positive.any(axis=0))
+        columns = np.flatnonzero(~(positive == 0).any(axis=0) | ~(positive == 1).any(axis=0))
         return (f"macro AUC leaves out labels with only one class in the test set: "
                 f"{', '.join(map(str, columns))}" if len(columns) else "")
     if not positive.any():
