@@ -3,51 +3,44 @@
 from __future__ import annotations
 
 import contextlib
-import contextvars
 import dataclasses
+import functools
 import math
-from typing import Any, Callable, Protocol
+from typing import Any, Callable
 
 import numpy as np
 
-from anabranch._data.batches import SAMPLE_BATCH, interpretations, labelled_batches
+from anabranch._data.batches import interpretations
 from anabranch.errors import AnabranchError
-from anabranch._data.inputs import to_numpy
-from anabranch._data.metrics import CHOICES, IGNORED, MAYBE_UNLABELLED, MEASURES, Measure, choose
+from anabranch._data.language import NextTokens
+from anabranch._data.metrics import CHOICES, MAYBE_UNLABELLED, MEASURES, Measure, choose
 from anabranch._data.metrics import accuracy as accuracy
 from anabranch._data.metrics import auc as auc
 from anabranch._data.metrics import explained as explained
+from anabranch._data.tally import Tally, joined
+from anabranch._data.tasks import Task
+from anabranch._loop.predictions import predict_all
 from anabranch._model.model import Array, Model
 from anabranch._base.randomness import preserved
 from anabranch._wire.reported import as_number
 
 Metric = str | Callable[[Array, Array], Any] | None
 REPORTED_AS = {"AUC": "heldOutAuc", "macro AUC": "heldOutAuc", "accuracy": "heldOutAccuracy",
-               "element accuracy": "heldOutAccuracy"}
+               "element accuracy": "heldOutAccuracy", "next-token accuracy": "heldOutAccuracy"}
 DRAWS = 400  # of samples, by which a difference is judged
 MOST_SAMPLES = 20_000  # of each draw
-
-
-class BatchLimit(Protocol):
-    """Keeps scoring within a memory budget."""
-
-    dataset_rows: int
-
-    def predict(self, predict: Callable[[Any], Array], x: Any, rows: int) -> Array:
-        """The predictions for a batch, which may be computed in parts."""
-
-
-batch_limit: contextvars.ContextVar[BatchLimit | None] = contextvars.ContextVar("batch_limit", default=None)
 
 
 @dataclasses.dataclass(frozen=True)
 class Score:
     """A score, higher is better.
 
-    name: AUC, macro AUC, accuracy, element accuracy, Dice, R², or score for the user's own function
-    answers, truth: behind it, where they are known; for Dice and element accuracy, counts per row
+    name: AUC, macro AUC, accuracy, element accuracy, next-token accuracy, Dice, R², or score for the user's
+        own function
+    answers, truth: behind it, where they are known. Large outputs are reduced to a few numbers per row
     note: why the value is undefined or incomplete
     measure: the user's `metric` function, which is not pickled
+    loss: a causal language model's mean cross-entropy per token
     """
 
     name: str
@@ -56,6 +49,7 @@ class Score:
     truth: Array | None = dataclasses.field(default=None, repr=False)
     note: str = ""
     measure: Measure | None = dataclasses.field(default=None, repr=False, compare=False)
+    loss: float | None = dataclasses.field(default=None, repr=False)
 
     def __getstate__(self) -> dict[str, Any]:
         return {**vars(self), "measure": None}
@@ -67,7 +61,8 @@ class Score:
         """As the federation's reports have it: docs/protocol.md, Networks."""
         name = REPORTED_AS.get(self.name, "heldOutScore")
         samples = {} if self.truth is None else {"heldOutSamples": float(len(self.truth))}
-        return {name: self.value, **samples} if np.isfinite(self.value) else {}
+        loss = {"heldOutLoss": self.loss} if self.loss is not None and math.isfinite(self.loss) else {}
+        return {name: self.value, **loss, **samples} if np.isfinite(self.value) else {}
 
 
 def require_metric(metric: Metric, test: Any) -> None:
@@ -90,23 +85,68 @@ def score(model: Model, test: Any, metric: Metric = None) -> Score:
     if callable(test):
         with preserved(), model.evaluating():
             return Score("score", number_from(test(model.module), "test"))
+    likely, *others = interpretations(test)
     with preserved():
-        answers, truth = predictions(model, test)
-    if callable(metric):
-        def measure(predicted: Array, actual: Array) -> float:
-            return number_from(metric(actual, predicted), "metric")
+        try:
+            result = _read(model, likely, metric)
+        except (AnabranchError, IndexError):
+            for other in others:
+                with contextlib.suppress(AnabranchError, IndexError):
+                    result = _read(model, other, metric)
+                    break
+            else:
+                raise
+    return result()
 
-        return Score("score", measure(answers, truth), answers, truth, measure=measure)
-    if np.isnan(truth).any():
-        return Score("score", math.nan, note="the test targets contain NaN: remove those rows, or pass a "
-                                             "function as metric=")
-    name, rows, targets, note = choose(answers, truth, metric)
-    if np.isnan(answers).any():
-        return Score(name, math.nan, note="the model's output on the test set contains NaN")
-    value = MEASURES[name](rows, targets)
-    if note == MAYBE_UNLABELLED and value < 0:  # the outputs do not fit a regression, so R² would mislead
-        value = math.nan
-    return Score(name, value, rows, targets, note)
+
+def _read(model: Model, test: Any, metric: Metric) -> Callable[[], Score]:
+    """Runs the model over the test set. Returns the function that computes the score."""
+    with model.predicting() as predict:
+        if callable(metric):
+            batches: list[tuple[Array, Array]] = []
+            predict_all(model.module, predict, test, lambda _, ours, truth: batches.append((ours, truth)))
+            return functools.partial(_by_function, metric, *joined(batches))
+        found = _Pass(model, predict, test, metric)
+        if found.tokens.shift is None and (task := found.tally.revised_task()):
+            found = _Pass(model, predict, test, metric, task)
+        return found.score
+
+
+def _by_function(metric: Callable[[Array, Array], Any], answers: Array, truth: Array) -> Score:
+    def measure(predicted: Array, actual: Array) -> float:
+        return number_from(metric(actual, predicted), "metric")
+
+    return Score("score", measure(answers, truth), answers, truth, measure=measure)
+
+
+class _Pass:
+    """One pass over the test set for a built-in metric."""
+
+    def __init__(self, model: Model, predict: Callable[[Any], Array], test: Any, metric: str | None,
+                 task: Task | None = None) -> None:
+        self.tokens, self.tally, self._metric = NextTokens(model.module, predict), Tally(metric, task), metric
+        self._nan_targets = self._nan_outputs = False
+        predict_all(model.module, predict, test, self._add)
+
+    def _add(self, x: Any, answers: Array, truth: Array) -> None:
+        self._nan_targets |= bool(np.isnan(truth).any())
+        self._nan_outputs |= bool(np.isnan(answers).any())
+        is_text = self._metric in (None, "accuracy") and self.tokens.add(x, answers, truth)
+        if not is_text and not self._nan_targets:
+            self.tally.add(answers, truth)
+
+    def score(self) -> Score:
+        if self._nan_targets:
+            return Score("score", math.nan, note="the test targets contain NaN: remove those rows, or pass a "
+                                                 "function as metric=")
+        scoring, loss = (self.tally.result(), None) if self.tokens.shift is None else self.tokens.result()
+        name, rows, targets, note = scoring
+        if self._nan_outputs:
+            return Score(name, math.nan, note="the model's output on the test set contains NaN")
+        value = MEASURES[name](rows, targets)
+        if note == MAYBE_UNLABELLED and value < 0:  # the outputs fit no regression, so R² would mislead
+            value = math.nan
+        return Score(name, value, rows, targets, note, loss=loss)
 
 
 def number_from(value: Any, function: str) -> float:
@@ -114,57 +154,6 @@ def number_from(value: Any, function: str) -> float:
     if number is None:
         raise AnabranchError(f"`{function}` must return a number, higher is better, not {value!r}")
     return number
-
-
-def predictions(model: Model, test: Any) -> tuple[Array, Array]:
-    """The model's outputs for all test rows, and their targets."""
-    likely, *others = interpretations(test)
-    try:
-        return _predictions(model, likely)
-    except (AnabranchError, IndexError):
-        for other in others:
-            with contextlib.suppress(AnabranchError, IndexError):
-                return _predictions(model, other)
-        raise
-
-
-def _predictions(model: Model, test: Any) -> tuple[Array, Array]:
-    answers, truth, limit = [], [], batch_limit.get()
-    with model.predicting() as predict:
-        for x, y in labelled_batches(test, limit.dataset_rows if limit else SAMPLE_BATCH):
-            truth.append(to_numpy(y, "the targets of `test`"))
-            answers.append(limit.predict(predict, x, len(truth[-1])) if limit else predict(x))
-            if len(truth[-1]) == 1 and answers[-1].shape[:1] != (1,):  # squeeze() removed the batch axis
-                answers[-1] = answers[-1][None]
-            if answers[-1].shape[:1] != truth[-1].shape[:1]:
-                raise AnabranchError(f"the model's output has shape {answers[-1].shape} for {len(truth[-1])} "
-                                     "test rows: pass `test` as a function that scores the model")
-            require_unshifted(x, truth[-1])
-    if not truth:
-        raise AnabranchError("`test` has no rows. An iterator can be read only once: pass a Dataset instead")
-    if any(each.shape[1:] != truth[0].shape[1:] for each in truth):
-        # Batches of sequences are padded separately. Class indices can be padded further.
-        if any(t.dtype.kind != "i" or a.ndim != t.ndim + 1 for a, t in zip(answers, truth)):
-            raise AnabranchError("the batches of `test` differ in shape: pass `test` as a function that "
-                                 "scores the model")
-        answers, truth = padded(answers, 0), padded(truth, IGNORED)
-    return np.concatenate(answers), np.concatenate(truth)
-
-
-def require_unshifted(x: Any, labels: Array) -> None:
-    """Causal language models take their input as labels and shift it themselves."""
-    if hasattr(x, "keys") and "input_ids" in x and labels.ndim == 2:
-        tokens = to_numpy(x["input_ids"], "the inputs")
-        if tokens.shape == labels.shape and tokens.shape[1] > 1 and (labels != IGNORED).mean() > 0.5 and (
-                (tokens == labels) | (labels == IGNORED)).all():
-            raise AnabranchError("the labels of `test` equal its input_ids, as for a causal language model: "
-                                 "pass `test` as a function, for example one that returns the negative loss")
-
-
-def padded(batches: list[Array], value: int) -> list[Array]:
-    shape = np.max([batch.shape[1:] for batch in batches], axis=0)
-    return [np.pad(batch, [(0, 0), *((0, more) for more in shape - batch.shape[1:])], constant_values=value)
-            for batch in batches]
 
 
 def measured_by(answers: Array, truth: Array) -> tuple[str, Measure, Array, Array]:

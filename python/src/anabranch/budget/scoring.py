@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import contextlib
 import gc
+import math
 from collections.abc import Callable, Iterator
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -13,7 +14,10 @@ from anabranch._base.randomness import preserved
 from anabranch._data.batches import interpretations, is_divisible, labelled_batches
 from anabranch._data.forward import Forward, predictions_of
 from anabranch._data.inputs import take_rows, to_numpy
+from anabranch._data.language import with_decoder_inputs
+from anabranch._data.tally import KEPT_BYTES, NARROW
 from anabranch._loop.loop_state import LoopState
+from anabranch._loop.score import Metric
 from anabranch._memory.errors import OverBudget
 from anabranch._memory.process import MIB
 from anabranch._model.model import Array, TorchModel
@@ -25,14 +29,28 @@ from anabranch.budget.pytorch import size_of, torch
 from anabranch.budget.rehearsal import signature_of
 from anabranch.errors import AnabranchError
 
-OUTPUT_COPIES = 6  # of all predictions: the batches, their concatenation, earlier scores and the metric's own
+OUTPUT_COPIES = 6  # of what is kept: the batches, their concatenation, earlier scores and the metric's own
+BATCH_COPIES = 3  # of one pass's outputs while they are reduced
+PER_TARGET = 32  # bytes of the indices and masks in that reduction
+PER_ROW, PER_CLASS = 128, 24  # bytes of a reduced row
+
+
+class Pass(NamedTuple):
+    """One forward pass and its reduction.
+
+    outputs: their bytes as an array
+    """
+
+    peak: int = 0
+    outputs: int = 0
+    shape: tuple[int, ...] = ()
 
 
 class Scorer:
-    """Implements `score.BatchLimit`.
+    """Implements `predictions.BatchLimit`.
 
     room: bytes for one forward pass
-    outputs: bytes for the predictions of all test rows
+    outputs: bytes for what is kept of all test rows
     cached: bytes of the tensors that the model or a scoring function keeps
     least: bytes of the smallest forward pass, or of the user's own function
     """
@@ -42,6 +60,7 @@ class Scorer:
     def __init__(self, guard: Guard, model: TorchModel, caches: Caches) -> None:
         self._guard, self._model, self._caches = guard, model, caches
         self._peaks: dict[Any, int] = {}
+        self._fewest_rows = 2  # squeeze() often fails on one row
         self.room = self.outputs = self.cached = self.least = 0
 
     @property
@@ -76,64 +95,85 @@ class Scorer:
                 pass
         self.least = max(self.least, dry.take_peaks()[Weights.TILED])
 
-    def measure_data(self, test: Any) -> None:
+    def measure_data(self, test: Any, metric: Metric = None) -> None:
         """Measures single rows of the test data. AnabranchError if the model cannot be called on them."""
         likely, *others = interpretations(test)
         with preserved(), self._model.evaluating(()), torch.no_grad():
             try:
-                self._guard.call("reading the test data", lambda: self._measure_rows(likely))
+                self._guard.call("reading the test data", lambda: self._measure_rows(likely, metric))
             except OverBudget:
                 raise
             except (AnabranchError, IndexError):
                 for other in others:
                     with contextlib.suppress(AnabranchError, IndexError):
-                        return self._measure_rows(other)
+                        return self._measure_rows(other, metric)
                 raise
 
-    def _measure_rows(self, test: Any) -> None:
-        forward = Forward(unwrap(self._model.module))
-        row_bytes: dict[Any, int] = {}
-        outputs = 0
+    def _measure_rows(self, test: Any, metric: Metric) -> None:
+        forward, complete = Forward(unwrap(self._model.module)), with_decoder_inputs(self._model.module)
+        passes: dict[Any, Pass] = {}
+        kept = reducible = least = 0
         with self._dry_run() as dry:
-            for x, y in labelled_batches(test, self.dataset_rows):
-                rows = len(y)
-                taken = min(2, rows) if is_divisible(x, rows) else rows  # squeeze() often fails on one row
-                part = take_rows(x, slice(0, taken), rows) if taken < rows else x
-                if (signature := signature_of(part)) not in row_bytes:
-                    predicted = predictions_of(forward(part))
-                    row_bytes[signature] = (max(4 * predicted.numel(), size_of(predicted))
-                                            + to_numpy(y[:taken], "the targets of `test`").nbytes) // taken
-                    del predicted
-                outputs += rows * row_bytes[signature]
-        self.outputs = OUTPUT_COPIES * outputs
-        self.least = max(self.least, dry.take_peaks()[Weights.TILED])
+            for inputs, y in labelled_batches(test, self.dataset_rows):
+                truth = to_numpy(y, "the targets of `test`")
+                x, rows = complete(inputs, truth), len(truth)
+                divisible = is_divisible(x, rows)
+                taken = min(2, rows) if divisible else rows
+                if (signature := signature_of(_first(x, taken, rows))) not in passes:
+                    passes[signature] = found = _measured(dry, forward, x, truth, taken)
+                    if divisible and found.outputs > taken * KEPT_BYTES:
+                        with contextlib.suppress(Exception):
+                            found, self._fewest_rows = _measured(dry, forward, x, truth, 1), 1
+                    least = max(least, found.peak)
+                found = passes[signature]
+                size = rows * found.outputs // taken + truth.nbytes
+                if _is_kept(found.shape, truth, metric):
+                    kept += size
+                else:
+                    reducible += size
+                    kept += rows * (PER_ROW + PER_CLASS * _dice_classes(found.shape, truth, metric))
+        self.outputs = OUTPUT_COPIES * (kept + min(reducible, KEPT_BYTES))
+        self.least = max(self.least, least, dry.take_peaks()[Weights.TILED])
 
-    def predict(self, predict: Callable[[Any], Array], x: Any, rows: int) -> Array:
-        """The predictions for a batch, computed in as few parts as fit."""
-        if not is_divisible(x, rows):
-            return predict(x)
-        size = rows
-        while size > 2 and self._peak(take_rows(x, slice(0, size), rows)) > self.room:
+    def rows_at_once(self, x: Any, truth: Array) -> int:
+        """Returns how many rows of a batch fit into one forward pass."""
+        size = len(truth)
+        while size > self._fewest_rows and self._peak(x, truth, size) > self.room:
             size = (size + 1) // 2
-        while True:
-            try:
-                return predict(x) if size == rows else np.concatenate([
-                    _with_rows(predict(take_rows(x, slice(at, at + size), rows)), min(size, rows - at))
-                    for at in range(0, rows, size)])
-            except OverBudget:
-                if size == 1:
-                    raise
-            size //= 2
+        return size
 
-    def _peak(self, x: Any) -> int:
-        if (signature := signature_of(x)) not in self._peaks or not signature:
+    def _peak(self, x: Any, truth: Array, rows: int) -> int:
+        if (signature := signature_of(_first(x, rows, len(truth)))) not in self._peaks or not signature:
+            found = Pass()
             # The real call reports a failure, and the guard checks it if only the dry run fails.
             with self._dry_run() as dry, contextlib.suppress(Exception):
-                Forward(unwrap(self._model.module))(x)
-            self._peaks[signature] = dry.take_peaks()[Weights.TILED]
+                found = _measured(dry, Forward(unwrap(self._model.module)), x, truth, rows)
+            self._peaks[signature] = max(found.peak, dry.take_peaks()[Weights.TILED])
         return self._peaks[signature]
 
 
-def _with_rows(predictions: Array, rows: int) -> Array:
-    """Restores the batch axis, which squeeze() removes from a single row."""
-    return predictions[None] if rows == 1 and predictions.shape[:1] != (1,) else predictions
+def _first(x: Any, rows: int, total: int) -> Any:
+    return take_rows(x, slice(0, rows), total) if rows < total else x
+
+
+def _measured(dry: DryRun, forward: Forward, x: Any, truth: Array, rows: int) -> Pass:
+    predicted = predictions_of(forward(_first(x, rows, len(truth))))
+    outputs = max(4 * predicted.numel(), size_of(predicted))
+    reducing = BATCH_COPIES * outputs + PER_TARGET * truth[:rows].size + dry.live - size_of(predicted)
+    # A language model may be called again while its outputs are held, to find out whether it is causal.
+    peak = max(dry.take_peaks()[Weights.TILED] + outputs, reducing)
+    return Pass(peak, outputs, tuple(predicted.shape))
+
+
+def _is_kept(shape: tuple[int, ...], truth: Array, metric: Metric) -> bool:
+    """Whether the outputs of all rows are held at once, as AUC requires."""
+    if callable(metric) or metric == "auc" or math.prod(shape[1:]) <= NARROW:
+        return True
+    return not metric and truth.ndim == 2 and truth.shape[1:] == shape[1:] and len(np.unique(truth[0])) <= 3
+
+
+def _dice_classes(shape: tuple[int, ...], truth: Array, metric: Metric) -> int:
+    if truth.ndim <= 2 and metric != "dice":
+        return 0
+    per_target = math.prod(shape[1:]) // math.prod(truth.shape[1:])
+    return per_target if per_target > 1 else 1 if len(shape) == 3 else shape[1]

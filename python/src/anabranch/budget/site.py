@@ -11,9 +11,9 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Any, TypeVar
 
 from anabranch._base.randomness import exclusive, seeded
-from anabranch._loop import score
 from anabranch._loop.ask import Ask
 from anabranch._loop.extension import SiteExtension
+from anabranch._loop.predictions import batch_limit
 from anabranch._memory.allocator import trim
 from anabranch._memory.errors import OverBudget, TrainAgain, mib
 from anabranch._memory.process import MIB, Meter, eager_free
@@ -97,7 +97,7 @@ class Budget(SiteExtension):
         if callable(test):
             self._scorer.measure_function(lambda: test(self._model.module))
         elif test is not None:
-            self._scorer.measure_data(test)
+            self._scorer.measure_data(test, training._metric)
 
     def prepare(self, model: Model, manifest: Fields) -> None:
         with self.guard.handled_by(unchecked):  # other extensions may have attached tensors
@@ -254,8 +254,17 @@ class Budget(SiteExtension):
 
     def _too_small(self, work: Work, needed: int) -> str:
         planner = work.planner
-        text = (f"training does not fit into max_memory ({mib(self._meter.limit)}): the smallest budget is "
-                f'max_memory="{needed}mb"')
+        alone = work.copies + max(planner.leanest().peak, planner.whole.kept + self._transport)
+        training_fits = self._accounts.fixed + alone <= self._meter.limit
+        text = (f"{'scoring' if training_fits else 'training'} does not fit into max_memory "
+                f'({mib(self._meter.limit)}): the smallest budget is max_memory="{needed}mb"')
+        without = self._accounts.budget_for(alone)
+        if training_fits or needed > without + 16:
+            text += (f'. Without test= and evaluate= it is "{without}mb": scoring needs '
+                     f"{mib(self._scorer.least)} for one batch, and keeps {mib(self._scorer.held)}. Use "
+                     "fewer or shorter test rows, or a function that scores smaller batches")
+        if training_fits:
+            return text
         if self._accounts.imported > 16 * MIB:
             text += (f". {mib(self._accounts.imported)} of it are Python objects and modules that were "
                      "loaded after join began; modules imported earlier, such as torch._dynamo, do not count")
@@ -282,12 +291,14 @@ class Budget(SiteExtension):
         held = work.copies + work.planner.whole.kept if work else 0
         self._scorer.room = self._meter.limit - self._accounts.fixed - self._scorer.held - held
         self._accounts.is_settled = True
-        token = score.batch_limit.set(self._scorer)
+        token = batch_limit.set(self._scorer)
         try:
             with self.guard.handled_by(self._checked()):
                 yield
+        except OverBudget as problem:
+            raise OverBudget(f"test= or evaluate= was stopped: {problem}") from problem
         finally:
-            score.batch_limit.reset(token)
+            batch_limit.reset(token)
             trim()
 
     @contextlib.contextmanager
