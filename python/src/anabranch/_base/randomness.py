@@ -29,7 +29,19 @@ _torch_seed: int | None = None  # the last secret one
 def global_random() -> Any:
     """The state of the generators."""
     torch = sys.modules.get("torch")
-    return random.getstate(), np.random.get_state(), torch.get_rng_state() if torch else None
+    state = random.getstate(), np.random.get_state(), torch.get_rng_state() if torch else None
+    # Earlier releases wrote only these three, and ignore a fourth.
+    devices = {(kind, index): backend.get_rng_state(index) for kind, backend in _accelerators().items()
+               if getattr(backend, "is_initialized", backend.is_available)()
+               for index in range(backend.device_count())}
+    return (*state, devices) if devices else state
+
+
+def _accelerators() -> dict[str, Any]:
+    """PyTorch's modules for the kinds of device that have generators, such as `torch.cuda`."""
+    torch = sys.modules.get("torch")
+    kinds = ("cuda", "xpu", "mps", torch._C._get_privateuse1_backend_name()) if torch else ()
+    return {kind: backend for kind in kinds if hasattr(backend := vars(torch).get(kind), "get_rng_state")}
 
 
 def set_global_random(state: Any) -> None:
@@ -42,6 +54,10 @@ def set_global_random(state: Any) -> None:
         torch = sys.modules.get("torch")
         if torch and state[2] is not None:
             torch.set_rng_state(state[2])
+        for (kind, index), value in state[3].items() if len(state) > 3 else ():
+            backend = _accelerators().get(kind)
+            if backend and index < backend.device_count():  # the site may have moved to other hardware
+                backend.set_rng_state(value, index)
 
 
 @contextlib.contextmanager
