@@ -3,24 +3,13 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import importlib
 import threading
 from collections.abc import Callable, Iterator
 from typing import Any
 
 Hook = Callable[[Any], None]  # takes the optimizer
-
-
-class _Closure:
-    """An optimizer's closure, followed by the hooks that need its gradients."""
-
-    def __init__(self, closure: Callable[..., Any], then: Callable[[], None]) -> None:
-        self._closure, self._then = closure, then
-
-    def __call__(self, *args: Any, **kwargs: Any) -> Any:
-        loss = self._closure(*args, **kwargs)
-        self._then()
-        return loss
 
 
 class _SharedHooks:
@@ -32,13 +21,14 @@ class _SharedHooks:
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
-        self._pairs: tuple[tuple[Hook, Hook | None], ...] = ()
+        self._pairs: tuple[tuple[Hook, Hook | None, Hook | None], ...] = ()
         self._handles: list[Any] = []
 
     @contextlib.contextmanager
-    def around_steps(self, before: Hook, after: Hook | None = None) -> Iterator[None]:
+    def around_steps(self, before: Hook, after: Hook | None = None, before_closure: Hook | None = None
+                     ) -> Iterator[None]:
         """The hooks see the optimizers of all threads, and must ignore those of other models."""
-        pair = before, after
+        pair = before, after, before_closure
         with self._lock:
             if not self._handles:
                 optimizers = importlib.import_module("torch.optim.optimizer")
@@ -58,20 +48,28 @@ class _SharedHooks:
         closure = kwargs.get("closure", args[1] if len(args) > 1 else None)
         if not callable(closure):
             self._run_before(optimizer)
-        elif not isinstance(closure, _Closure):  # else an optimizer that wraps this one has done it
+        else:
             # The gradients of this step do not exist until the closure has run.
-            wrapped = _Closure(closure, lambda: self._run_before(optimizer))
+            wrapped = functools.partial(self._run_closure, optimizer, closure)
             if "closure" in kwargs:
                 return args, {**kwargs, "closure": wrapped}
             return (args[0], wrapped, *args[2:]), kwargs
         return None
 
+    def _run_closure(self, optimizer: Any, closure: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Any:
+        for _before, _after, before_closure in self._pairs:
+            if before_closure:
+                before_closure(optimizer)
+        loss = closure(*args, **kwargs)
+        self._run_before(optimizer)
+        return loss
+
     def _run_before(self, optimizer: Any) -> None:
-        for before, _after in self._pairs:
+        for before, _after, _closure in self._pairs:
             before(optimizer)
 
     def _after(self, optimizer: Any, *_: Any) -> None:
-        for _before, after in self._pairs:
+        for _before, after, _closure in self._pairs:
             if after:
                 after(optimizer)
 

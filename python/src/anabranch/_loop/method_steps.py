@@ -41,17 +41,14 @@ class StepWatch:
         self.optimizers: set[str] = set()
         self.is_plain = True
 
-    @property
-    def is_repeat(self) -> bool:
-        """Whether this step's gradients were already adjusted, for an optimizer that wraps this one."""
-        return self._observer.is_repeat
-
     def watching(self) -> contextlib.AbstractContextManager[None]:
         """Surrounds the call of the training loop."""
         return self._observer.observing()
 
     def _after(self, step: Step) -> None:
         optimizer = step.optimizer
+        if type(optimizer).__name__ == "ZeroRedundancyOptimizer":  # steps the parameters of the other ranks
+            optimizer = optimizer.optim
         is_sgd = isinstance(optimizer, sys.modules["torch"].optim.SGD)
         if not is_sgd:
             self.optimizers.add(type(optimizer).__name__)

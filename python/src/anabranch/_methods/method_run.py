@@ -11,6 +11,7 @@ import numpy as np
 
 from anabranch._loop.method_steps import StepWatch
 from anabranch._loop.steps import METRIC as STEPS
+from anabranch._methods.gradient_hook import GradientHook
 from anabranch._methods.method_api import ClientMethod, MethodRound, Pass
 from anabranch._methods.method_checks import (
     calling,
@@ -24,6 +25,7 @@ from anabranch._methods.method_checks import (
 from anabranch._methods.method_loop import Loop
 from anabranch._methods.method_segments import MethodSegments
 from anabranch._methods.method_tensors import MethodTensors, differing
+from anabranch._model.corrections import Correction, Terms
 from anabranch._model.model import Adjust, Array, Arrays, TorchModel
 from anabranch._wire.features import users_extras
 from anabranch._wire.records import Fields
@@ -193,22 +195,17 @@ class MethodRun:
     def _first_pass(self) -> tuple[dict[str, float], StepWatch]:
         round_, method = self._round, self.method
         adjusts = not self._is_plain and overrides(method, "adjust_gradients")
-        view = sealed(round_, read_only(round_.state))
-
-        def adjust(gradients: dict[str, Array]) -> None:
-            given = dict(gradients)
-            with self._calling("adjust_gradients"):
-                method.adjust_gradients(view, gradients)
-                conform("gradients", gradients, given)
-
+        hook = GradientHook(method, round_, self._tensors) if adjusts else None
+        self._hook = "adjust_gradients"
         resumed = self._adjustable.exists() or any(self._loop.folder.iterdir())
-        measured, watch = self._fit(self._loop.folder, adjust if adjusts else None, self._loop.restrict,
+        measured, watch = self._fit(self._loop.folder, hook, self._loop.restrict,
                                     round_.anchor, round_.proximal, method.assumes_sgd and not resumed)
         round_.anchor = round_.received
         if (adjusts or round_.proximal != self._announcement["plan"]["training"]["proximal"]
                 ) and not self._adjustable.exists():
             raise SitOut(f"the client method '{method.name}' adjusts gradients, but fit took no step with a "
-                         "torch.optim optimizer of the given model and did not call ask.adjust")
+                         "torch.optim optimizer of the given model and did not call ask.adjust. Steps that "
+                         "a GradScaler skips do not count")
         if resumed:  # the steps of the earlier process are unknown
             watch.steps.subtract(watch.steps.copy())
         elif not watch.steps and STEPS not in measured and method.counts_steps:
@@ -222,22 +219,14 @@ class MethodRun:
         """Exists once the loop has taken a step that can be adjusted. A resumed round may take no more."""
         return self._loop.folder.with_name("adjustable")
 
-    def _fit(self, folder: pathlib.Path, hook: Callable[[dict[str, Array]], None] | None,
+    def _fit(self, folder: pathlib.Path, hook: GradientHook | None,
              restrict: Adjust | None, anchor: Arrays, proximal: float, measures: bool = False
              ) -> tuple[dict[str, float], StepWatch]:
         tensors, watch = self._tensors, StepWatch(self._loop.model, measures, self._adjustable.touch)
 
         def adjust(gradients: dict[str, Array]) -> dict[str, Array]:
-            if watch.is_repeat:
-                return gradients
             shapes = {own: np.shape(array) for own, array in gradients.items()}
-            if hook:
-                shared = {tensors.name[own]: np.array(tensors.of_own(own, np.asarray(array)))
-                          for own, array in gradients.items()
-                          if tensors.name.get(own) in self._round.received}
-                hook(shared)
-                gradients = {**gradients, **{own: array.reshape(shapes[own])
-                                             for own, array in tensors.to_own(shared).items()}}
+            gradients = hook(gradients) if hook else gradients
             gradients = dict(restrict(gradients) if restrict else gradients)
             if proximal:
                 now = tensors.read(anchor.keys() & {tensors.name.get(own, "") for own in gradients})
@@ -248,10 +237,17 @@ class MethodRun:
             watch.adjusted(gradients)
             return gradients
 
+        def terms(own: str) -> Terms:
+            name = tensors.name.get(own, "")
+            found = hook.terms(name) if hook else Terms()
+            return found._replace(anchor=anchor.get(name)) if proximal else found
+
+        correction = Correction(adjust, terms, proximal, restrict,
+                                hook if hook and hook.needs_arrays else None)
         # Passing a module's gradients through NumPy takes time, and its steps are seen without that.
         needed = hook or restrict or proximal or not isinstance(self._loop.model, TorchModel)
         with watch.watching():
-            return self._loop.fit(folder, adjust if needed else None), watch
+            return self._loop.fit(folder, correction if needed else None), watch
 
     def _collect(self, received: dict[str, Array], started: dict[str, Array], watch: StepWatch) -> None:
         """Reads the result, and limits the round to the tensors that the loop really trains."""

@@ -16,12 +16,11 @@ from anabranch._data.forward import Forward, predictions_of
 from anabranch._data.inputs import is_array, to_numpy
 from anabranch._model.snapshot import Snapshot
 from anabranch._base.vectors import Array as Array
-from anabranch._base.step_hooks import around_steps
+from anabranch._model.corrections import Adjust as Adjust, Corrector
 from anabranch._model.views import ArrayView, TensorView, TorchView, as_array
 from anabranch._model.wrappers import OpacusHooks, unwrap, unwrapped_name
 
 Arrays = Mapping[str, Array]
-Adjust = Callable[[dict[str, Array]], dict[str, Array]]
 
 FLOATS = {"float64": "F64", "float32": "F32", "float16": "F16", "bfloat16": "BF16"}  # as manifests name them
 COMPLEX = {"complex128": "F64", "complex64": "F32", "complex32": "F16"}  # sent as pairs of these
@@ -265,20 +264,11 @@ class TorchModel:
         wanted = {name: p.requires_grad for name, p in parameters.items()}
         modes = [(each, each.training) for each in self._inner.modules()]
 
-        def before_step(optimizer: Any, *_: Any) -> None:
-            own = {id(p) for group in optimizer.param_groups for p in group["params"]}
-            graded = {name: p for name, p in parameters.items() if p.grad is not None and id(p) in own}
-            if graded and adjust:
-                gradients = {name: to_numpy(p.grad.cfloat() if p.is_complex() else p.grad.float(), name)
-                             for name, p in graded.items()}
-                for name, array in adjust(gradients).items():
-                    graded[name].grad.copy_(self._torch.from_numpy(array))
-
         try:
             for name, parameter in parameters.items():
                 parameter.requires_grad_(wanted[name] and name in trained)
             with hold_untrained_norms(self._inner, trained, local), self._opacus.replaceable(), \
-                    around_steps(before_step) if adjust else contextlib.nullcontext():
+                    Corrector(parameters, adjust).correcting() if adjust else contextlib.nullcontext():
                 yield
         finally:
             for name, parameter in parameters.items():

@@ -14,12 +14,14 @@ import numpy as np
 from anabranch._loop.loop_state import LoopState
 from anabranch._methods.method_loop import Loop
 from anabranch._methods.method_run import MethodRun
+from anabranch._model.corrections import Correction, Terms
 from anabranch._model.finite import value_problem
 from anabranch._model.layout import Layout, some
 from anabranch._model.model import Adjust, Array, Arrays
 from anabranch._site.client import Trained, Vectors
 from anabranch._site.method_residual import TensorResiduals
 from anabranch._site.persisted import PREFIX
+from anabranch._site.restriction import Restriction
 from anabranch._site.state import State
 from anabranch._wire.block_marks import marked
 from anabranch._wire.records import Fields
@@ -44,6 +46,8 @@ class RoundTraining:
         self._announcement, self._plan = announcement, announcement["plan"]
         self._received, self._encoder = received, encoder
         self._blocks = blocks = self._plan["assignment"]["trainBlocks"]
+        is_restricted = self._plan["encoding"]["restricted"]
+        self._restrict = Restriction(layout, encoder, blocks) if is_restricted else None
         self._version = training.load(received)
         names = [name for name in self._model.types() if name not in self._model.external]
         # Local tensors are in no block, and every round may train them.
@@ -66,8 +70,9 @@ class RoundTraining:
         try:
             if method:
                 return self._train_with(method)
-            adjusts = plan["encoding"]["restricted"] or plan["training"]["proximal"]
-            return {}, self._fit(self._folder, self._adjust if adjusts else None)
+            proximal = plan["training"]["proximal"]
+            correction = Correction(self._adjust, self._terms, proximal, self._restrict)
+            return {}, self._fit(self._folder, correction if self._restrict or proximal else None)
         except SitOut:
             self.undo()()
             raise
@@ -80,7 +85,7 @@ class RoundTraining:
         start = training.calls.record() if method.may_train_again else None
         trained = method.train(Loop(
             self._model, self._layout, self._trained, encoder.seed, self._folder, self._fit,
-            self._restrict if plan["encoding"]["restricted"] else None, lambda: self.changed,
+            self._restrict, lambda: self.changed,
             self._version.array, lambda: training.held_out(plan["assignment"]), training.warn, training.say,
             TensorResiduals(self._state, self._announcement, encoder, self._layout),
             functools.partial(self._apart, start)))
@@ -141,14 +146,12 @@ class RoundTraining:
             warn(f"{some(noised)} are frozen at this site but get noise. To keep them as they are, "
                  "freeze them before publish")
 
-    def _restrict(self, gradients: dict[str, Array]) -> dict[str, Array]:
-        layout = self._layout
-        graded = {layout.block[name] for name in gradients if name in layout.block}.intersection(self._blocks)
-        kept = layout.arrays(self._encoder.restrict(layout.vectors(gradients, graded)))
-        return {name: kept.get(name, array) for name, array in gradients.items()}
+    def _terms(self, name: str) -> Terms:
+        is_pulled = self._plan["training"]["proximal"] and name in self._sent
+        return Terms(anchor=self._version.array(name) if is_pulled else None)
 
     def _adjust(self, gradients: dict[str, Array]) -> dict[str, Array]:
-        if self._plan["encoding"]["restricted"]:
+        if self._restrict:
             gradients = self._restrict(gradients)
         if proximal := np.float32(self._plan["training"]["proximal"]):
             now = self._model.read(gradients)
