@@ -105,6 +105,11 @@
     <test.forks>2</test.forks>
     <!-- Some tests do more of the same with -Pendurance. -->
     <endurance>false</endurance>
+    <!-- The tests of "mvn verify". See "Test tiers" in CONTRIBUTING.md. -->
+    <test.tiers>${maven.multiModuleProjectDirectory}/.ci/tiers</test.tiers>
+    <surefire.excludesFile>${test.tiers}/slow.txt</surefire.excludesFile>
+    <failsafe.includesFile>${test.tiers}/verify.txt</failsafe.includesFile>
+    <excludedGroups>full</excludedGroups>
   </properties>
 
   <dependencyManagement>
@@ -595,9 +600,6 @@
             <systemPropertyVariables>
               <endurance>${endurance}</endurance>
             </systemPropertyVariables>
-            <includes>
-              <include>**/*ITCase.java</include>
-            </includes>
           </configuration>
         </plugin>
       </plugins>
@@ -738,6 +740,38 @@
         <test.letter>ü</test.letter>
       </properties>
     </profile>
+    <!-- The tests of every tier, at their usual size. -->
+    <profile>
+      <id>full</id>
+      <properties>
+        <surefire.excludesFile>${test.tiers}/none.txt</surefire.excludesFile>
+        <failsafe.includesFile>${test.tiers}/none.txt</failsafe.includesFile>
+        <excludedGroups/>
+      </properties>
+    </profile>
+    <!-- A named test runs whatever its tier. Naming it already overrides the lists. -->
+    <profile>
+      <id>named-unit-tests</id>
+      <activation>
+        <property>
+          <name>test</name>
+        </property>
+      </activation>
+      <properties>
+        <excludedGroups/>
+      </properties>
+    </profile>
+    <profile>
+      <id>named-integration-tests</id>
+      <activation>
+        <property>
+          <name>it.test</name>
+        </property>
+      </activation>
+      <properties>
+        <excludedGroups/>
+      </properties>
+    </profile>
     <!-- The tests with this tag, and no others, with larger numbers. -->
     <profile>
       <id>endurance</id>
@@ -745,6 +779,9 @@
         <endurance>true</endurance>
         <test.forks>1</test.forks>
         <groups>endurance</groups>
+        <surefire.excludesFile>${test.tiers}/none.txt</surefire.excludesFile>
+        <failsafe.includesFile>${test.tiers}/none.txt</failsafe.includesFile>
+        <excludedGroups/>
       </properties>
     </profile>
   </profiles>
