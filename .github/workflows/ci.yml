@@ -29,6 +29,6 @@ jobs:
       - uses: actions/setup-python@v5
         with:
           python-version: "3.11"
-      # .ci/run installs PyTorch with it.
+      # .ci/run installs PyTorch and actionlint with it.
       - uses: mamba-org/setup-micromamba@v2
       - run: .ci/run
