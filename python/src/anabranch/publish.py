@@ -9,6 +9,7 @@ import time
 import warnings
 from typing import Any, Collection, Iterable, Literal
 
+from anabranch._agreement.published import with_schema
 from anabranch._model.base_digests import with_digests
 from anabranch._transport.cluster import Cluster
 from anabranch.errors import AnabranchError, AnabranchWarning, Away
@@ -47,7 +48,8 @@ def publish(model: Any, where: str | os.PathLike[str] | Invitation, *, local: Co
     ring: the least number of versions that the model topic keeps; a larger `model.ring` takes precedence
     example: a batch of at least two of the module's inputs, or a Dataset or DataLoader. It is used to measure
         training memory, so that clients with a memory limit can train the blocks that fit. Its values are
-        not published
+        not published. Its column names and digests of its class names are, and sites compare theirs with
+        them; see docs/consistent-data.md
     micro_batches: whether the clients' loops process at most Ask.micro_batch_size samples at once
     base: where sites get the parameters that do not require gradients. With "kafka" they download them once.
         With "external" only digests are published: every site loads the same base itself and keeps it frozen
@@ -127,7 +129,7 @@ def describe(model: Model, local: Collection[str] = (), ring: int = 4, example: 
     sent = {name for name in types if types[name] in AVERAGED} - kept
     # With the digests of buffers too, a saved adapter can omit those that the federation has not changed.
     manifest = with_digests(manifest, model, external | (frozen | model.buffers()) & sent if frozen else ())
-    return with_own_segments(manifest, MAX_MANIFEST)
+    return with_own_segments(with_schema(manifest, model, example), MAX_MANIFEST)
 
 
 def first_version(model: Model, manifest: Fields, federation: str) -> dict[int, Sliced]:
