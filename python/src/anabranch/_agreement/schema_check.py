@@ -1,0 +1,141 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Compares a site's schema with its test data, the published one, and those of other sites."""
+from __future__ import annotations
+
+import contextlib
+import itertools
+from collections.abc import Callable, Iterator
+from typing import Any
+
+from anabranch._agreement.differences import (
+    SAME_COLUMNS,
+    column_difference,
+    index_difference,
+    index_warning,
+    moved_name,
+    order_difference,
+)
+from anabranch._agreement.first_batch import FirstBatch
+from anabranch._agreement.model_config import LABELS, adapter_difference, adapters_of, effective, labels_of
+from anabranch._agreement.peers import UNLESS_BY_NAME, Columns, Peers, common_part, warnings_between
+from anabranch._agreement.published import concealed, digest, published_schema
+from anabranch._data.schema import CLASSES, Indices, Schema, schema_of
+from anabranch._loop.ask import Ask
+from anabranch._loop.extension import SiteExtension
+from anabranch._model.model import Model
+from anabranch._wire.records import Fields
+from anabranch.codec._noised import has_noise
+from anabranch.errors import AnabranchError
+
+DATA, TEST = "the training data", "the test data"
+EXAMPLE, PUBLISHED = "the published example", "the published model"
+
+
+class SchemaCheck(SiteExtension):
+    """A difference is an error only if it is known to reach the model, because `fit` may correct it.
+
+    peers: the sites of the same simulation
+    """
+
+    def __init__(self, data: Any, test: Any, peers: Peers | None, warn: Callable[[str], None]) -> None:
+        self._data, self._test = schema_of(data), schema_of(None if callable(test) else test)
+        self._peers, self._warn = peers, warn
+        # Scoring passes the test columns to the model as they are.
+        is_scored = isinstance(test, (tuple, list)) and len(test) == 2 and test[0] is self._test.frame
+        self._references = [Columns(names, TEST, is_scored) for names in self._test.columns[:1]]
+        self._undecided = self._has_noise = False
+
+    def prepare(self, model: Model, manifest: Fields) -> None:
+        self._model, published = model, published_schema(manifest)
+        _require_adapters(adapters_of(model, manifest), published["adapters"])
+        own = self._data.completed_by(self._test).completed_by(Schema(indices=labels_of(model)))
+        for text in warnings_between(self._data, DATA, self._test, TEST):
+            self._warn(text)
+        self._compare_parts(own.indices)
+        common = common_part(model, manifest)(own)
+        self._compare_published_indices(common.indices, published["indices"])
+        self._compare_published_columns(common.columns, published["columns"])
+        self._undecided = any(column_difference(names, "", other.names, "")
+                              for names in self._data.columns[:1] for other in self._others())
+
+    def narrow(self, plan: Fields, manifest: Fields) -> Fields:
+        self._has_noise |= has_noise(plan)
+        return plan
+
+    @contextlib.contextmanager
+    def around_fit(self, ask: Ask) -> Iterator[Ask]:
+        if not (ask.round and self._undecided):
+            yield ask
+            return
+        batch = FirstBatch()
+        # With noise, the rows must not decide whether the site answers.
+        with contextlib.nullcontext() if self._has_noise else batch.watching(self._model):
+            yield ask
+        self._undecided = False
+        self._compare_inputs(batch.order(self._data.frame, [other.names for other in self._others()]))
+
+    def _others(self) -> list[Columns]:
+        return self._references + (self._peers.inputs if self._peers else [])
+
+    def _compare_inputs(self, used: list[str] | None) -> None:
+        declared = self._data.columns[0]
+        peers = self._peers.exchange(declared, used) if self._peers else []
+        as_given = used is not None and not order_difference(used, "", declared, "")
+        here = DATA if as_given or not used else "the batches of fit"
+        for other in peers + self._references:
+            sides = used or declared, here, other.names, other.owner
+            if as_given and other.certain and (difference := order_difference(*sides)):
+                raise AnabranchError(f"{difference}. The model reads columns by position. {SAME_COLUMNS}")
+            if difference := column_difference(*sides):
+                self._warn(f"{difference}. {SAME_COLUMNS if used and other.certain else UNLESS_BY_NAME}")
+
+    def _compare_parts(self, indices: dict[str, Indices]) -> None:
+        """A configuration may spell the classes differently, so only equal names are compared."""
+        subjects = sorted(subject for subject in indices if subject.startswith((CLASSES, LABELS)))
+        for first, second in itertools.combinations(subjects, 2):
+            there = "the model's label2id" if second == LABELS else "another part of the data"
+            if moved := moved_name(indices[first], self._owner(first), indices[second], there):
+                self._warn(index_warning(CLASSES, moved))
+                return
+
+    def _owner(self, subject: str) -> str:
+        return "this site's model" if subject == LABELS else DATA if subject in self._data.indices else TEST
+
+    def _compare_published_indices(self, indices: dict[str, Indices], published: Fields) -> None:
+        for subject, ours in indices.items():
+            here, there = self._owner(subject), PUBLISHED if subject == LABELS else EXAMPLE
+            theirs = published.get(subject, {})
+            if isinstance(theirs, str):
+                difference = "" if theirs == digest(concealed(ours)) else f"{here} does not match {there}"
+            elif not theirs and subject == CLASSES and LABELS not in indices and isinstance(
+                    published.get(LABELS), dict):
+                difference = moved_name(ours, here, published[LABELS], "the published label2id", digest)
+            else:
+                difference = theirs and index_difference(ours, here, theirs, there, digest)
+            if difference:
+                self._warn(index_warning(subject, difference))
+
+    def _compare_published_columns(self, tables: list[list[str]], published: list[Any]) -> None:
+        here = DATA if self._data.columns else TEST
+        for number, (ours, theirs) in enumerate(zip(tables, published, strict=False)):
+            if isinstance(theirs, str):
+                if theirs != digest(ours):
+                    self._warn(f"the column names or their order differ between {here} and {EXAMPLE}. "
+                               + UNLESS_BY_NAME)
+            elif number == 0 and here == DATA:
+                # Simulated sites that agree with each other train correctly, whatever the example has.
+                self._references.append(Columns(theirs, EXAMPLE, self._peers is None))
+            elif difference := column_difference(ours, here, theirs, EXAMPLE):
+                self._warn(f"{difference}. {SAME_COLUMNS}")
+
+
+def _require_adapters(adapters: dict[str, Fields], published: Fields) -> None:
+    for name, ours in adapters.items():
+        theirs = published.get(name, ours)  # a missing adapter shows in the tensors
+        if isinstance(theirs, str):
+            difference = "" if theirs == digest(effective(ours)) else "it does not have the published digest"
+        else:
+            difference = adapter_difference(ours, theirs)
+        if difference:
+            raise AnabranchError(f"the PEFT configuration of the adapter '{name}' differs: {difference}. "
+                                 "Build the model with the operator's configuration")
