@@ -17,12 +17,13 @@ import time
 import warnings
 from typing import Any, Callable, Collection, Iterable, Literal, Mapping, Sequence
 
+from anabranch._agreement.peers import Peers
 from anabranch._loop.ask import Ask
 from anabranch._data.batches import reusable
 from anabranch.budget import shared_process
 from anabranch._transport.cluster import Reader
 from anabranch._transport.console import Console, amount, measured
-from anabranch.errors import AnabranchError, AnabranchWarning
+from anabranch.errors import AnabranchError, AnabranchWarning, WarnOnce
 from anabranch._base.factory import is_factory
 from anabranch._model.finite import value_problem
 from anabranch._data.inputs import count_rows, hold_out
@@ -137,6 +138,7 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
     staged = {name: value for name, value in [("stages", stages), ("blocks", blocks)] if value is not None}
     published = model_of(first)
     manifest = describe(published, local, example=example, micro_batches=micro_batches, base=base, **staged)
+    peers = Peers(data, published, manifest, WarnOnce())
     console = Console(quiet)
 
     def noticed(notice: Notice) -> None:
@@ -161,7 +163,7 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
             if happens:
                 console.say(extra_calls(purpose))
         turn = threading.Lock()
-        shared = {"floor": _with_keys(floor, jvm.floor), "on_notice": noticed}
+        shared = {"floor": _with_keys(floor, jvm.floor), "on_notice": noticed, "_peers": peers}
         sites = {name: Site(Invitation(jvm.federation, [jvm.brokers], name), models[name], in_turn(turn, fit),
                             own, state=pathlib.Path(folder, name), **{**vars(options[name]), **shared})
                  for name, own in data.items()}
@@ -222,6 +224,7 @@ class Site:
                  state: pathlib.Path, metric: Metric = None, samples: int | None = None,
                  on_notice: Callable[[Notice], None] | None = None,
                  methods: Iterable[ClientMethod] = (), **options: Any) -> None:
+        self._peers: Peers | None = options.pop("_peers", None)
         self._methods, self._options = methods, options
         self._invitation, self._model, self._fit = invitation, model, fit
         self._data, self._test, self._state = data, test, state
@@ -237,6 +240,7 @@ class Site:
         try:
             if link := simulated_link.get():
                 site = JoinedSite(self._invitation, self._model, self._fit, self._data, SiteOptions(**options))
+                site.peers = self._peers
                 with link.backend(self._state) as backend:
                     return site.run(backend)
             return join(self._invitation, self._model, self._fit, data=self._data, state=self._state, **options)

@@ -9,6 +9,9 @@ import sys
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
+from anabranch._agreement.peers import Peers
+from anabranch._agreement.schema_check import SchemaCheck
+from anabranch._agreement.tensor_checks import ReplacedBuffers, UnsharedIntegers
 from anabranch._base._durable import make_private_folder
 from anabranch._base.factory import is_factory
 from anabranch._data.batches import reusable
@@ -65,6 +68,8 @@ class Site:
         self._invited, self._model, self._fit, self._options = invited, model, fit, options
         self._console, self._memory = Console(options.quiet), bytes_of(options.memory)
         self._test, self._samples, self._readings = reusable(options.test), options.samples, None
+        self._data = data
+        self.peers: Peers | None = None  # set by a simulation
         if data is not None:
             given = data if isinstance(data, (tuple, list)) else (data,)
             self._samples = self._samples or count_rows(given)
@@ -105,6 +110,9 @@ class Site:
     def _prepare(self, topics: Topics) -> None:
         training, options, test, base = self._training, self._options, self._test, ExternalBase()
         training.extensions += [base, Stages(training.warn)]
+        self._schema = SchemaCheck(self._data, test, self.peers, training.warn)
+        training.extensions += [self._schema, UnsharedIntegers(training.warn),
+                                ReplacedBuffers(lambda: self._state.rounds > 0, training.warn)]
         manifest = early_manifest(topics, training.model) if callable(test) or not self._samples else None
         if manifest:
             base.prepare(training.model, manifest)
