@@ -152,7 +152,7 @@ def _are_shifted(tokens: Array, labels: Array) -> bool:
 
 def _tokens_in(x: Any, shape: tuple[int, ...]) -> tuple[Array | None, Callable[[Array], Any]]:
     """Returns the token ids among the inputs, and a function that gives the inputs with other ids."""
-    key = ("input_ids" if "input_ids" in x else next(iter(x))) if isinstance(x, Mapping) else 0
+    key: Any = ("input_ids" if "input_ids" in x else next(iter(x))) if isinstance(x, Mapping) else 0
     found = x[key] if isinstance(x, (Mapping, tuple)) else x
 
     def put(tokens: Array) -> Any:
