@@ -28,6 +28,7 @@ class SpansTest(unittest.TestCase):
         own = within(PLAN, manifest, 99)
         self.assertEqual((own["assignment"]["trainBlocks"], own["assignment"]["holdBlocks"]), ([1], [0]))
         self.assertEqual(own["training"]["microBatchSize"], 8)
+        self.assertEqual(within(PLAN, manifest, 89)["training"]["microBatchSize"], 4)  # 7 fit, in batches of 32
         self.assertIs(within(PLAN, manifest, 0), PLAN)
         self.assertRaises(SitOut, within, PLAN, manifest, 19)
 

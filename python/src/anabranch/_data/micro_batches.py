@@ -10,6 +10,7 @@ import numpy as np
 from anabranch._data.batches import TARGET_KEYS
 from anabranch._data.inputs import is_array, rows_of, take_rows, to_numpy
 from anabranch._data.metrics import IGNORED
+from anabranch._memory.context import splits_batches
 from anabranch.errors import AnabranchError
 
 
@@ -22,6 +23,7 @@ def micro_batches(batch: Sequence[Any], size: int | None, weights: Any = None) -
     """
     if not batch:
         raise AnabranchError("micro_batches needs a batch: ask.micro_batches(x, y)")
+    splits_batches.set(True)
     rows = _rows(batch)
     if size is None or rows <= size:
         yield batch[0] if len(batch) == 1 else tuple(batch), 1.0
@@ -36,6 +38,11 @@ def micro_batches(batch: Sequence[Any], size: int | None, weights: Any = None) -
         if weight := counts[chosen].sum():
             parts = tuple(take_rows(_grouped(each), chosen, rows) for each in batch)
             yield parts[0] if len(parts) == 1 else parts, float(weight / counts.sum())
+
+
+def largest_divisor(batch_size: int, most: int) -> int:
+    """Returns the largest size of at most `most` rows with which equal parts add up to the batch size."""
+    return next((rows for rows in range(min(most, batch_size), 1, -1) if batch_size % rows == 0), 1)
 
 
 def _rows(batch: Sequence[Any]) -> int:

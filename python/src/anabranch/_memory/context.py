@@ -9,5 +9,7 @@ import pathlib
 shared_process = contextvars.ContextVar("shared_process", default=False)
 # True while fit runs only to be measured. Values that depend on the model are meaningless then.
 in_dry_run = contextvars.ContextVar("in_dry_run", default=False)
+# Set when the loop calls `Ask.micro_batches`, whose parts need not divide the batch size.
+splits_batches = contextvars.ContextVar("splits_batches", default=False)
 # The folder of the checkpoint that is being read, which may have moved since it was written.
 reading_from: contextvars.ContextVar[pathlib.Path | None] = contextvars.ContextVar("folder", default=None)

@@ -10,6 +10,7 @@ from anabranch._data.batches import example_batch
 from anabranch.errors import AnabranchError, SitOut
 from anabranch._data.forward import Forward
 from anabranch._data.inputs import rows_of
+from anabranch._data.micro_batches import largest_divisor
 from anabranch._model.model import Model, TorchModel
 from anabranch._wire.records import Fields
 from anabranch._model.wrappers import copy_model, unwrap
@@ -52,7 +53,7 @@ def within(plan: Fields, manifest: Fields, memory: int) -> Fields:
             arrays = (1 + bool(training["momentum"]) + bool(training["proximal"])
                       + 2 * plan["encoding"]["restricted"])
             room = memory - cost["fixedBytes"] - arrays * cost["gradientBytes"]
-            at_once = max(1, min(at_once, room // max(1, cost["sampleBytes"])))
+            at_once = largest_divisor(at_once, room // max(1, cost["sampleBytes"]))
     return {**plan, "assignment": {**assignment, "trainBlocks": trained, "holdBlocks": held},
             "training": {**training, "microBatchSize": at_once}}
 

@@ -6,6 +6,7 @@ import math
 from collections.abc import Callable
 from typing import NamedTuple
 
+from anabranch._data.micro_batches import largest_divisor
 from anabranch.budget.guard import Weights
 from anabranch.budget.rehearsal import Measurement
 
@@ -38,10 +39,12 @@ class Planner:
     measure: a dry run with so many rows at once, with or without checkpointing; None if `fit` fails that way
     whole: the measurement with neither
     divisible: whether micro-batches would give the gradient of the whole batch
+    any_size: whether the loop keeps the batch size with micro-batches that do not divide it
     """
 
     def __init__(self, measure: Callable[[int, bool], Measurement | None], batch_size: int,
-                 whole: Measurement, divisible: bool) -> None:
+                 whole: Measurement, divisible: bool, any_size: bool = False) -> None:
+        self._any_size = any_size
         self._measure, self.batch_size, self.whole, self._divisible = measure, batch_size, whole, divisible
         self._measured: dict[tuple[int, bool], Measurement | None] = {(batch_size, False): whole}
 
@@ -54,10 +57,19 @@ class Planner:
     def _within(self, rows: int, recompute: bool, room: int) -> Plan | None:
         return next((plan for plan in self._plans(rows, recompute) if plan.peak <= room), None)
 
+    def _at_most(self, rows: int) -> int:
+        if self._any_size:
+            return math.ceil(self.batch_size / math.ceil(self.batch_size / max(1, rows)))
+        return largest_divisor(self.batch_size, rows)
+
+    def _next_above(self, rows: int) -> int:
+        return next((each for each in range(rows + 1, self.batch_size) if self._at_most(each) == each),
+                    self.batch_size)
+
     def fewest_rows(self) -> int:
         """The smallest micro-batch that helps; the batch size if the loop ignores the request."""
         # Code with squeeze() often fails on a single row.
-        for rows in range(1, min(3, self.batch_size)) if self._divisible else ():
+        for rows in (1, self._next_above(1)) if self._divisible else ():
             if plans := self._plans(rows, False):
                 return rows if plans[-1].peak < self.whole.peaks[-1] else self.batch_size
         return self.batch_size
@@ -77,11 +89,25 @@ class Planner:
         weights = max(least.weights, Weights.MAPPED)
         low, high = self._plans(least.rows, least.recompute)[weights].peak, whole[weights].peak
         rows = least.rows + (room - low) * (self.batch_size - least.rows) // max(1, high - low)
-        while (rows := math.ceil(self.batch_size / math.ceil(self.batch_size / max(1, rows)))) > least.rows:
+        while (rows := self._at_most(rows)) > least.rows:
             if plan := self._within(rows, least.recompute, room):
                 return plan
             rows = rows * 3 // 4
         return least
+
+    def unsplit(self) -> Planner:
+        """A planner that keeps batches whole."""
+        planner = Planner(self._measure, self.batch_size, self.whole, False)
+        planner._measured = self._measured
+        return planner
+
+    def split_otherwise(self, plan: Plan) -> Plan | None:
+        """A plan with smaller micro-batches, or else the leanest with slightly larger ones."""
+        if plan.rows > self.fewest_rows():
+            return plan._replace(rows=max(self.fewest_rows(), self._at_most(plan.rows // 2)))
+        rows = self._next_above(plan.rows)
+        plans = [*self._plans(rows, False), *self._plans(rows, True)] if rows <= 3 * plan.rows else []
+        return min(plans, key=lambda each: each.peak, default=None)
 
     def leanest(self) -> Plan:
         """The plan with the lowest peak."""

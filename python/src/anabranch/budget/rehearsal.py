@@ -16,6 +16,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from anabranch._base.step_hooks import around_steps
+from anabranch._memory.context import splits_batches
 from anabranch._model.model import TorchModel, batch_rows
 from anabranch._model.wrappers import unwrap
 from anabranch.budget.dry_run import DryRun, Peaks
@@ -40,6 +41,7 @@ class Measurement:
     tail: the peaks after the last optimizer step
     last_record: the steps before the largest batch
     is_partial: whether the batch with the longest rows had fewer rows than others
+    splits: whether the loop calls `Ask.micro_batches`
     trained: bytes of the parameters that require gradients, as float32
     kept: bytes of the tensors that outlive `fit`
     cached: the part of `kept` that is not optimizer state
@@ -52,6 +54,7 @@ class Measurement:
     last_record: int = 0
     is_partial: bool = False
     normalizes: bool = False
+    splits: bool = False
     trained: int = 0
     kept: int = 0
     cached: int = 0
@@ -108,6 +111,7 @@ class Rehearsal:
             return self._forward(forward, args, kwargs)
 
         scripted = isinstance(module, torch.jit.ScriptModule)
+        splits_batches.set(False)
         try:
             with self._undo, dry.running(), around_steps(self._before_step, self._after_step), \
                     contextlib.nullcontext() if scripted else replaced_forward(module, watched):
@@ -116,6 +120,7 @@ class Rehearsal:
             self._sample()
             if meter.highest() > earlier_peak:  # for example NumPy arrays that were freed between two steps
                 found.unexplained = max(found.unexplained, meter.highest() - dry.most_real)
+            found.splits = splits_batches.get()
             found.tail = dry.take_peaks()
             found.peaks = highest(found.peaks, found.tail)
             found.normalizes = dry.normalizes or any(

@@ -79,4 +79,5 @@ def planner_for(rehearse: Callable[[Trial], Measurement], settings: Fields, samp
             return None
         return dataclasses.replace(found, peaks=highest(found.peaks, survey.tail)) if ends_early else found
 
-    return Planner(measure, batch_size, survey, not survey.normalizes and not couples_rows(settings))
+    return Planner(measure, batch_size, survey, not survey.normalizes and not couples_rows(settings),
+                   any_size=survey.splits or bool(noise_of(settings)))
