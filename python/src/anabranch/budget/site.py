@@ -34,6 +34,7 @@ from anabranch.budget.recompute import recomputing
 from anabranch.budget.rehearsal import Enough, Measurement, Rehearsal
 from anabranch.budget.scoring import Scorer
 from anabranch.budget.span_levels import highest_level, levels_of, with_span
+from anabranch.budget.splitting import Effect, FirstStep, effect_of
 from anabranch.budget.spool import Spool
 from anabranch.budget.workload import Trial, batch_size_of, couples_rows, key_of, noise_of, planner_for
 from anabranch.errors import AnabranchError, SitOut
@@ -41,6 +42,8 @@ from anabranch.methods import ClientMethod
 from anabranch.privacy.floor import kind_of
 
 T = TypeVar("T")
+_CAVEATS: dict[Effect | None, str] = {Effect.CHANGED: " (splitting changes the gradient)",
+                                      Effect.UNKNOWN: " (assuming that the loss is a mean over rows)"}
 
 
 @dataclasses.dataclass
@@ -50,13 +53,17 @@ class Work:
     cached: bytes that earlier rounds have cached, which its dry runs therefore did not create
     copies: bytes that are held throughout the round
     ceiling: the highest peak that is still trusted, once a plan has needed more than its dry run
+    splitting: None until a plan has needed micro-batches
     """
 
     planner: Planner
     settings: Fields
+    trained: frozenset[str]
+    staged: bool
     cached: int = 0
     copies: int = 0
     ceiling: float = float("inf")
+    splitting: Effect | None = None
 
 
 class Budget(SiteExtension):
@@ -74,6 +81,7 @@ class Budget(SiteExtension):
         self._works: dict[object, Work] = {}
         self._chosen: tuple[Work, Plan] | None = None
         self._rehearsal: tuple[Rehearsal, Trial] | None = None
+        self._first_step: FirstStep | None = None
         self._transport = self._cached = 0
 
     def build(self, factory: Callable[[], Any]) -> Any:
@@ -163,8 +171,8 @@ class Budget(SiteExtension):
         # The loop's optimizers and caches stay in memory while the baseline fills its own.
         work.copies = self._chosen[0].copies + self._chosen[0].planner.whole.kept if self._chosen else 0
         while plan := self._choose(work):
-            self._chosen = work, plan
             try:
+                self._chosen = work, self._verified(work, plan)
                 return train()
             except TrainAgain as reason:
                 self._say(f"local-only baseline: {reason}")
@@ -197,7 +205,7 @@ class Budget(SiteExtension):
                     'stops if they do not fit. Skip the failing code when ask.purpose is "plan"')
                 unknown = Measurement((self._meter.limit, self._meter.limit, 0))
                 planner = Planner(lambda rows, recompute: None, batch_size_of(settings), unknown, False)
-            self._works[key] = Work(planner, settings, self._cached)
+            self._works[key] = Work(planner, settings, trained, staged, self._cached)
         return self._works[key]
 
     def _rehearse(self, trained: frozenset[str], settings: Fields, staged: bool, trial: Trial) -> Measurement:
@@ -246,6 +254,42 @@ class Budget(SiteExtension):
             if fixed == self._accounts.fixed:  # a further dry run may have imported more
                 return plan
 
+    def _verified(self, work: Work, plan: Plan) -> Plan:
+        """Replaces a plan whose micro-batches change the gradient, or warns."""
+        if plan.rows == work.planner.batch_size or noise_of(work.settings):  # DP-SGD has a loss per row
+            return plan
+        if work.splitting is None:
+            work.splitting = effect_of(plan, work.planner.split_otherwise(plan),
+                                       lambda step: self._run_first_step(work, step))
+        if work.splitting is not Effect.CHANGED:
+            return plan
+        unsplit = dataclasses.replace(work, planner=work.planner.unsplit())
+        if whole := self._choose(unsplit):
+            return whole
+        self._training.warn(
+            f"micro-batches of {plan.rows} change the gradient of a batch of {work.settings['batchSize']}: "
+            "the loss couples rows, as a contrastive one does, or fit does not weight the parts by their "
+            "share. Training continues with them, because whole batches need "
+            f'max_memory="{self._smallest_budget(unsplit)}mb"')
+        return plan
+
+    def _run_first_step(self, work: Work, step: FirstStep) -> FirstStep:
+        calls, weights = self._training.calls, self._model.snapshot()
+        self._first_step = step
+        try:
+            # A failure only leaves the question open. The round itself reports a fault of the loop.
+            with tempfile.TemporaryDirectory(prefix="dry-run-", dir=self._folder) as folder, seeded(0), \
+                    self._caches.restored(calls.record(values=False).reached), calls.extra("plan"), \
+                    contextlib.suppress(Enough, Exception):
+                self._training.fit(0, 0, work.trained, None, pathlib.Path(folder),
+                                   {**work.settings, "epochs": 1, "steps": 0},
+                                   amend=lambda ask: dataclasses.replace(ask, round=int(work.staged)))
+        finally:
+            self._first_step = None
+            _collect()
+            self._model.write(weights)
+        return step
+
     def _needed(self, work: Work, plan: Plan) -> int:
         return work.copies + max(plan.peak + self._scorer.held, self._between_fits(work))
 
@@ -275,7 +319,10 @@ class Budget(SiteExtension):
         return text
 
     def _follow(self, work: Work, plan: Plan, scope: str) -> None:
+        plan = self._verified(work, plan)
         self._chosen = work, plan
+        if plan.rows < work.planner.batch_size:
+            scope += _CAVEATS.get(work.splitting, "")
         expected = self._accounts.fixed + self._needed(work, plan)
         description = (f"{plan.describe(work.settings['batchSize'])}{scope}; at most {mib(expected)} of "
                        f"{mib(self._meter.limit)}")
@@ -309,6 +356,10 @@ class Budget(SiteExtension):
             with recomputing(module) if trial.recompute else contextlib.nullcontext(), rehearsal.running():
                 yield dataclasses.replace(ask, round=0, _pack=_nothing)
             raise Enough  # the other extensions need not inspect weights that cannot have changed
+        if step := self._first_step:
+            with self._following(step.plan), step.running(self.guard, self._checked(), self._model):
+                yield dataclasses.replace(ask, round=0, micro_batch_size=step.plan.rows, _pack=_nothing)
+            raise Enough
         if self._chosen is None:
             with self._counting(ask):
                 yield dataclasses.replace(ask, _pack=_nothing)
@@ -316,7 +367,7 @@ class Budget(SiteExtension):
         work, plan = self._chosen
         self._cached = max(self._cached, work.planner.whole.cached)
         try:
-            with self._following(plan), recomputing(module) if plan.recompute else contextlib.nullcontext():
+            with self._following(plan):
                 yield dataclasses.replace(ask, micro_batch_size=plan.rows,
                                           _pack=checkpoints.Packer(ask.folder))
         except OverBudget as problem:
@@ -359,7 +410,8 @@ class Budget(SiteExtension):
         token = checkpoints.loading_into.set(spool)
         try:
             with guard.handled_by(unchecked), spool.in_memory(moved), guard.using(plan.weights), \
-                    guard.handled_by(self._checked()):
+                    guard.handled_by(self._checked()), \
+                    recomputing(unwrap(self._model.module)) if plan.recompute else contextlib.nullcontext():
                 yield
         finally:
             checkpoints.loading_into.reset(token)
