@@ -86,6 +86,14 @@ def gpt2_base() -> Any:
         vocab_size=100_000, n_embd=384, n_layer=2, n_head=4, n_positions=16))
 
 
+def small_gpt2() -> Any:
+    """The logits of one row take 7 MiB."""
+    import transformers
+
+    return transformers.GPT2LMHeadModel(transformers.GPT2Config(
+        vocab_size=30_000, n_embd=8, n_layer=1, n_head=2, n_positions=64))
+
+
 def with_lora(base: Any) -> Any:
     import peft
 
@@ -98,6 +106,9 @@ def data_of(model: str, rows: int, seed: int) -> tuple[Any, ...]:
     if model == "gpt2":
         tokens = torch.randint(100_000, (rows, 4), generator=random)
         return ({"input_ids": tokens, "labels": tokens},)
+    if model == "small gpt2":
+        tokens = torch.randint(30_000, (rows, 64), generator=random)
+        return ({"input_ids": tokens, "labels": tokens.masked_fill(torch.arange(64) < 48, -100)},)
     if model == "tagger":
         return torch.randint(100_000, (rows, 4), generator=random), labels
     if model.endswith("bert"):  # one long text near the end
@@ -135,9 +146,11 @@ def loss_of(model: Any, batch: Any) -> Any:
     return functional.cross_entropy(getattr(output, "logits", output), batch[1])
 
 
-def plain(model: Any, ask: Any, *data: Any, split: bool = False) -> None:
+def plain(model: Any, ask: Any, *data: Any, split: bool = False, persist: bool = False) -> None:
     torch.manual_seed(ask.seed)
     optimizer = torch.optim.AdamW([p for p in model.parameters() if p.requires_grad], ask.learning_rate)
+    if persist:
+        ask.persist(optimizer)
     model.train()
     for _ in ask.each_epoch(model, optimizer):
         for batch in batches(ask, data):
@@ -185,6 +198,7 @@ def trainer(model: Any, ask: Any, columns: dict[str, Any]) -> None:
 
 MODELS = {"mlp": mlp, "narrow mlp": lambda: mlp(512, inplace=False), "resnet": resnet, "vit": vit,
           "bert": bert, "gpt2": lambda: with_lora(gpt2_base()), "tagger": Tagger,
-          "convnet": group_norm, "lora bert": bert_with_lora}
+          "convnet": group_norm, "lora bert": bert_with_lora, "small gpt2": small_gpt2}
 LOOPS = {"plain": plain, "split": split, "surprising": surprising, "trainer": trainer,
-         "many_shapes": many_shapes, "private": private}
+         "many_shapes": many_shapes, "private": private,
+         "persisting": lambda *arguments: plain(*arguments, persist=True)}

@@ -196,14 +196,14 @@ def join(model: str, folder: pathlib.Path, budget: int | None, loop: str = "plai
                                     test=test, quiet=True, max_memory=budget and f"{budget}mb")
         except anabranch.AnabranchError as problem:
             return {"error": str(problem), "peak": (status("VmHWM") - before) / MIB, "blocks": job.blocks}
+        answer["alone"] = result.alone and result.alone.value  # reading it trains the baseline
         answer["peak"] = (status("VmHWM") - before) / MIB
     digest = hashlib.sha256()
     for tensor in result.model.state_dict().values():  # the state folder is gone by now
         digest.update(tensor.numpy().tobytes())
     assert resource.getrlimit(resource.RLIMIT_DATA) == data_limit
     return {**answer, "error": None, "plan": result.plan, "digest": digest.hexdigest(), "events": job.events,
-            "blocks": job.blocks, "together": result.together and result.together.value,
-            "alone": result.alone and result.alone.value}
+            "blocks": job.blocks, "together": result.together and result.together.value}
 
 
 def serve(imported: bool) -> None:

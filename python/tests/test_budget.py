@@ -7,6 +7,7 @@ import sys
 import unittest
 from typing import Any
 
+import pytest
 from budget_site import Sites
 from offline_site import needs
 
@@ -59,6 +60,20 @@ class BudgetTest(unittest.TestCase):
 
     def test_mlp_with_adam_checkpoints_and_counted_samples(self) -> None:
         self.smallest("mlp", epochs=2, counted=True, factory=False, test_rows=20, proximal=0.1)
+
+    @pytest.mark.full
+    def test_a_persisted_optimizer_and_a_baseline_after_join(self) -> None:
+        arguments = {"loop": "persisting", "rounds": 2, "test_rows": 20}
+        site, unlimited = self.smallest("mlp", **arguments), self.sites.join("mlp", budget=None, **arguments)
+        self.assertIsNotNone(site.alone)
+        self.assertEqual((site.digest, site.alone), (unlimited.digest, unlimited.alone))
+
+    @pytest.mark.full
+    @needs("transformers")
+    def test_the_logits_of_a_test_set_need_not_fit(self) -> None:
+        site = self.smallest("small gpt2", rows=2, batchSize=1, test_rows=40)
+        self.assertIsNotNone(site.alone)
+        self.assertLess(site.peak, 40 * 7 / 2)
 
     def test_the_copies_of_a_client_method(self) -> None:
         self.smallest("mlp", extra={"training.method": "ditto"})

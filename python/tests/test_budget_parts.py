@@ -168,7 +168,8 @@ class RoundTest(Case):
     def train(self, site: Any, number: int, **settings: Any) -> Any:
         site.training.narrow({"training": {**TRIAL, **settings}, "encoding": {"restricted": False},
                               "assignment": {"trainBlocks": list(site.version), "spans": [], "lambda": 0,
-                                             "gamma": 0, "stage": 1}}, site.manifest)
+                                             "gamma": 0, "stage": 1, "requiredMemoryBytes": 0},
+                              "protection": None}, site.manifest)
         return site.train(number, **settings)
 
     def test_dry_runs_leave_no_trace(self) -> None:
@@ -330,6 +331,11 @@ class RoundTest(Case):
             found = self.site(budget, module, print, test).training.score()
         self.assertLess(sizes[-1] * 2 * 4 * 50_000, 45 << 20)
         torch.testing.assert_close(found.answers, expected.answers, rtol=1e-4, atol=1e-5)
+
+    def test_a_refusal_names_the_test_data(self) -> None:
+        tokens = torch.zeros(4, 50_000, dtype=torch.long)
+        with self.budget() as budget, self.assertRaisesRegex(AnabranchError, "scoring does not fit.*test="):
+            self.train(self.site(budget, torch.nn.Embedding(2, 9000), lambda *_: None, (tokens, tokens)), 1)
 
     def test_sites_may_end_in_any_order(self) -> None:
         budgets = [self.budget(), self.budget()]
