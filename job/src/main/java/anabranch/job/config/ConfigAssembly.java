@@ -176,9 +176,33 @@ final class ConfigAssembly {
             values.get(ClientKeys.TRAINING_MASK_ABSENT_LABELS),
             PrivacyKeys.noise(values));
     training = PlanExtras.withLookahead(training, values.get(EncodingKeys.ENCODING_LOOKAHEAD));
+    training = PlanExtras.withExplicit(training, explicitDefaults());
     return TrainingMethods.ask(
         values.get(ClientKeys.TRAINING_METHOD),
         EncryptedSlices.withCount(training, whole(PrivacyKeys.SLICES)));
+  }
+
+  /** Clients see from any other value that the operator has set it. */
+  private List<String> explicitDefaults() {
+    Map<String, ConfigKey<?>> fields =
+        Map.of(
+            "epochs",
+            ClientKeys.TRAINING_EPOCHS,
+            "batchSize",
+            ClientKeys.TRAINING_BATCH_SIZE,
+            "learningRate",
+            ClientKeys.TRAINING_LEARNING_RATE,
+            "momentum",
+            ClientKeys.TRAINING_MOMENTUM,
+            "proximal",
+            ClientKeys.TRAINING_PROXIMAL);
+    // An adaptation may lower the epochs to their default.
+    boolean adapts = !values.differing(ClientKeys.TRAINING_ADAPTATION).isEmpty();
+    return fields.keySet().stream()
+        .filter(field -> values.isGiven(fields.get(field)))
+        .filter(field -> adapts || values.differing(fields.get(field)).isEmpty())
+        .sorted()
+        .toList();
   }
 
   private StageSchedule schedule() {

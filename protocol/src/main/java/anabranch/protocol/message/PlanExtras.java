@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.protocol.message;
 
+import anabranch.protocol.Internal;
 import java.time.Duration;
+import java.util.List;
 import java.util.regex.Pattern;
 
 /**
@@ -14,6 +16,8 @@ public final class PlanExtras {
 
   private static final String ROLLBACKS = PREFIX + "rollbacks";
 
+  private static final String REWOUND = PREFIX + "rewound";
+  private static final String EXPLICIT = PREFIX + "explicit";
   private static final String BANDS = PREFIX + "bands";
 
   private static final String MAX_DEADLINE = PREFIX + "max-deadline";
@@ -62,5 +66,17 @@ public final class PlanExtras {
   /** Adds the rollback count, unless it is 0. */
   public static TrainingSettings withRollbacks(TrainingSettings training, long count) {
     return count == 0 ? training : training.withExtra(ROLLBACKS, Long.toString(count));
+  }
+
+  /** Adds the number of versions, other than rollbacks, that count as no round, unless it is 0. */
+  @Internal
+  public static TrainingSettings withRewound(TrainingSettings training, long versions) {
+    return versions == 0 ? training : training.withExtra(REWOUND, Long.toString(versions));
+  }
+
+  /** Names the fields that the operator has set, but that may have their default values. */
+  @Internal
+  public static TrainingSettings withExplicit(TrainingSettings training, List<String> fields) {
+    return fields.isEmpty() ? training : training.withExtra(EXPLICIT, String.join(",", fields));
   }
 }

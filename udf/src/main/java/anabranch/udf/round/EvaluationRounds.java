@@ -124,7 +124,7 @@ record EvaluationRounds(
         SplitMix64.longAt(policy.seed(), round),
         policy.round().evaluation().deadline().toMillis(),
         PlanExtras.withMaxDeadline(
-            PlanExtras.withRollbacks(policy.training(), state.rollbacks.get()),
+            state.rollbacks.declare(policy.training()),
             policy.round().evaluation().deadline(),
             policy.round().evaluation().maxDeadline()),
         policy.encoding(),

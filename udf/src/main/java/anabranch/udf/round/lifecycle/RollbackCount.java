@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.round.lifecycle;
 
+import anabranch.protocol.Internal;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.PlanExtras;
+import anabranch.protocol.message.TrainingSettings;
 import anabranch.udf.round.ledger.Notes;
 import anabranch.udf.round.section.StateSection;
 import java.io.DataInputStream;
@@ -53,6 +55,12 @@ public final class RollbackCount implements StateSection {
   /** A rewind has published the model after so many rounds under this version number. */
   public void continueFrom(long completedRounds, long modelVersion) {
     rewound = modelVersion - count - completedRounds;
+  }
+
+  /** Adds what clients need to follow rollbacks and to compute {@link #completedRounds}. */
+  @Internal
+  public TrainingSettings declare(TrainingSettings training) {
+    return PlanExtras.withRewound(PlanExtras.withRollbacks(training, count), rewound);
   }
 
   /** Announces the count while no plan does, so that a job started without state can recover it. */
