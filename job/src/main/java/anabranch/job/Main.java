@@ -5,6 +5,7 @@ import anabranch.job.config.ConfigException;
 import anabranch.job.config.ConfigWarnings;
 import anabranch.job.config.FederationConfig;
 import anabranch.job.config.FederationConfigLoader;
+import anabranch.job.kafka.CheckInTerms;
 import anabranch.job.kafka.GroupLease;
 import anabranch.job.kafka.RoomForRound;
 import anabranch.job.kafka.TopicSnapshot;
@@ -221,6 +222,7 @@ public final class Main {
     } catch (IllegalArgumentException | IllegalStateException | FederationTakenException e) {
       throw new SubmissionException(e.getMessage(), e);
     }
+    CheckInTerms.publish(policy, client);
     PluginUpload.addTo(env);
     new FederatedLearningJob(config, head, rewind, allowLostRounds).define(env);
   }

@@ -143,7 +143,8 @@ class ForgottenProducerITCase {
           all.partitionsFor(federation.config().topics().receipts()).stream()
               .map(each -> new TopicPartition(each.topic(), each.partition()))
               .toList();
-      return all.endOffsets(receipts).values().stream().anyMatch(end -> end > 0);
+      // The first record has the terms of a check-in.
+      return all.endOffsets(receipts).values().stream().mapToLong(end -> end).sum() > 1;
     }
   }
 

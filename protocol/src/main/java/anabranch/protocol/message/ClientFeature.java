@@ -29,7 +29,9 @@ public enum ClientFeature {
   /** Trains from the published weights plus most of its residual when a plan asks for that. */
   LOOKAHEAD,
   /** With noise, its data decides neither its tensors, its sample count nor whether it answers. */
-  FIXED_UPLOADS;
+  FIXED_UPLOADS,
+  /** Has not counted its samples yet: the check-in says 1, and its next update has the count. */
+  PROVISIONAL_COUNT;
 
   private static final String MARKER = " features=";
   private static final int MAX_AGENT_LENGTH = 256;
@@ -45,10 +47,11 @@ public enum ClientFeature {
 
   /**
    * Returns the agent string with the Java client's features declared; a long name is shortened to
-   * fit. That client trains whole blocks, so it has no use for {@link #TENSOR_LISTS}.
+   * fit. That client trains whole blocks and knows its samples, so it has no use for {@link
+   * #TENSOR_LISTS} and {@link #PROVISIONAL_COUNT}.
    */
   public static String declareAll(String agent) {
-    String list = agentOf(~(1 << TENSOR_LISTS.ordinal()));
+    String list = agentOf(~(1 << TENSOR_LISTS.ordinal() | 1 << PROVISIONAL_COUNT.ordinal()));
     return agent.substring(0, Math.min(agent.length(), MAX_AGENT_LENGTH - list.length())) + list;
   }
 

@@ -4,6 +4,7 @@ package anabranch.cli;
 import anabranch.client.topic.AnnouncementReader;
 import anabranch.client.topic.RoundReportReader;
 import anabranch.job.config.FederationConfig;
+import anabranch.job.kafka.CheckInTerms;
 import anabranch.kafka.broker.LocalBrokerSettings;
 import anabranch.local.JobStart;
 import anabranch.local.LocalFederation;
@@ -142,6 +143,9 @@ final class ServeCommand implements Callable<Integer> {
   private void follow(
       LocalFederation federation, ServeFolder folder, JobStart start, PrintWriter out)
       throws Exception {
+    // Sites that wait for the model check in before the job has started.
+    CheckInTerms.publish(
+        federation.config().policy(), federation.config().kafka().clientProperties());
     VersionKeeper keeper = null;
     try (AnnouncementReader plans =
             new AnnouncementReader(federation.connection(), federation.config().topics());

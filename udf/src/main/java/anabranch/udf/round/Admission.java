@@ -13,7 +13,6 @@ import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.Protection;
 import anabranch.protocol.message.RejectedRecord;
 import anabranch.protocol.message.RoundReceipts;
-import anabranch.protocol.message.SiteNotice;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Role;
 import anabranch.protocol.privacy.MaskedBuffers;
@@ -48,6 +47,7 @@ final class Admission {
   private final Topics topics;
   private final CoordinatorState state;
   private final AgedUpdates aged;
+  private final UpdateWeights weights;
   private final Coordinator.Output output;
   final Refusals refusals;
 
@@ -61,6 +61,7 @@ final class Admission {
     this.topics = new Topics(policy.federation());
     this.state = state;
     this.aged = policy.agedUpdates();
+    this.weights = new UpdateWeights(policy, state);
     this.output = output;
     state.registry.listen(new SessionWatch(state.notices, state.rounds::number));
     this.refusals =
@@ -226,8 +227,8 @@ final class Admission {
       // The site was restarted with an older release after the plan was made.
       refusals.reject(
           update, Rejection.WRONG_REFERENCE, "this round needs the wide buffer encoding");
-    } else if (isOverweight(update, client, round)) {
-      UpdateWeight most = capped(update, client, round);
+    } else if (weights.isOverweight(update, client, round)) {
+      UpdateWeight most = weights.capped(update, client, round);
       refusals.reject(
           update,
           Rejection.TOO_MANY_SAMPLES,
@@ -301,7 +302,7 @@ final class Admission {
                         update.planId(),
                         update.parts(),
                         update.samples(),
-                        weight(update, client, round),
+                        weights.of(update, client, round),
                         foldsByPart()));
     submission.add(update);
     state.notices.sessions().took(update.clientId(), update.session());
@@ -326,6 +327,9 @@ final class Admission {
       round.updateCompleted(true);
       return;
     }
+    if (weights.isProvisional(client)) {
+      state.registry.counted(client, submission.samples());
+    }
     if (round != state.rounds.open()) {
       joinIfPossible(update.clientId(), round);
       return;
@@ -347,7 +351,7 @@ final class Admission {
     submission.join(
         round.completed(),
         aged.staleness(state.modelVersion() - answered.baseVersion(), updates),
-        round.maxWeight());
+        Math.max(round.maxWeight(), answered.maxWeight()));
     submission.discount(aged.discount(submission.staleness()));
     round.updateCompleted(answered == round);
     boolean waits =
@@ -531,47 +535,6 @@ final class Admission {
     round.submissions().remove(last.clientId());
     refusals.noteRefusal(
         last.clientId(), last.session(), last.planId(), Rejection.SEGMENTS_MISSING.name(), detail);
-  }
-
-  /**
-   * Samples count up to what the client declares, what the federation allows, and what the round's
-   * grid was made for.
-   */
-  private long weight(RecordHeader.Update update, ClientCheckIn client, OpenRound round) {
-    if (round.plan().evaluates()) {
-      return Math.min(
-          Math.min(update.samples(), state.registry.sampleLimit(client.clientId())),
-          round.maxWeight());
-    }
-    UpdateWeight weight = capped(update, client, round);
-    if (!weight.cappedBy().isEmpty()) {
-      state.notices.add(
-          new SiteNotice(
-              round.plan().round(),
-              client.clientId(),
-              SiteNotice.Kind.CAPPED,
-              "weight capped at %d samples by %s".formatted(weight.value(), weight.cappedBy())));
-    }
-    return weight.value();
-  }
-
-  private UpdateWeight capped(RecordHeader.Update update, ClientCheckIn client, OpenRound round) {
-    return UpdateWeight.of(
-        policy::weight,
-        policy.round().maxSamples(),
-        policy.round().maxWeightRatio(),
-        update.samples(),
-        client.samples(),
-        state.registry.sampleLimit(client.clientId()),
-        round.maxWeight());
-  }
-
-  /** A hidden update is already multiplied by its weight, so the job cannot lower that. */
-  private boolean isOverweight(RecordHeader.Update update, ClientCheckIn client, OpenRound round) {
-    return policy.privacy().kind().hides()
-        && !round.plan().evaluates()
-        && capped(update, client, round).value()
-            < Math.min(update.samples(), round.plan().maxSamples());
   }
 
   /**

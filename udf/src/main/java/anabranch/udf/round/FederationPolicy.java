@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.round;
 
+import anabranch.protocol.Internal;
 import anabranch.protocol.codec.EncodingSettings;
 import anabranch.protocol.message.MethodTerms;
 import anabranch.protocol.message.Protection;
@@ -23,6 +24,8 @@ import anabranch.udf.round.feature.FeatureSettings;
 import anabranch.udf.round.method.TrainingMethod;
 import anabranch.udf.round.method.TrainingMethods;
 import anabranch.udf.round.sampling.ClientSampling;
+import anabranch.udf.round.sampling.OrnsteinUhlenbeck;
+import anabranch.udf.round.sampling.Uniform;
 import anabranch.udf.round.selection.Selection;
 import anabranch.udf.round.staleness.StalenessDiscount;
 import anabranch.udf.round.trigger.RoundTrigger;
@@ -195,6 +198,29 @@ public record FederationPolicy(
                 Declaration.NONE.needingIf(round.staleness().normalized(), Capability.SAME_BLOCKS)),
             Map.entry("training.adaptation", LocalWork.declarationOf(round.work())))
         .filter(entry -> entry.getValue().needs().contains(Capability.SAME_BLOCKS))
+        .map(Map.Entry::getKey)
+        .findFirst();
+  }
+
+  /** The configuration key that needs a client's sample count before it trains, if one does. */
+  @Internal
+  public Optional<String> needsEarlyCount() {
+    boolean ignoresSize =
+        cohort.sampling() instanceof Uniform || cohort.sampling() instanceof OrnsteinUhlenbeck;
+    return Stream.of(
+            Map.entry("protection.kind", privacy.kind().hides()),
+            Map.entry("protection.bits", privacy.protection().bits() > 0),
+            Map.entry("noise.by", training.noise() != null),
+            Map.entry("cohort.sampling", !ignoresSize),
+            Map.entry("cohort.min-samples", cohort.minSamples() > 1),
+            Map.entry("round.max-weight-ratio", Double.isFinite(round.maxWeightRatio())),
+            Map.entry("training.steps", training.steps() > 0),
+            Map.entry(MethodTerms.KEY, !MethodTerms.nameIn(training).isEmpty()),
+            // Only linear sums have bands for weights beyond those that the grid was made for.
+            Map.entry(
+                "aggregation.rule",
+                aggregation.rule() instanceof SummingRule rule && !rule.isLinear()))
+        .filter(Map.Entry::getValue)
         .map(Map.Entry::getKey)
         .findFirst();
   }

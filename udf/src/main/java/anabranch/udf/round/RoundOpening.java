@@ -78,6 +78,7 @@ final class RoundOpening {
     long maxWeight =
         state.earlier.all().stream()
             .mapToLong(OpenRound::maxWeight)
+            .filter(weight -> weight != UpdateWeights.UNKNOWN)
             .reduce(maxWeight(cohort), Math::max);
     long greatest = policy.aggregation().selection().greatestWeight(maxWeight);
     int contributions = cohort.size() + state.earlier.clients();
@@ -90,12 +91,11 @@ final class RoundOpening {
         state.grids.declare(
             ranges.in(
                 PlanExtras.withMaxDeadline(
-                    PlanExtras.withRollbacks(
+                    state.rollbacks.declare(
                         ScaffoldShare.derive(
                             EncryptedSlices.withTurn(policy.training(), state.modelVersion()),
                             Math.min(cohort.size(), policy.cohort().size()),
-                            eligible.size()),
-                        state.rollbacks.get()),
+                            eligible.size())),
                     policy.round().deadline(),
                     policy.round().maxDeadline())),
             policy,
@@ -146,7 +146,7 @@ final class RoundOpening {
         state.modelVersion(),
         state.model.updates(),
         eligible.size(),
-        maxWeight,
+        hasUncounted(cohort) ? UpdateWeights.UNKNOWN : maxWeight,
         Notes.join(
             fit.note(),
             clamped,
@@ -154,6 +154,12 @@ final class RoundOpening {
             untrainable(divided),
             policy.privacy().protection().clip() > 0 ? "clipped by clients, unchecked" : ""),
         manifest);
+  }
+
+  private boolean hasUncounted(List<String> cohort) {
+    return cohort.stream()
+        .map(state.registry::get)
+        .anyMatch(new UpdateWeights(policy, state)::isProvisional);
   }
 
   /** Tells of blocks that are too much for the richest client of the cohort. */

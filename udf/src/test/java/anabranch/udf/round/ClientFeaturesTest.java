@@ -30,7 +30,7 @@ class ClientFeaturesTest {
     ClientRegistry registry = plane.coordinator().state().registry;
     assertThat(ClientFeature.values())
         .filteredOn(feature -> !feature.isDeclaredBy(registry.get("current")))
-        .containsExactly(ClientFeature.TENSOR_LISTS);
+        .containsExactly(ClientFeature.TENSOR_LISTS, ClientFeature.PROVISIONAL_COUNT);
     assertThat(ClientFeature.values())
         .filteredOn(feature -> feature.isDeclaredBy(registry.get("partial")))
         .containsExactly(ClientFeature.ROLLBACK);

@@ -2,6 +2,7 @@
 package anabranch.udf.round.registry;
 
 import anabranch.protocol.Bytes;
+import anabranch.protocol.Internal;
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.ClientFeature;
 import anabranch.udf.state.Places.Entries;
@@ -104,6 +105,22 @@ public final class ClientRegistry {
         checkIn.samples(),
         checkIn.memoryBytes(),
         ClientFeature.agentOf(ClientFeature.maskOf(checkIn)));
+  }
+
+  /**
+   * Replaces a provisional count, because the check-in with the real one may still be on its way.
+   */
+  @Internal
+  public void counted(ClientCheckIn client, long samples) {
+    int features = ClientFeature.maskOf(client) & ~(1 << ClientFeature.PROVISIONAL_COUNT.ordinal());
+    checkIn(
+        new ClientCheckIn(
+            client.clientId(),
+            client.session(),
+            client.status(),
+            samples,
+            client.memoryBytes(),
+            ClientFeature.agentOf(features)));
   }
 
   public void limitSamples(ToLongFunction<String> limits) {
