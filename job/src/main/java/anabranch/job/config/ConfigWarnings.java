@@ -1,13 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.job.config;
 
+import anabranch.protocol.Internal;
 import anabranch.protocol.message.Protection;
 import anabranch.protocol.privacy.Masks;
+import anabranch.udf.round.StopPolicy;
 import anabranch.udf.stage.MemoryUse;
 import anabranch.udf.stage.StageSchedule;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
+import java.util.Optional;
 
 /** What a sound configuration does otherwise than its author may think. */
 public final class ConfigWarnings {
@@ -79,5 +82,14 @@ public final class ConfigWarnings {
     List<String> warnings = new ArrayList<>(PresetWarnings.of(config));
     warnings.addAll(ConvergenceCheck.warnings(config));
     return warnings;
+  }
+
+  /** The loader logs this one, so it is for programs whose users do not see the log. */
+  @Internal
+  public static Optional<String> ofStopMetric(FederationConfig config) {
+    StopPolicy stop = config.round().stop();
+    return Optional.ofNullable(stop.metric())
+        .filter(metric -> stop.direction() == StopPolicy.Direction.AUTO)
+        .flatMap(StopMetricWarning::of);
   }
 }

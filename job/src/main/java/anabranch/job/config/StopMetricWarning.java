@@ -16,17 +16,28 @@ final class StopMetricWarning {
       Set.of(
           "brier",
           "cer",
+          "distance",
+          "ece",
+          "eer",
           "entropy",
           "err",
           "error",
+          "errors",
           "fid",
+          "fnr",
+          "fpr",
+          "hausdorff",
           "mae",
           "mape",
           "mse",
+          "msle",
           "nll",
+          "nrmse",
           "perplexity",
           "ppl",
           "rmse",
+          "rmsle",
+          "smape",
           "wer");
   private static final Pattern BETWEEN_WORDS = Pattern.compile("[^A-Za-z]+|(?<=[a-z])(?=[A-Z])");
 

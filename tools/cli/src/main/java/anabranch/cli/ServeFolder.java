@@ -121,6 +121,7 @@ record ServeFolder(Path path) {
     if (isNew()) {
       ConvergenceCheck.requireTrainable(config, source);
     }
+    ConfigWarnings.ofStopMetric(config).ifPresent(warning -> out.printf("warning  %s%n", warning));
     ConfigWarnings.atStartup(config).forEach(warning -> out.printf("warning  %s%n", warning));
   }
 

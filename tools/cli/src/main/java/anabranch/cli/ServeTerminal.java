@@ -29,6 +29,7 @@ final class ServeTerminal {
   private final OutlierStreaks outliers = new OutlierStreaks();
 
   private long lastFailed;
+  private boolean warnedOfMetric;
 
   /** Whether the announcements from before this start have been printed. */
   private boolean caughtUp;
@@ -139,6 +140,12 @@ final class ServeTerminal {
     for (RoundReport report : readable(() -> reports.poll(Duration.ZERO))) {
       if (!report.failure().isEmpty()) {
         out.printf("reason   round %d, %s%n", report.round(), report.failure());
+      }
+      for (String part : report.note().split("; ")) {
+        if (part.startsWith("stop.metric:") && !warnedOfMetric) {
+          warnedOfMetric = true;
+          out.printf("warning  %s%n", part);
+        }
       }
     }
   }

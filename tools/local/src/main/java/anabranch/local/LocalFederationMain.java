@@ -112,6 +112,7 @@ final class LocalFederationMain {
       FederationConfig config = federation.config();
       ConvergenceCheck.requireTrainable(config, "settings");
       ConfigWarnings.atStartup(config).forEach(warning -> say("warning " + warning));
+      ConfigWarnings.ofStopMetric(config).ifPresent(warning -> say("warning " + warning));
       keys.floor(config).forEach((name, value) -> say("floor " + name + " " + value));
       say("ring " + config.modelRing());
       Topics topics = keys.encrypts() ? federation.createPlainTopics() : config.topics();

@@ -94,6 +94,7 @@ public final class CoordinatorState {
     pulls = sections.add(new RecentPulls());
     rollbacks = sections.add(new RollbackCount());
     control = sections.add(new RunControl(rollbacks));
+    sections.add(control.bestScores());
     backoff = sections.add(new RoundBackoff(rounds, model, control));
     grids = sections.add(new RoundGrids());
     run = sections.add(new RunIdentity());

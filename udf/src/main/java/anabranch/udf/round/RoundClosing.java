@@ -15,7 +15,6 @@ import anabranch.protocol.message.RoundReport;
 import anabranch.protocol.message.RoundReport.Cohort;
 import anabranch.protocol.message.RoundReport.Timing;
 import anabranch.protocol.message.UploadTerms;
-import anabranch.protocol.model.FrozenBlocks;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.udf.round.feature.DeferringFeature;
 import anabranch.udf.round.feature.DifferentialPrivacy;
@@ -27,6 +26,7 @@ import anabranch.udf.round.lifecycle.OpenRound;
 import anabranch.udf.round.notice.NormNotices;
 import anabranch.udf.round.notice.OlderClients;
 import anabranch.udf.round.update.Contributions;
+import anabranch.udf.round.update.HeldOutRows;
 import anabranch.udf.round.update.Submission;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -35,7 +35,6 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.OptionalInt;
 import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
@@ -59,6 +58,7 @@ final class RoundClosing {
   private final RoundReporter reporter;
   private final RoundVersions versions;
   private final OlderClients olderClients;
+  private final BestVersion best;
 
   private Map<String, Double> newestMetrics = Map.of();
 
@@ -71,6 +71,7 @@ final class RoundClosing {
     this.policy = policy;
     this.state = state;
     this.admission = admission;
+    this.best = new BestVersion(manifest, policy, state);
     this.reporter = new RoundReporter(policy, state);
     this.versions =
         new RoundVersions(
@@ -163,7 +164,8 @@ final class RoundClosing {
     Contributions contributions = Contributions.NONE;
     List<Integer> published = List.of();
     if (success) {
-      contributions = Contributions.of(endings.folded(), plan, manifest, policy.similarity());
+      contributions =
+          Contributions.of(endings.folded(), plan, manifest, policy.similarity(), heldOutRows());
       published = commit(round, mixing, contributions, now);
     } else {
       round.segments().stream().forEach(state.model.orders()::discard);
@@ -178,6 +180,7 @@ final class RoundClosing {
             olderClients.note(round, outcome == RoundOutcome.QUORUM_MISSED && !lost),
             failure.map(RoundFeature.Failure::note).orElse(""),
             shortStep,
+            best.warning(plan, contributions),
             alarms(contributions));
     return new Closed(
         new RoundReceipts(
@@ -191,6 +194,12 @@ final class RoundClosing {
             .report(round, outcome, note, contributions, mixing, now)
             .with(deliveries, aggregation),
         published);
+  }
+
+  private HeldOutRows heldOutRows() {
+    return new HeldOutRows(
+        client -> Math.min(state.registry.sampleLimit(client), policy.round().maxSamples()),
+        policy.round().maxWeightRatio());
   }
 
   /** What became of the updates of a round. */
@@ -235,7 +244,7 @@ final class RoundClosing {
   private List<Integer> commit(
       OpenRound round, Mixing mixing, Contributions contributions, long now) {
     Plan plan = round.plan();
-    keepIfBest(plan, contributions, now);
+    best.keepIfBest(round, contributions, now);
     state.model.advance(round.completed());
     state
         .stages()
@@ -303,7 +312,7 @@ final class RoundClosing {
     if (success) {
       contributions =
           Contributions.of(round.submissions(), plan, manifest, /* similarity= */ false);
-      keepIfBest(plan, contributions, now);
+      best.keepIfBest(round, contributions, now);
       Map<String, Double> metrics = new TreeMap<>(newestMetrics);
       metrics.putAll(contributions.metrics());
       newestMetrics = metrics;
@@ -318,7 +327,9 @@ final class RoundClosing {
                 round,
                 outcome,
                 Notes.join(
-                    note, state.notices.close(success ? round.submissions().keySet() : Set.of())),
+                    note,
+                    best.warning(plan, contributions),
+                    state.notices.close(success ? round.submissions().keySet() : Set.of())),
                 contributions,
                 null,
                 now)
@@ -332,50 +343,6 @@ final class RoundClosing {
         .filter(client -> !round.submissions().containsKey(client))
         .forEach(client -> receipts.add(new Receipt(client, Outcome.REJECTED)));
     receipts.sort(Comparator.comparing(Receipt::clientId));
-  }
-
-  /**
-   * Whether what clients have measured in a round says which version is the best. Only the last
-   * stage's network is the model, once it has been trained. Evaluations ask other clients than
-   * rounds that train, so one kind judges; where some are always at work they ask too few.
-   */
-  private boolean judges(Plan plan) {
-    if (policy.round().evaluation().isRegular() && policy.round().trigger().mostStaleness() == 0) {
-      return plan.evaluates() && hasTrainedLastStage();
-    }
-    return !plan.evaluates()
-        && plan.assignment().stage() == policy.schedule().stages(manifest).size();
-  }
-
-  private boolean hasTrainedLastStage() {
-    if (policy.schedule().stages(manifest).size() == 1) {
-      // Its last block may be one that no client trains.
-      return manifest.deployedBlocks().stream()
-          .anyMatch(block -> state.model.blocks().get(block).version() > 0);
-    }
-    BitSet frozen = FrozenBlocks.of(manifest);
-    int last =
-        manifest.deployedBlocks().stream().filter(block -> !frozen.get(block)).reduce(0, Math::max);
-    return state.model.blocks().get(last).version() > 0;
-  }
-
-  /** Before the step: clients have measured the version that they got. */
-  private void keepIfBest(Plan plan, Contributions contributions, long now) {
-    if (judges(plan)) {
-      OptionalInt slot =
-          state.control.measured(
-              policy.round().stop(), state.modelVersion(), contributions.metrics());
-      if (slot.isPresent() && manifest.encryption() == null) {
-        manifest
-            .segments()
-            .forEach(
-                segment ->
-                    state
-                        .model
-                        .orders()
-                        .publishBest(segment, state.modelVersion(), slot.getAsInt(), now));
-      }
-    }
   }
 
   /** Plain words alone, since clients choose them. */

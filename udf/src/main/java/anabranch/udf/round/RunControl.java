@@ -3,13 +3,18 @@ package anabranch.udf.round;
 
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.RunCommand;
+import anabranch.udf.message.Fields;
 import anabranch.udf.round.lifecycle.RollbackCount;
 import anabranch.udf.round.section.StateSection;
+import anabranch.udf.round.update.Contributions;
+import anabranch.udf.round.update.SiteScores;
 import java.io.DataInputStream;
 import java.io.DataOutput;
 import java.io.IOException;
 import java.util.Map;
+import java.util.OptionalDouble;
 import java.util.OptionalInt;
+import java.util.OptionalLong;
 
 /** What operators have said of the run, and how far it is from its end. */
 final class RunControl implements StateSection {
@@ -38,6 +43,7 @@ final class RunControl implements StateSection {
 
   private double bestMerit;
   private long bestVersion;
+  private SiteScores bestScores = SiteScores.NONE;
   private long noBetter;
   private int bestSlot;
 
@@ -190,7 +196,8 @@ final class RunControl implements StateSection {
    * Takes what clients have measured of a version; returns the slot in which it is to be kept, if
    * it is the best.
    */
-  OptionalInt measured(StopPolicy stop, long modelVersion, Map<String, Double> metrics) {
+  OptionalInt measured(StopPolicy stop, long modelVersion, Contributions measured, int population) {
+    Map<String, Double> metrics = measured.metrics();
     if (stop.metric() == null
         || !metrics.containsKey(stop.metric())
         || modelVersion == judgedVersion && hasBestBy(stop)) {
@@ -198,10 +205,20 @@ final class RunControl implements StateSection {
     }
     double merit = stop.merit(metrics.get(stop.metric()));
     judgedVersion = modelVersion;
-    noBetter++;
-    if (hasBestBy(stop) && merit <= bestMerit) {
-      return OptionalInt.empty();
+    SiteScores scores = SiteScores.of(stop.metric(), measured.each());
+    if (hasBestBy(stop)) {
+      OptionalDouble difference =
+          scores.difference(
+              bestScores, stop.merit(merit - bestMerit), population, modelVersion - bestVersion);
+      if (difference.isEmpty()) {
+        return OptionalInt.empty();
+      }
+      if (!(stop.merit(difference.getAsDouble()) > 0)) {
+        noBetter++;
+        return OptionalInt.empty();
+      }
     }
+    bestScores = scores;
     metric = stop.metric();
     reversed = stop.reversesName();
     bestMerit = merit;
@@ -209,6 +226,18 @@ final class RunControl implements StateSection {
     bestSlot ^= 1;
     noBetter = 0;
     return OptionalInt.of(bestSlot);
+  }
+
+  OptionalLong bestVersion(StopPolicy stop) {
+    return hasBestBy(stop) ? OptionalLong.of(bestVersion) : OptionalLong.empty();
+  }
+
+  /** State of earlier releases lacks this section, and its best version is compared by the mean. */
+  StateSection bestScores() {
+    return StateSection.of(
+        "best-scores",
+        out -> Fields.writeArray(bestScores.toBytes(), out),
+        in -> bestScores = SiteScores.fromBytes(Fields.readArray(in)));
   }
 
   /** The stored merit is signed, so it means nothing under another metric or direction. */

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.round.update;
 
+import anabranch.protocol.Internal;
 import anabranch.protocol.codec.Reference;
 import anabranch.protocol.json.JsonRecords;
 import anabranch.protocol.message.Contribution;
@@ -13,6 +14,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.function.ToLongFunction;
 import java.util.stream.Stream;
 
 /**
@@ -50,6 +52,19 @@ public record Contributions(
    */
   public static Contributions of(
       SortedMap<String, Submission> folded, Plan plan, ModelManifest manifest, boolean similarity) {
+    return of(folded, plan, manifest, similarity, null);
+  }
+
+  /**
+   * @param heldOut null if held-out scores have the weights of the answers, as in an evaluation
+   */
+  @Internal
+  public static Contributions of(
+      SortedMap<String, Submission> folded,
+      Plan plan,
+      ModelManifest manifest,
+      boolean similarity,
+      HeldOutRows heldOut) {
     List<Contribution> each = new ArrayList<>();
     long payloadBytes = 0;
     long denseBytes = 0;
@@ -73,7 +88,8 @@ public record Contributions(
                   ? Double.valueOf(submission.discount())
                   : null));
     }
-    Map<String, Double> metrics = averages(each);
+    Map<String, Double> metrics =
+        averages(each, heldOut == null ? Contribution::weight : heldOut.weights(each));
     MeanNhsic nhsic = MeanNhsic.of(each, plan.training().batchSize());
     nhsic.replaceIn(metrics);
     if (similarity) {
@@ -113,7 +129,8 @@ public record Contributions(
     return contribution.with(metrics);
   }
 
-  private static Map<String, Double> averages(List<Contribution> contributions) {
+  private static Map<String, Double> averages(
+      List<Contribution> contributions, ToLongFunction<Contribution> heldOut) {
     TreeMap<String, double[]> sums = new TreeMap<>();
     for (Contribution contribution : contributions) {
       contribution
@@ -121,8 +138,12 @@ public record Contributions(
           .forEach(
               (name, value) -> {
                 double[] sum = sums.computeIfAbsent(name, n -> new double[2]);
-                sum[0] += contribution.weight() * value;
-                sum[1] += contribution.weight();
+                long weight =
+                    HeldOutRows.weigh(name)
+                        ? heldOut.applyAsLong(contribution)
+                        : contribution.weight();
+                sum[0] += weight * value;
+                sum[1] += weight;
               });
     }
     TreeMap<String, Double> averages = new TreeMap<>();
