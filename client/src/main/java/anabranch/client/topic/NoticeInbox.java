@@ -47,7 +47,7 @@ final class NoticeInbox {
         Optional<SessionNote> note = SessionNote.of(notice);
         if (note.isPresent()) {
           sessions.computeIfAbsent(sequence, none -> new ArrayList<>()).add(note.get());
-        } else {
+        } else if (notice.kind() != SiteNotice.Kind.BEST) {
           recent.putIfAbsent(notice, false);
         }
       }

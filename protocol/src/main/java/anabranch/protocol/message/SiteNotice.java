@@ -37,7 +37,9 @@ public record SiteNotice(
     /** Two processes have used the site's name at the same time. */
     REPLACED,
     /** Carries a {@link SessionNote}. Readers do not hand it out. */
-    SESSION
+    SESSION,
+    /** Names the best version of a finished run. Readers do not hand it out. */
+    BEST
   }
 
   public SiteNotice {

@@ -5,6 +5,7 @@ import anabranch.job.config.ConfigException;
 import anabranch.job.config.ConfigWarnings;
 import anabranch.job.config.ConvergenceCheck;
 import anabranch.job.config.FederationConfig;
+import anabranch.local.versions.VersionKeeper;
 import anabranch.protocol.Topics;
 import anabranch.udf.choice.Plugins;
 import java.io.BufferedReader;
@@ -24,6 +25,7 @@ import java.util.concurrent.locks.LockSupport;
 import java.util.stream.Stream;
 import org.apache.flink.util.FileUtils;
 import org.apache.kafka.common.utils.Exit;
+import org.slf4j.LoggerFactory;
 
 /**
  * A local federation as a program, for clients in other languages: {@code anabranch.simulate} of
@@ -126,7 +128,11 @@ final class LocalFederationMain {
       if (keys.encrypts()) {
         federation.publishEncrypted(topics, keys.local().modelKey());
       }
-      try (LocalFederation job = cluster.submit(config)) {
+      VersionKeeper keeper =
+          VersionKeeper.startForBest(
+              federation.connection(), config, LoggerFactory.getLogger(VersionKeeper.class)::warn);
+      try (keeper;
+          LocalFederation job = cluster.submit(config)) {
         say("job " + job.webUi());
         if (!follow(job, input)) {
           return false;

@@ -2,11 +2,14 @@
 package anabranch.udf.round;
 
 import anabranch.protocol.message.BlockVersion;
+import anabranch.protocol.message.Protection;
 import anabranch.protocol.message.RoundReceipts;
+import anabranch.protocol.message.SiteNotice;
 import anabranch.protocol.model.Digest;
 import anabranch.udf.message.PendingAnnouncement;
 import anabranch.udf.round.RoundClosing.Closed;
 import anabranch.udf.round.lifecycle.Phase;
+import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
 import java.util.function.Consumer;
@@ -108,6 +111,22 @@ final class Announcer {
             closed == null ? null : closed.report(),
             awaited,
             rebuilt,
-            state.notices.announce(receipts != null)));
+            notices(receipts != null)));
+  }
+
+  /** The best version's records can become visible later, so sites must know what to wait for. */
+  private List<SiteNotice> notices(boolean withReceipts) {
+    List<SiteNotice> notices = new ArrayList<>(state.notices.announce(withReceipts));
+    if (state.rounds.phase() == Phase.FINISHED
+        && policy.privacy().kind() != Protection.Kind.ENCRYPTED) {
+      state
+          .control
+          .bestVersion(policy.round().stop())
+          .ifPresent(
+              version ->
+                  notices.add(
+                      new SiteNotice(0, "/best", SiteNotice.Kind.BEST, Long.toString(version))));
+    }
+    return notices;
   }
 }

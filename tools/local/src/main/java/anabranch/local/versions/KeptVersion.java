@@ -7,6 +7,7 @@ import anabranch.protocol.Topics;
 import anabranch.protocol.avro.Records;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.BlockVersion;
+import anabranch.udf.round.update.SiteScores;
 import anabranch.udf.version.VersionRing;
 import java.nio.charset.StandardCharsets;
 import java.util.BitSet;
@@ -24,14 +25,17 @@ import org.apache.kafka.common.header.Header;
  * @param slot a number for a version in the ring, or the name of a copy
  * @param copied the blocks whose records have been copied to the slot
  * @param score for the best version, as {@code metric=value}; empty otherwise
+ * @param sites the scores behind that value
  */
-record KeptVersion(String slot, Announcement announcement, BitSet copied, String score) {
+record KeptVersion(
+    String slot, Announcement announcement, BitSet copied, String score, SiteScores sites) {
 
   static final String INITIAL = "initial";
   static final String BEST = "best";
 
   private static final String COPIED = "anabranch.copied";
   private static final String SCORE = "anabranch.score";
+  private static final String SITES = "anabranch.site-scores";
 
   /** The whole index, by slot. */
   static Map<String, KeptVersion> readAll(KafkaConnection connection, Topics topics) {
@@ -49,7 +53,8 @@ record KeptVersion(String slot, Announcement announcement, BitSet copied, String
                     slot,
                     Records.decodeAnnouncement(record.value()),
                     BitSet.valueOf(header(record, COPIED)),
-                    new String(header(record, SCORE), StandardCharsets.UTF_8)));
+                    new String(header(record, SCORE), StandardCharsets.UTF_8),
+                    SiteScores.fromBytes(header(record, SITES))));
           }
         });
     return index;
@@ -72,7 +77,7 @@ record KeptVersion(String slot, Announcement announcement, BitSet copied, String
         announcement.blocks().stream()
             .map(block -> all.get(block.block()) ? block.withSnapshot(null) : block)
             .toList();
-    return new KeptVersion(slot, announcement.withBlocks(versions), all, score);
+    return new KeptVersion(slot, announcement.withBlocks(versions), all, score, sites);
   }
 
   ProducerRecord<byte[], byte[]> toRecord(Topics topics) {
@@ -83,6 +88,7 @@ record KeptVersion(String slot, Announcement announcement, BitSet copied, String
             Records.encode(VersionRing.entry(announcement)));
     record.headers().add(COPIED, copied.toByteArray());
     record.headers().add(SCORE, score.getBytes(StandardCharsets.UTF_8));
+    record.headers().add(SITES, sites.toBytes());
     return record;
   }
 }

@@ -4,6 +4,7 @@ package anabranch.local.versions;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.RoundReport;
 import anabranch.protocol.message.SiteNotice;
+import anabranch.udf.round.update.SiteScores;
 import java.util.BitSet;
 import java.util.Comparator;
 import java.util.HashMap;
@@ -65,7 +66,7 @@ final class VersionChoice {
         versionAfterRound.putIfAbsent(each.receipts().round(), each.modelVersion());
       }
       if (each.modelVersion() == 0 && !kept.containsKey(KeptVersion.INITIAL)) {
-        keep(KeptVersion.INITIAL, each, "");
+        keep(KeptVersion.INITIAL, each);
       }
     }
     Set<Long> onsets =
@@ -91,7 +92,7 @@ final class VersionChoice {
         Stream.concat(ONSETS.stream(), REPEATS.stream())
             .allMatch(slot -> versionIn(slot) < before.modelVersion());
     if (isNew) {
-      keep(slots.stream().min(Comparator.comparingLong(this::versionIn)).orElseThrow(), before, "");
+      keep(slots.stream().min(Comparator.comparingLong(this::versionIn)).orElseThrow(), before);
     }
   }
 
@@ -110,13 +111,20 @@ final class VersionChoice {
     METRICS.stream()
         .filter(report.metrics()::containsKey)
         .findFirst()
-        .filter(metric -> measured != null && isBetter(metric, report.metrics().get(metric)))
+        .filter(metric -> measured != null && isBetter(metric, report, measured.modelVersion()))
         .ifPresent(
             metric ->
-                keep(KeptVersion.BEST, measured, metric + "=" + report.metrics().get(metric)));
+                replace(
+                    new KeptVersion(
+                        KeptVersion.BEST,
+                        measured,
+                        new BitSet(),
+                        metric + "=" + report.metrics().get(metric),
+                        SiteScores.of(metric, report.contributions()))));
   }
 
-  private boolean isBetter(String metric, double value) {
+  private boolean isBetter(String metric, RoundReport report, long version) {
+    double value = report.metrics().get(metric);
     if (!Double.isFinite(value) || !kept.containsKey(KeptVersion.BEST)) {
       return Double.isFinite(value);
     }
@@ -124,11 +132,24 @@ final class VersionChoice {
     if (!best[0].equals(metric)) {
       return METRICS.indexOf(metric) < METRICS.indexOf(best[0]);
     }
-    double soFar = Double.parseDouble(best[1]);
-    return metric.toLowerCase(Locale.ROOT).contains("loss") ? value < soFar : value > soFar;
+    long age = version - versionIn(KeptVersion.BEST);
+    if (age < 0) {
+      // A restart reads the last reports again, and comparisons at different sites are not
+      // transitive.
+      return false;
+    }
+    double difference =
+        SiteScores.of(metric, report.contributions())
+            .difference(
+                kept.get(KeptVersion.BEST).sites(),
+                value - Double.parseDouble(best[1]),
+                report.cohort().eligible(),
+                age)
+            .orElse(0);
+    return metric.toLowerCase(Locale.ROOT).contains("loss") ? difference < 0 : difference > 0;
   }
 
-  private void keep(String slot, Announcement announcement, String score) {
-    replace(new KeptVersion(slot, announcement, new BitSet(), score));
+  private void keep(String slot, Announcement announcement) {
+    replace(new KeptVersion(slot, announcement, new BitSet(), "", SiteScores.NONE));
   }
 }

@@ -152,6 +152,16 @@ final class VersionCopies implements AutoCloseable {
     uploader.flush();
   }
 
+  /** Tells sites that the index has the best version as of the announcement with this number. */
+  void markJudged(long sequence) {
+    uploader.send(
+        new ProducerRecord<>(
+            topics.receipts(),
+            "/judged".getBytes(StandardCharsets.UTF_8),
+            ("{\"sequence\":" + sequence + "}").getBytes(StandardCharsets.UTF_8)));
+    uploader.flush();
+  }
+
   private void write(ModelSegment segment, long timestamp, String slot) {
     uploader.send(
         new ProducerRecord<>(

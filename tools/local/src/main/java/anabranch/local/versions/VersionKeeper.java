@@ -22,11 +22,11 @@ import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
-import java.util.stream.Stream;
 
 /**
  * Keeps the versions of a {@link VersionChoice} on the topics. A block is copied only when the ring
@@ -50,8 +50,17 @@ public final class VersionKeeper implements AutoCloseable {
   /** Versions whose records were replaced before they could be copied. */
   private final Set<Long> gone = new HashSet<>();
 
+  private final boolean onlyBest;
+  private long closedRound;
+  private long judgedRound;
+  private long markedSequence = -1;
+
   private VersionKeeper(
-      KafkaConnection connection, FederationConfig config, Consumer<String> warnings) {
+      KafkaConnection connection,
+      FederationConfig config,
+      Consumer<String> warnings,
+      boolean onlyBest) {
+    this.onlyBest = onlyBest;
     this.connection = connection;
     this.config = config;
     this.topics = config.topics();
@@ -61,7 +70,17 @@ public final class VersionKeeper implements AutoCloseable {
   /** Call this once the federation has a model. */
   public static VersionKeeper start(
       KafkaConnection connection, FederationConfig config, Consumer<String> warnings) {
-    VersionKeeper keeper = new VersionKeeper(connection, config, warnings);
+    return started(new VersionKeeper(connection, config, warnings, false));
+  }
+
+  /** For a run that nobody can roll back. */
+  @Internal
+  public static VersionKeeper startForBest(
+      KafkaConnection connection, FederationConfig config, Consumer<String> warnings) {
+    return started(new VersionKeeper(connection, config, warnings, true));
+  }
+
+  private static VersionKeeper started(VersionKeeper keeper) {
     keeper.thread.setDaemon(true);
     keeper.thread.start();
     return keeper;
@@ -100,18 +119,32 @@ public final class VersionKeeper implements AutoCloseable {
                 .formatted(config.modelRing(), manifest.ring()));
       }
       int lastStage = config.schedule().stages(manifest).size();
-      List<RoundReport> reported = reports.newest(Announcement.RING);
+      List<RoundReport> reported = new ArrayList<>(reports.newest(Announcement.RING));
       try (VersionCopies copies = new VersionCopies(connection, topics, manifest)) {
+        copies.markJudged(markedSequence);
         do {
           List<Announcement> news = plans.poll(Duration.ZERO);
           choice.take(news, plans.takeNotices());
-          Stream.concat(reported.stream(), reports.poll(Duration.ZERO).stream())
+          news.stream()
+              .map(Announcement::receipts)
+              .filter(Objects::nonNull)
+              .forEach(receipts -> closedRound = receipts.round());
+          reported.addAll(reports.poll(Duration.ZERO));
+          // A report that has overtaken the announcements waits for its version.
+          long announced = choice.head().map(Announcement::modelVersion).orElse(-1L);
+          List<RoundReport> due =
+              reported.stream().filter(report -> report.modelVersion() <= announced).toList();
+          due.stream()
               // With stop.metric, the job keeps the best version.
               .filter(
                   report -> config.round().stop().metric() == null && report.stage() == lastStage)
               .forEach(choice::judge);
-          reported = List.of();
+          due.forEach(report -> judgedRound = report.round());
+          reported.removeAll(due);
           for (KeptVersion kept : choice.kept().values()) {
+            if (onlyBest && !kept.slot().equals(KeptVersion.BEST)) {
+              continue;
+            }
             KeptVersion saved =
                 choice.head().map(head -> save(kept, head, manifest, copies)).orElse(kept);
             choice.replace(saved);
@@ -119,8 +152,18 @@ public final class VersionKeeper implements AutoCloseable {
               copies.index(saved);
             }
           }
+          choice.head().ifPresent(head -> markIfFinished(head, copies));
         } while (!closed.await(PERIOD_MILLIS, TimeUnit.MILLISECONDS));
       }
+    }
+  }
+
+  private void markIfFinished(Announcement head, VersionCopies copies) {
+    if (head.state() == Announcement.State.FINISHED
+        && judgedRound >= closedRound
+        && head.sequence() != markedSequence) {
+      copies.markJudged(head.sequence());
+      markedSequence = head.sequence();
     }
   }
 
