@@ -15,7 +15,7 @@ import java.util.Map;
  * @param refused clients that skipped the round, were revoked, or whose update was rejected
  * @param missing selected clients from which nothing has arrived
  * @param details by client id: why it was refused, how many of its parts have arrived, or that it
- *     has left
+ *     has left or is still working
  */
 public record Deliveries(
     Instant deadline,
@@ -30,6 +30,9 @@ public record Deliveries(
 
   /** The detail of a missing client that is no longer checked in. */
   public static final String LEFT = "left during the round";
+
+  /** The detail of a missing client that reports that it is downloading, training or scoring. */
+  public static final String WORKING = "still working";
 
   private static final int MAX_NAMES_IN_TEXT = 5;
 

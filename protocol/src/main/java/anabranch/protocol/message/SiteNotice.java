@@ -39,7 +39,9 @@ public record SiteNotice(
     /** Carries a {@link SessionNote}. Readers do not hand it out. */
     SESSION,
     /** Names the best version of a finished run. Readers do not hand it out. */
-    BEST
+    BEST,
+    /** The round ended without it, because of a deadline. */
+    MISSED
   }
 
   public SiteNotice {

@@ -148,7 +148,7 @@ public final class Coordinator {
 
   /** Takes in one header. */
   public void receive(RecordHeader header, long now) {
-    state.features.deadline().take(header, state.rounds.open(), now);
+    state.features.deadline().take(header, state.rounds.open(), state.closed, now);
     if (header instanceof RecordHeader.Update update) {
       admission.receive(update, now);
       if (state.rounds.phase() == Phase.OPEN) {
@@ -541,6 +541,7 @@ public final class Coordinator {
   }
 
   private void close(long now) {
+    new MissedDeadlines(policy, state).addNotices(state.rounds.open(), now);
     if (state.rounds.open().plan().evaluates()) {
       // However it ends, it is no failure of the run.
       Closed closed = closing.closeEvaluation(now);

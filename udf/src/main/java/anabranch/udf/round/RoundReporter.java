@@ -29,6 +29,7 @@ import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.function.Predicate;
 
 /** Writes reports of rounds; each has the records and bytes since the one before. */
 public record RoundReporter(FederationPolicy policy, CoordinatorState state) {
@@ -45,17 +46,23 @@ public record RoundReporter(FederationPolicy policy, CoordinatorState state) {
                     round.plan().round(),
                     Instant.ofEpochMilli(round.openedAt()),
                     round.quorum(policy.round().quorum()),
-                    deliveries(round)));
+                    deliveries(
+                        round, client -> state.features.deadline().isWorking(client, round))));
   }
 
   /** Must be called before the round's notices are closed and its late answers carried over. */
   Deliveries deliveries(OpenRound round) {
+    return deliveries(round, client -> false);
+  }
+
+  private Deliveries deliveries(OpenRound round, Predicate<String> isWorking) {
     return DeliveryCount.of(
         round.cohort(),
         round.submissions(),
         round.refused(),
         state.notices,
         client -> state.registry.get(client) == null,
+        isWorking,
         ifKnown(deadlineAt(round)));
   }
 

@@ -8,6 +8,7 @@ import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.ClientFeature;
 import anabranch.protocol.message.PlanExtras;
 import anabranch.protocol.message.RoundOutcome;
+import anabranch.protocol.message.SiteNotice;
 import anabranch.protocol.message.TransferReport;
 import anabranch.udf.message.RecordHeader;
 import anabranch.udf.message.RecordId;
@@ -20,6 +21,8 @@ import java.io.DataInputStream;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.HexFormat;
+import java.util.List;
+import java.util.Map;
 import org.junit.jupiter.api.Test;
 
 /** The deadline is 60 s, and its maximum 300 s. */
@@ -129,6 +132,79 @@ class DeadlineExtensionTest {
 
     assertThat(extension.name()).isEqualTo("deadline");
     assertThat(extension.durationMillis(state.rounds.open())).isEqualTo(110_000);
+  }
+
+  @Test
+  void clientThatStillTrainsForTheRoundBeforeIsAwaited() {
+    plane =
+        open(PolicyBuilder.policy().quorum(1).minAvailable(2).maxDeadline(Duration.ofMinutes(5)));
+    long missed = plane.plan().planId();
+    plane.answer("a");
+    plane.passDeadline();
+    plane.visible();
+    pass(50);
+    report("b", missed);
+    plane.answer("a");
+
+    assertClosesIn(60);
+  }
+
+  @Test
+  void progressShowsWhoIsStillWorking() {
+    report("a");
+    for (int i = 0; i < 2; i++) {
+      pass(50);
+      report("b");
+    }
+    RoundReporter reporter =
+        new RoundReporter(plane.coordinator().policy(), plane.coordinator().state());
+
+    assertThat(reporter.progress().orElseThrow().deliveries().details())
+        .isEqualTo(Map.of("b", "still working"));
+  }
+
+  @Test
+  void everyRoundThatEndsWithoutASlowClientNamesTheSetting() {
+    plane = open(PolicyBuilder.policy().quorum(1).minAvailable(2));
+    plane.answer("a");
+    plane.passDeadline();
+    assertThat(notices()).singleElement().asString().startsWith("b: missed round.deadline (1min)");
+
+    plane.answer("a");
+    assertThat(notices()).singleElement().asString().contains("b: not awaited", "round.deadline");
+  }
+
+  @Test
+  void noticesTellASilentClientFromOneThatReachedTheMaximum() {
+    for (int i = 0; i < 6; i++) {
+      report("b");
+      pass(50);
+    }
+
+    assertThat(notices())
+        .satisfiesExactly(
+            a -> assertThat(a).startsWith("a: missed round.deadline (1min) without a sign of life"),
+            b -> assertThat(b).startsWith("b: missed round.max-deadline (5min)"));
+  }
+
+  @Test
+  void clientsThatLeftOrWereNotNeededMissNoDeadline() {
+    plane.answer("a");
+    plane.leave("b");
+    plane.passDeadline();
+    assertThat(notices()).isEmpty();
+
+    plane = open(PolicyBuilder.policy().cohort(1).overSelection(2).minAvailable(2));
+    for (int round = 0; round < 4; round++) {
+      plane.answer("a");
+      assertThat(notices()).isEmpty();
+    }
+  }
+
+  private List<String> notices() {
+    return plane.output.drafts.get(plane.output.drafts.size() - 1).notices().stream()
+        .map(SiteNotice::describe)
+        .toList();
   }
 
   private void assertClosesIn(int seconds) {

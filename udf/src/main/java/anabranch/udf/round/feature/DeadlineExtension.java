@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.round.feature;
 
+import anabranch.protocol.Internal;
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.PlanExtras;
 import anabranch.protocol.message.TransferReport;
 import anabranch.udf.message.RecordHeader;
+import anabranch.udf.round.ledger.ClosedPlans;
 import anabranch.udf.round.lifecycle.OpenRound;
 import anabranch.udf.round.lifecycle.RoundView;
 import anabranch.udf.round.registry.ClientRegistry;
@@ -20,9 +22,9 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 
 /**
- * Decides the open round's deadline. If the plan allows it, each sign of an advancing transfer
- * restarts the deadline, up to the plan's maximum. A sign counts only while its client is awaited,
- * so the uploads of fast clients do not prolong the wait for a dead one.
+ * Decides the open round's deadline. If the plan allows it, each sign of training or of an
+ * advancing transfer restarts the deadline, up to the plan's maximum. A sign counts only while its
+ * client is awaited, so the uploads of fast clients do not prolong the wait for a dead one.
  */
 public final class DeadlineExtension implements RoundFeature, StateSection {
 
@@ -58,6 +60,15 @@ public final class DeadlineExtension implements RoundFeature, StateSection {
    * @param round the open round, or null
    */
   public void take(RecordHeader header, OpenRound round, long now) {
+    take(header, round, new ClosedPlans(), now);
+  }
+
+  /**
+   * A report for a closed plan counts too. Its client will answer the open plan next, and would
+   * otherwise stay one round behind for ever.
+   */
+  @Internal
+  public void take(RecordHeader header, OpenRound round, ClosedPlans closed, long now) {
     if (round == null || round.visibleAt() == 0) {
       return;
     }
@@ -65,8 +76,9 @@ public final class DeadlineExtension implements RoundFeature, StateSection {
       advanced(round, part.clientId(), part.session(), part.planId(), now);
     } else if (header instanceof RecordHeader.CheckIn record) {
       ClientCheckIn checkIn = record.checkIn();
-      TransferReport.planIdOf(checkIn)
-          .ifPresent(plan -> advanced(round, checkIn.clientId(), checkIn.session(), plan, now));
+      TransferReport.planIdOf(checkIn).stream()
+          .map(plan -> closed.outcomeFor(plan) == null ? plan : round.plan().planId())
+          .forEach(plan -> advanced(round, checkIn.clientId(), checkIn.session(), plan, now));
     }
   }
 
@@ -102,6 +114,23 @@ public final class DeadlineExtension implements RoundFeature, StateSection {
     }
     long extended = signs.get(byTime.last()) + duration;
     return Math.max(duration, Math.min(extended, PlanExtras.maxDeadlineMillis(round.plan())));
+  }
+
+  /** Whether a client's last sign is less than a deadline older than the newest of any client. */
+  @Internal
+  public boolean isWorking(String clientId, OpenRound round) {
+    return round.plan().planId() == planId
+        && signs.containsKey(clientId)
+        && signs.get(clientId) + round.plan().durationMillis() > signs.get(byTime.last());
+  }
+
+  /** Whether only the plan's maximum ends the wait for a client. */
+  @Internal
+  public boolean reachesMaximum(String clientId, OpenRound round) {
+    return round.plan().planId() == planId
+        && signs.containsKey(clientId)
+        && signs.get(clientId) + round.plan().durationMillis()
+            > PlanExtras.maxDeadlineMillis(round.plan());
   }
 
   private boolean isAwaited(String clientId, OpenRound round) {

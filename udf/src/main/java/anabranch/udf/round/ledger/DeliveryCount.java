@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.round.ledger;
 
+import anabranch.protocol.Internal;
 import anabranch.protocol.json.JsonRecords;
 import anabranch.protocol.message.Deliveries;
 import anabranch.udf.round.update.Submission;
@@ -44,6 +45,21 @@ public final class DeliveryCount {
       SiteNotices notices,
       Predicate<String> hasLeft,
       Instant deadline) {
+    return of(cohort, submissions, refused, notices, hasLeft, client -> false, deadline);
+  }
+
+  /**
+   * @param isWorking whether a client gives signs of life
+   */
+  @Internal
+  public static Deliveries of(
+      Set<String> cohort,
+      Map<String, Submission> submissions,
+      Set<String> refused,
+      SiteNotices notices,
+      Predicate<String> hasLeft,
+      Predicate<String> isWorking,
+      Instant deadline) {
     List<String> delivered = new ArrayList<>();
     List<String> incomplete = new ArrayList<>();
     submissions.forEach(
@@ -77,6 +93,9 @@ public final class DeliveryCount {
     ofMissing.clientIds().stream()
         .filter(hasLeft)
         .forEach(client -> count.explain(client, Deliveries.LEFT));
+    ofMissing.clientIds().stream()
+        .filter(isWorking.and(hasLeft.negate()))
+        .forEach(client -> count.explain(client, Deliveries.WORKING));
     return new Deliveries(
         deadline, count.group(delivered), ofIncomplete, ofRejected, ofMissing, count.details);
   }

@@ -68,14 +68,17 @@ public final class SiteNotices implements StateSection {
     if (open.add(notice)) {
       unannounced |= isUrgent(notice);
       if (open.size() > MAX_NOTICES) {
-        open.pollLast();
-        dropped++;
+        dropped += isMiss(open.pollLast()) ? 0 : 1;
       }
     }
   }
 
   private static boolean isRefusal(SiteNotice notice) {
     return notice.kind() == SiteNotice.Kind.SKIPPED || notice.kind() == SiteNotice.Kind.REJECTED;
+  }
+
+  private static boolean isMiss(SiteNotice notice) {
+    return notice.kind() == SiteNotice.Kind.MISSED;
   }
 
   private static boolean isUrgent(SiteNotice notice) {
@@ -139,6 +142,7 @@ public final class SiteNotices implements StateSection {
     return closed.stream()
         .filter(notice -> notice.kind() != SiteNotice.Kind.OUTLIER)
         .filter(notice -> notice.kind() != SiteNotice.Kind.REPLACED)
+        .filter(notice -> !isMiss(notice))
         .map(SiteNotice::clientId)
         .collect(Collectors.toCollection(TreeSet::new));
   }
@@ -155,16 +159,19 @@ public final class SiteNotices implements StateSection {
             .filter(
                 notice ->
                     notice.kind() == SiteNotice.Kind.REPLACED
-                        || isRefusal(notice) != counted.contains(notice.clientId()))
+                        || (isRefusal(notice) || isMiss(notice))
+                            != counted.contains(notice.clientId()))
             .toList();
-    int more = Math.max(0, closed.size() - MAX_IN_NOTE) + dropped;
+    // A report lists the missing sites in its deliveries.
+    List<SiteNotice> noted = closed.stream().filter(notice -> !isMiss(notice)).toList();
+    int more = Math.max(0, noted.size() - MAX_IN_NOTE) + dropped;
     open.clear();
     sessions.closeRound();
     dropped = 0;
     extraAnnouncements = 0;
     unannounced = false;
     return Notes.join(
-        closed.stream()
+        noted.stream()
             .limit(MAX_IN_NOTE)
             .map(SiteNotice::describe)
             .collect(Collectors.joining("; ")),
