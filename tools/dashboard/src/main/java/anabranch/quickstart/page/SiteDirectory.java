@@ -3,9 +3,11 @@ package anabranch.quickstart.page;
 
 import anabranch.protocol.Bytes;
 import anabranch.protocol.message.ClientCheckIn;
+import anabranch.protocol.message.Contribution;
 import anabranch.protocol.message.Deliveries;
 import anabranch.protocol.message.Enrolment;
 import anabranch.protocol.message.Plan;
+import anabranch.protocol.message.RoundOutcome;
 import anabranch.protocol.message.RoundProgress;
 import anabranch.protocol.message.RoundReport;
 import anabranch.protocol.message.SiteNotice;
@@ -45,6 +47,7 @@ final class SiteDirectory {
     SKIPPED,
     MISSING,
     NEVER_JOINED,
+    WORKING,
     UPLOADING,
     SELECTED,
     DELIVERED,
@@ -61,8 +64,9 @@ final class SiteDirectory {
   /**
    * @param lastSeen in milliseconds since 1970; null if never
    * @param rounds to which it has contributed
+   * @param share of the weight, as the mean over the completed rounds
    */
-  record Row(String name, Status status, String detail, Long lastSeen, int rounds) {}
+  record Row(String name, Status status, String detail, Long lastSeen, int rounds, double share) {}
 
   /**
    * @param counts of all sites, whatever the filter
@@ -94,6 +98,8 @@ final class SiteDirectory {
     private SiteNotice outlier;
     private long lastSeen;
     private int rounds;
+    private double shares;
+    private SiteNotice missed;
 
     /** Why it did not deliver in the last round that selected it; null if it did. */
     private Answer problem;
@@ -108,6 +114,7 @@ final class SiteDirectory {
   private Long openPlan;
   private Set<String> selected = Set.of();
   private long newestRound;
+  private int completedRounds;
   private boolean complete = true;
 
   /** Beyond the limit it returns a site that is not kept. */
@@ -197,6 +204,8 @@ final class SiteDirectory {
   synchronized void notice(SiteNotice notice) {
     if (notice.kind() == SiteNotice.Kind.OUTLIER) {
       site(notice.clientId()).outlier = notice;
+    } else if (notice.kind() == SiteNotice.Kind.MISSED) {
+      site(notice.clientId()).missed = notice;
     }
   }
 
@@ -262,12 +271,17 @@ final class SiteDirectory {
       Answer left = new Answer(Status.MISSING, "round " + report.round() + ": " + Deliveries.LEFT);
       report.deliveries().left().forEach(name -> site(name).problem = left);
     }
+    boolean trained =
+        report.outcome() == RoundOutcome.COMPLETED && !report.contributions().isEmpty();
+    completedRounds += trained ? 1 : 0;
+    double total = report.contributions().stream().mapToDouble(Contribution::weight).sum();
     report
         .contributions()
         .forEach(
             contribution -> {
               Site site = seen(contribution.clientId(), earliest);
               site.rounds++;
+              site.shares += trained ? contribution.weight() / total : 0;
               site.problem = null;
             });
   }
@@ -296,7 +310,15 @@ final class SiteDirectory {
     deliveries
         .missing()
         .clientIds()
-        .forEach(id -> answers.put(id, new Answer(Status.SELECTED, "")));
+        .forEach(
+            id ->
+                answers.put(
+                    id,
+                    new Answer(
+                        Deliveries.WORKING.equals(deliveries.details().get(id))
+                            ? Status.WORKING
+                            : Status.SELECTED,
+                        "")));
     deliveries
         .delivered()
         .clientIds()
@@ -330,7 +352,14 @@ final class SiteDirectory {
             CheckIn own = checkInOf(site);
             long seen = Math.max(site.lastSeen, own == null ? 0 : own.time());
             Long lastSeen = seen == 0 ? null : seen;
-            rows.add(new Row(name, answer.status(), answer.detail(), lastSeen, site.rounds));
+            rows.add(
+                new Row(
+                    name,
+                    answer.status(),
+                    answer.detail(),
+                    lastSeen,
+                    site.rounds,
+                    site.shares / Math.max(1, completedRounds)));
           }
         });
     // Sites without a problem keep their places while rounds come and go.
@@ -344,7 +373,7 @@ final class SiteDirectory {
 
   private static Status rank(Row row) {
     return switch (row.status()) {
-      case UPLOADING, SELECTED, DELIVERED -> Status.IDLE;
+      case WORKING, UPLOADING, SELECTED, DELIVERED -> Status.IDLE;
       default -> row.status();
     };
   }
@@ -378,7 +407,12 @@ final class SiteDirectory {
       return new Answer(Status.LEFT, site.problem == null ? "" : site.problem.detail());
     }
     if (site.problem != null) {
-      return site.problem;
+      boolean explained =
+          site.missed != null
+              && site.problem.detail().startsWith("round " + site.missed.round() + ":");
+      return explained
+          ? new Answer(site.problem.status(), site.problem.detail() + " · " + site.missed.message())
+          : site.problem;
     }
     return new Answer(open != null || selected.contains(name) ? Status.SELECTED : Status.IDLE, "");
   }

@@ -120,7 +120,8 @@ function drawClients() {
     alone.has(site.name) ? `best local-only: ${metricFormat()(d3.max(alone.get(site.name)))}` : site.status,
     site.status.replace(" ", "-"),
     [site.lastSeen ? `last seen ${ago(site.lastSeen)} · ${count(site.rounds)} round${site.rounds === 1 ? "" : "s"}`
-      : site.status === "never joined" ? "invited, but has never checked in" : "", site.detail].filter(Boolean).join(" · "),
+      : site.status === "never joined" ? "invited, but has never checked in" : "",
+      site.share && `${(100 * site.share).toFixed(1)}% of the weight`, site.detail].filter(Boolean).join(" · "),
   ]));
   setText(d3.select("#client-note"), [
     matching > rows.length && `Showing ${count(rows.length)} of ${count(matching)}, problems first.`,

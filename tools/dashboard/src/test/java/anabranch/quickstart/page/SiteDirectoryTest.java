@@ -89,7 +89,7 @@ class SiteDirectoryTest {
     List.of("0@2", "0@3", "0@4").forEach(place -> sites.checkInRefused(place, "refused"));
     List.of("north", "west").forEach(name -> invite(name, null));
 
-    assertThat(row("north")).isEqualTo(new Row("north", Status.IDLE, "", 1_000L, 0));
+    assertThat(row("north")).isEqualTo(new Row("north", Status.IDLE, "", 1_000L, 0, 0));
     assertThat(row("west").status()).isEqualTo(Status.REJECTED);
     String detail = "another key; signed by key " + signedBy("west", 0).key().toHex();
     assertThat(
@@ -128,10 +128,10 @@ class SiteDirectoryTest {
     assertThat(row("bert").status()).isEqualTo(Status.IDLE);
 
     sites.take(failed(2, DEADLINE, "anna", "bert"));
-    assertThat(row("anna")).isEqualTo(new Row("anna", Status.IDLE, "", 2_000L, 0));
+    assertThat(row("anna")).isEqualTo(new Row("anna", Status.IDLE, "", 2_000L, 0, 0));
     assertThat(row("bert"))
         .isEqualTo(
-            new Row("bert", Status.MISSING, "round 2: no update by the deadline", 1_000L, 0));
+            new Row("bert", Status.MISSING, "round 2: no update by the deadline", 1_000L, 0, 0));
 
     sites.take(failed(3, DEADLINE, "bert", "anna"));
     sites.take(failed(2, DEADLINE, "anna", "bert"));
