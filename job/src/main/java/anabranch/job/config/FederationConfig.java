@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.job.config;
 
+import anabranch.protocol.Internal;
 import anabranch.protocol.Topics;
 import anabranch.protocol.codec.EncodingSettings;
 import anabranch.protocol.message.TrainingSettings;
@@ -140,5 +141,32 @@ public record FederationConfig(
         memory,
         average,
         privacy);
+  }
+
+  /** The same with another text to derive plan ids from. */
+  @Internal
+  public FederationConfig withSettings(String other) {
+    return new FederationConfig(
+        other,
+        federation,
+        seed,
+        kafka,
+        modelRing,
+        bounds,
+        cohort,
+        round,
+        aggregation,
+        training,
+        encoding,
+        downlink,
+        schedule,
+        curriculum,
+        checkpoint,
+        reportSimilarity,
+        signed,
+        memory,
+        average,
+        privacy,
+        publicSettings);
   }
 }

@@ -74,8 +74,8 @@ final class RoundKeys {
           "round.max-deadline",
           new OrWord<>("none", new DurationRange(Duration.ofSeconds(1), Duration.ofDays(30))),
           "none",
-          "Transfers that make progress [extend the deadline](triggers.md#deadline) up to this."
-              + " `1h` in a new `serve` federation without `round.deadline`.");
+          "Clients that train or transfer [extend the deadline](triggers.md#deadline) up to this."
+              + " `24h` under `serve` without `round.deadline`.");
   static final ConfigKey<Long> COHORT_SIZE =
       TABLE.key(
           "cohort.size",

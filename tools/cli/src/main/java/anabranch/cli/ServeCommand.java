@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cli;
 
+import anabranch.client.invitation.LocalLogin;
 import anabranch.client.topic.AnnouncementReader;
 import anabranch.client.topic.RoundReportReader;
 import anabranch.job.config.FederationConfig;
@@ -19,6 +20,7 @@ import java.io.PrintWriter;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.Callable;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -80,7 +82,9 @@ final class ServeCommand implements Callable<Integer> {
     int webPort =
         webUi.availablePort(port, address.resolve(port).map(to -> to.bind().port()).orElse(port));
     ServeSecurity security = new ServeSecurity(folder, port, address);
-    FederationConfig config = options.reloadWith(folder.defaults(), security.login());
+    Optional<LocalLogin> login = security.login();
+    FederationConfig config =
+        ServeDefaults.apply(folder.defaults(), defaults -> options.reloadWith(defaults, login));
     PrintWriter out = spec.commandLine().getOut();
     new EncodedCheckpoints(folder).adopt(out);
     JobStart start = how.resolve(folder.flink());
@@ -151,6 +155,8 @@ final class ServeCommand implements Callable<Integer> {
             new AnnouncementReader(federation.connection(), federation.config().topics());
         RoundReportReader reports =
             new RoundReportReader(federation.connection(), federation.config().topics());
+        Participation participation =
+            new Participation(federation.connection(), federation.config().topics());
         ProgressReader progress =
             new ProgressReader(federation.connection(), federation.config().topics())) {
       ServeTerminal.skipEarlier(reports);
@@ -175,6 +181,7 @@ final class ServeCommand implements Callable<Integer> {
       while (true) {
         terminal.show(news, plans.takeNotices());
         terminal.explain(reports);
+        participation.printAtEnd(news, out);
         progress.poll(Duration.ZERO, (newest, time) -> terminal.take(newest));
         terminal.showProgress();
         if (news.stream().anyMatch(each -> each.incarnation() > incarnation)) {

@@ -7,6 +7,7 @@ import anabranch.protocol.avro.UnreadableRecordException;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.Deliveries;
 import anabranch.protocol.message.Plan;
+import anabranch.protocol.message.PlanExtras;
 import anabranch.protocol.message.Protection;
 import anabranch.protocol.message.RoundProgress;
 import anabranch.protocol.message.RoundReceipts;
@@ -40,6 +41,9 @@ final class ServeTerminal {
 
   /** How many clients the open round was waiting for in the last line that said so. */
   private int awaited;
+
+  /** The plan whose extension has been printed. */
+  private long extended;
 
   ServeTerminal(PrintWriter out, int minAvailable) {
     this.out = out;
@@ -111,6 +115,31 @@ final class ServeTerminal {
           deliveries.delivered().count(),
           progress.quorum());
     }
+    showExtension(deliveries);
+  }
+
+  /** Says once why a round outlasts its deadline, and how long it may. */
+  private void showExtension(Deliveries deliveries) {
+    List<String> working =
+        deliveries.missing().clientIds().stream()
+            .filter(name -> Deliveries.WORKING.equals(deliveries.details().get(name)))
+            .toList();
+    if (working.isEmpty() || extended == open.planId()) {
+      return;
+    }
+    // The deadline lies one duration after the newest sign of life.
+    if (deliveries.deadline().isAfter(progress.openedAt().plusMillis(2 * open.durationMillis()))) {
+      extended = open.planId();
+      out.printf(
+          "waiting  round %d waits up to %s (round.max-deadline) for %s, still working%n",
+          progress.round(),
+          Duration.ofMillis(PlanExtras.maxDeadlineMillis(open))
+              .toString()
+              .substring(2)
+              .toLowerCase(Locale.ROOT)
+              .replace("m", "min"),
+          listed(working, working.size()));
+    }
   }
 
   private static String listed(List<String> names, int count) {
@@ -127,7 +156,7 @@ final class ServeTerminal {
   }
 
   /** A stray record on the rounds topic must not end the server. */
-  private static List<RoundReport> readable(Supplier<List<RoundReport>> reports) {
+  static List<RoundReport> readable(Supplier<List<RoundReport>> reports) {
     try {
       return reports.get();
     } catch (UnreadableRecordException e) {
