@@ -35,6 +35,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.concurrent.TimeUnit;
+import java.util.function.LongConsumer;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -78,6 +79,8 @@ public final class ClientRound {
   /** The newest plan, if clients that it does not draw may rest, and this is one; else null. */
   private Plan dispensing;
 
+  private LongConsumer signOfLife = plan -> {};
+
   /**
    * @param clientId as checked in
    * @param state its session, and what it has under way
@@ -119,6 +122,11 @@ public final class ClientRound {
   public void checkedIn(ClientCheckIn checkIn) {
     declared = checkIn;
     checkIns.checkedIn(now());
+  }
+
+  /** Sets what another thread calls regularly, with the plan's id, during training and scoring. */
+  void whileWorking(LongConsumer report) {
+    signOfLife = report;
   }
 
   /** It had checked in so before it was started again, and an open plan may have drawn it. */
@@ -371,7 +379,8 @@ public final class ClientRound {
     if (state.followRollbacks(open)) {
       listener.rolledBack(plan);
     }
-    try {
+    try (Heartbeat heartbeat = new Heartbeat(signOfLife)) {
+      heartbeat.start(plan);
       TrainingTask task =
           new TrainingTask(
                   manifest,

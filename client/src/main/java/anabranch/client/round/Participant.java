@@ -244,6 +244,11 @@ public final class Participant implements AutoCloseable {
               protector,
               uplink,
               listener);
+      round.whileWorking(
+          planId -> {
+            uplink.replaceIfStalled();
+            reportTransfer(planId);
+          });
       if (state.isResumed()) {
         round.resumed(checkIn(ClientCheckIn.Status.READY));
       }

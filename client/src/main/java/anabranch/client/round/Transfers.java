@@ -27,7 +27,7 @@ final class Transfers implements TransferObserver {
 
   private static final Logger LOG = LoggerFactory.getLogger(Participant.class);
   private static final double LINE_SECONDS = 30;
-  private static final int REPORTS_PER_DEADLINE = 4;
+  static final int REPORTS_PER_DEADLINE = 4;
   private static final double MARGIN = 1.25;
 
   private final LongConsumer report;

@@ -138,6 +138,22 @@ final class Uplink implements UpdateSender, AutoCloseable {
     }
   }
 
+  /** Between two signs of life. A connection can die unnoticed, as when the server loses power. */
+  void replaceIfStalled() {
+    if (reporting == null || reporting.isDone()) {
+      activity.reset();
+      return;
+    }
+    try {
+      requireProgress();
+    } catch (NoAnswerException e) {
+      if (e.isStalled()) {
+        reporting = null;
+        activity.reset();
+      }
+    }
+  }
+
   @Override
   public void skip(ClientSkip skip) throws InterruptedException {
     // The producer keeps trying, so there is no need to hand the record over again on a slow link.
