@@ -77,6 +77,9 @@ public final class Participant implements AutoCloseable {
 
   private Uplink currentUplink;
 
+  /** Reports repeat it, because the trainer must not be called from another thread. */
+  private long declaredSamples;
+
   /** Whether the brokers have accepted the current login. */
   private boolean admitted;
 
@@ -398,6 +401,7 @@ public final class Participant implements AutoCloseable {
   }
 
   private ClientCheckIn checkIn(ClientCheckIn.Status status) {
+    declaredSamples = trainer.samples();
     return checkIn(status, settings.agent());
   }
 
@@ -406,7 +410,7 @@ public final class Participant implements AutoCloseable {
         settings.clientId(),
         state.session(),
         status,
-        trainer.samples(),
+        declaredSamples,
         settings.memoryBytes(),
         ClientFeature.declareAll(agent));
   }

@@ -6,10 +6,12 @@ import static org.assertj.core.api.Assertions.assertThat;
 import anabranch.client.round.Participant;
 import anabranch.client.round.ParticipantListener;
 import anabranch.client.round.ParticipantSettings;
+import anabranch.client.topic.AnnouncementReader;
 import anabranch.client.topic.RoundReportReader;
 import anabranch.client.train.LocalTrainer;
 import anabranch.client.train.TrainingResult;
 import anabranch.client.train.TrainingTask;
+import anabranch.job.testkit.Await;
 import anabranch.job.testkit.RecordedModel;
 import anabranch.local.LocalFederation;
 import anabranch.protocol.message.Contribution;
@@ -95,6 +97,44 @@ class SlowClientITCase {
       RoundReport joined = rounds.get(rounds.size() - 1);
       assertThat(joined.round()).isGreaterThan(MISSED_ROUNDS);
       assertThat(joined.total().late()).isZero();
+    }
+  }
+
+  @Test
+  @Timeout(120)
+  void roundWaitsForAClientThatTrainsForSeveralDeadlines() throws Exception {
+    RecordedModel model = RecordedModel.THREE_BLOCKS;
+    try (LocalFederation federation =
+            LocalFederation.of(
+                    "federation=awaited-client",
+                    "cohort.size=2",
+                    "round.quorum=1",
+                    "cohort.min-available=2",
+                    "round.deadline=6s",
+                    "round.max-deadline=1h",
+                    "round.limit=1")
+                .model(ring -> model.manifest(), model.initial())
+                .shared()
+                .start();
+        RoundReportReader reports =
+            new RoundReportReader(federation.connection(), federation.config().topics());
+        AnnouncementReader plans =
+            new AnnouncementReader(federation.connection(), federation.config().topics());
+        Participant fast = participant(federation, "fast", new CountDownLatch(0), outcome -> {});
+        Participant slow = participant(federation, "slow", slowIsDone, receipt::complete)) {
+      fast.start();
+      slow.start();
+      Await.until(
+          "a round is open",
+          Duration.ofMinutes(1),
+          () -> plans.poll(Duration.ZERO).stream().anyMatch(each -> each.plan() != null));
+      List<RoundReport> rounds = new ArrayList<>(reports.poll(Duration.ofSeconds(13)));
+      slowIsDone.countDown();
+      while (rounds.isEmpty()) {
+        rounds.addAll(reports.poll(Duration.ofMillis(200)));
+      }
+
+      assertThat(clients(rounds)).containsExactly("fast", "slow");
     }
   }
 

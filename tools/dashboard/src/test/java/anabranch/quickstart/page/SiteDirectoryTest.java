@@ -176,4 +176,13 @@ class SiteDirectoryTest {
     assertThat(sites.list("SITE-0999").rows()).hasSize(1);
     assertThat(sites.list("missing").matching()).isEqualTo(1);
   }
+
+  @Test
+  void missedDeadlineNamesItsSetting() {
+    checkIn("bert", ClientCheckIn.Status.READY);
+    sites.notice(new SiteNotice(1, "bert", SiteNotice.Kind.MISSED, "missed round.deadline"));
+    sites.take(failed(1, DEADLINE, "anna", "bert"));
+
+    assertThat(row("bert").detail()).endsWith("missed round.deadline");
+  }
 }
