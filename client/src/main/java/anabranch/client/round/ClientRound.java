@@ -22,13 +22,16 @@ import anabranch.protocol.message.ClientReceipt;
 import anabranch.protocol.message.ClientSkip;
 import anabranch.protocol.message.ClientUpdate;
 import anabranch.protocol.message.EarlierReceipt;
+import anabranch.protocol.message.MethodTerms;
 import anabranch.protocol.message.Outcome;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.Receipt;
 import anabranch.protocol.message.RoundOutcome;
 import anabranch.protocol.message.RoundReceipts;
+import anabranch.protocol.message.SiteNotice;
 import anabranch.protocol.model.ModelManifest;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -413,6 +416,11 @@ public final class ClientRound {
             task.withSubspace(encoder.subspace().orElse(null))
                 .withProgress(state.progress(open, trainer.samples(), task.trainBlocks())),
             prepared -> asked.train(prepared, trainer));
+    if (isUntrained(plan, task, trained)) {
+      // Not a skip, because programs use such trainers as placeholders and expect rounds to
+      // complete.
+      trained = trained.with(SiteNotice.UNTRAINED_METRIC, 1);
+    }
     TrainingResult result =
         protector.release(plan, trainer.samples(), reported(trained, memory.bytes()));
     try (EncodedSegments segments = state.newUpdate(head(plan, result))) {
@@ -429,6 +437,16 @@ public final class ClientRound {
       return state.prepare(
           open, result.samples(), result.metrics(), update.records(segments), asked.state());
     }
+  }
+
+  /** A method may send no change on purpose, and a protected update must not be given away. */
+  private static boolean isUntrained(Plan plan, TrainingTask task, TrainingResult trained) {
+    return plan.training().noise() == null
+        && !plan.protectionOrPlain().kind().hides()
+        && MethodTerms.nameIn(plan.training()).isEmpty()
+        && task.trainBlocks().stream()
+            .allMatch(
+                block -> Arrays.equals(task.weights().get(block), trained.blocks().get(block)));
   }
 
   /** What methods keep stays as it is, whatever becomes of the answer. */

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.protocol.message;
 
+import anabranch.protocol.Internal;
 import com.fasterxml.jackson.annotation.JsonFormat;
 import java.util.regex.Pattern;
 
@@ -23,6 +24,9 @@ public record SiteNotice(
   /** The name of the Kafka header. */
   public static final String HEADER = "anabranch-notices";
 
+  /** The metric by which a client reports {@link Kind#UNTRAINED}. */
+  @Internal public static final String UNTRAINED_METRIC = "anabranch.untrained";
+
   private static final int MAX_MESSAGE = 500;
   private static final Pattern INVISIBLE = Pattern.compile("[\\p{Cc}\\p{Cf}\\p{Zl}\\p{Zp}]");
 
@@ -41,7 +45,9 @@ public record SiteNotice(
     /** Names the best version of a finished run. Readers do not hand it out. */
     BEST,
     /** The round ended without it, because of a deadline. */
-    MISSED
+    MISSED,
+    /** It was aggregated, but its training changed no weight. */
+    UNTRAINED
   }
 
   public SiteNotice {

@@ -13,6 +13,7 @@ import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.Protection;
 import anabranch.protocol.message.RejectedRecord;
 import anabranch.protocol.message.RoundReceipts;
+import anabranch.protocol.message.SiteNotice;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Role;
 import anabranch.protocol.privacy.MaskedBuffers;
@@ -326,6 +327,14 @@ final class Admission {
       submission.order();
       round.updateCompleted(true);
       return;
+    }
+    if (submission.metrics().containsKey(SiteNotice.UNTRAINED_METRIC)) {
+      state.notices.add(
+          new SiteNotice(
+              round.plan().round(),
+              client.clientId(),
+              SiteNotice.Kind.UNTRAINED,
+              "training changed no weight: check that the trainer returns a trained copy"));
     }
     if (weights.isProvisional(client)) {
       state.registry.counted(client, submission.samples());
