@@ -37,7 +37,7 @@ class FactsForSitesTest {
         "cohort.min-samples=2",
         "round.max-weight-ratio=20",
         "training.steps=5",
-        "training.method=scaffold"
+        "training.method=ditto"
       })
   void settingNeedsTheCountBeforeTraining(String setting) throws ConfigException {
     assertThat(with(setting).policy().needsEarlyCount()).contains(setting.split("=")[0]);

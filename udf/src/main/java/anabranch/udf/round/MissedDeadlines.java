@@ -28,7 +28,7 @@ record MissedDeadlines(FederationPolicy policy, CoordinatorState state) {
           || state.registry.get(client) == null) {
         continue;
       }
-      if (expired || hadRoom) {
+      if (expired || hadRoom && state.notices.missedLastRound(client)) {
         String message =
             expired
                 ? missed(client, round)

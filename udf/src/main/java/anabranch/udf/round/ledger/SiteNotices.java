@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.round.ledger;
 
+import anabranch.protocol.Internal;
 import anabranch.protocol.json.JsonRecords;
 import anabranch.protocol.message.SiteNotice;
 import anabranch.udf.message.Layout;
@@ -87,6 +88,12 @@ public final class SiteNotices implements StateSection {
 
   public boolean has(String clientId, SiteNotice.Kind kind) {
     return open.contains(new SiteNotice(0, clientId, kind, ""));
+  }
+
+  /** Whether the round that closed last did without a site because of a deadline. */
+  @Internal
+  public boolean missedLastRound(String clientId) {
+    return closed.stream().anyMatch(notice -> isMiss(notice) && notice.clientId().equals(clientId));
   }
 
   /** Whether a site has skipped, or was rejected, since the last round closed. */
