@@ -152,10 +152,8 @@ class DeadlineExtensionTest {
   @Test
   void progressShowsWhoIsStillWorking() {
     report("a");
-    for (int i = 0; i < 2; i++) {
-      pass(50);
-      report("b");
-    }
+    pass(40);
+    report("b");
     RoundReporter reporter =
         new RoundReporter(plane.coordinator().policy(), plane.coordinator().state());
 

@@ -116,12 +116,14 @@ public final class DeadlineExtension implements RoundFeature, StateSection {
     return Math.max(duration, Math.min(extended, PlanExtras.maxDeadlineMillis(round.plan())));
   }
 
-  /** Whether a client's last sign is less than a deadline older than the newest of any client. */
+  /**
+   * Whether a client's last sign is less than half a deadline older than the newest of any client.
+   */
   @Internal
   public boolean isWorking(String clientId, OpenRound round) {
     return round.plan().planId() == planId
         && signs.containsKey(clientId)
-        && signs.get(clientId) + round.plan().durationMillis() > signs.get(byTime.last());
+        && signs.get(clientId) + round.plan().durationMillis() / 2 > signs.get(byTime.last());
   }
 
   /** Whether only the plan's maximum ends the wait for a client. */
