@@ -47,7 +47,9 @@ public record SiteNotice(
     /** The round ended without it, because of a deadline. */
     MISSED,
     /** It was aggregated, but its training changed no weight. */
-    UNTRAINED
+    UNTRAINED,
+    /** It was aggregated, but its site's columns, classes or adapters differ from the others'. */
+    MISMATCH
   }
 
   public SiteNotice {

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.round.feature;
 
+import anabranch.protocol.Internal;
+import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.Mixing;
 import anabranch.protocol.message.TrainingSettings;
 import anabranch.udf.round.lifecycle.Phase;
@@ -19,6 +21,7 @@ public final class RoundFeatures implements RoundFeature {
   private final Averaging averaging;
   private final CommonSegments uploads;
   private final DeadlineExtension deadline;
+  private final SchemaDigests schemas;
   private final List<DeferringFeature> deferring;
   private final List<RoundFeature> all;
 
@@ -31,6 +34,7 @@ public final class RoundFeatures implements RoundFeature {
     averaging = new Averaging(context);
     uploads = sections.add(new CommonSegments(context));
     deadline = sections.add(new DeadlineExtension(context.registry()));
+    schemas = sections.add(new SchemaDigests(context.notices()));
     deferring = List.of(selection, masking);
     // A weighting needs the selected weights, and an epoch may advance only if nothing fails later.
     all =
@@ -44,7 +48,14 @@ public final class RoundFeatures implements RoundFeature {
             privacy,
             averaging,
             uploads,
-            deadline);
+            deadline,
+            schemas);
+  }
+
+  /** Takes the parts of a check-in that the registry does not keep. */
+  @Internal
+  public void onCheckIn(ClientCheckIn checkIn) {
+    schemas.take(checkIn);
   }
 
   public SecureAggregation masking() {
