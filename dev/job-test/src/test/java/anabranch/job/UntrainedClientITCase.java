@@ -40,7 +40,7 @@ class UntrainedClientITCase {
         rounds = reports.poll(Duration.ofMillis(200));
       }
 
-      assertThat(rounds.get(0).note()).startsWith("idle: training changed no weight");
+      assertThat(rounds.get(0).note()).startsWith("idle: fit trained nothing");
     }
   }
 }

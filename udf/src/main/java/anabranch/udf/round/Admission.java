@@ -328,13 +328,17 @@ final class Admission {
       round.updateCompleted(true);
       return;
     }
-    if (submission.metrics().containsKey(SiteNotice.UNTRAINED_METRIC)) {
+    // Every site reads the notices, and noise does not cover them.
+    if (round.plan().training().noise() == null
+        && (submission.metrics().containsKey(SiteNotice.UNTRAINED_METRIC)
+            || submission.metrics().getOrDefault("untrained", 0.0) == 1)) {
       state.notices.add(
           new SiteNotice(
               round.plan().round(),
               client.clientId(),
               SiteNotice.Kind.UNTRAINED,
-              "training changed no weight: check that the trainer returns a trained copy"));
+              "fit trained nothing, but the update counts with its %d rows. A Python loop must train the model that it is given, and a Java trainer must return a trained copy"
+                  .formatted(submission.samples())));
     }
     if (weights.isProvisional(client)) {
       state.registry.counted(client, submission.samples());

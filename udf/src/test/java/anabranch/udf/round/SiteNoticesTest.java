@@ -68,6 +68,21 @@ class SiteNoticesTest {
         .toList();
   }
 
+  @Test
+  void updateThatTrainedNothingCountsAndIsReported() {
+    ControlPlane plane = running(PolicyBuilder.policy().cohort(3));
+    plane.send(
+        UpdateBuilder.answer("a", plane.plan()).samples(7).metrics(Map.of("untrained", 1.0)));
+    plane.restart(Duration.ZERO);
+    plane.send(UpdateBuilder.answer("b", plane.plan()).metrics(Map.of("untrained", 0.0)));
+    plane.answer("c");
+
+    String expected = "a: fit trained nothing, but the update counts with its 7 rows";
+    assertThat(announced(plane)).singleElement().asString().startsWith(expected);
+    assertThat(plane.lastReport().note()).contains(expected);
+    assertThat(plane.lastReport().contributions()).hasSize(3);
+  }
+
   /** Three small sites and one with 50 times the samples and steps. */
   private static ControlPlane unequalRound(PolicyBuilder policy, long limitOfLarge) {
     ControlPlane plane = ControlPlane.loaded(policy.cohort(4).build());
