@@ -1,12 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tensors of equal shape that mean something else at another site."""
+import concurrent.futures
 import copy
 import io
 import json
 import pathlib
+import re
 import types
 import unittest
 import warnings
+from unittest import mock
 
 import numpy as np
 import pytest
@@ -14,10 +17,14 @@ from offline_join import OfflineFederation
 from offline_site import warned
 
 import anabranch
+from anabranch._agreement.digests import SchemaDigests
 from anabranch._agreement.peers import Peers
 from anabranch._agreement.published import SETTING, with_schema
 from anabranch._data.schema import CLASSES, Schema, schema_of
 from anabranch._model.model import model_of
+from anabranch._server.jvm import Jvm
+from anabranch._site.client import AGENT
+from anabranch._wire.features import PROVISIONAL, declare_all, transferring
 from anabranch.errors import AnabranchError
 from anabranch.publish import describe
 
@@ -249,6 +256,57 @@ def test_equivalent_peft_configuration_is_accepted(federation, options):
 def test_local_adapter_may_differ(federation):
     run = federation(nn.Sequential(lora(), net()), local=["*.lora_*"])
     assert warnings_of(run, nn.Sequential(lora(r=2), net()), step) == []
+
+
+def digests_of(run, *args, **options):
+    sent = []
+    with mock.patch("anabranch._join.site.SchemaDigests",
+                    lambda *given: SchemaDigests(*given[:-1], sent.append)):
+        warnings_of(run, *args, **options)
+    return sent
+
+
+def test_sites_that_agree_send_equal_digests(federation):
+    def sent(fit, data, example=None, **options):
+        [word] = digests_of(federation(net(), example), net(), fit, data, **options)
+        return word.split(".")
+
+    plain, other = sent(by_position, table()), sent(by_position, table(SORTED))
+    assert plain[0] == other[0] and plain[1] != other[1]
+    assert sent(by_name, table(SORTED, seed=1), test=table()) == plain
+    assert sent(by_name, table()[0].assign(target=1), test=table()) == plain
+    assert sent(step, Folders("blue"), Folders(*COLORS)) == sent(step, Folders(*COLORS))
+    assert sent(step, Folders("red"), Folders(*COLORS)) != sent(step, Folders(*COLORS))
+    assert digests_of(federation(net()), net(), step) == []
+    adapters = [digests_of(federation(model), model, step)
+                for model in (lora(), lora(lora_alpha=4, use_rslora=True), lora(lora_alpha=32))]
+    assert adapters[0] == adapters[1] != adapters[2]
+
+
+def test_only_digests_are_sent_and_with_noise_none_of_the_data(federation):
+    data = table()[0].assign(ward=pd.Categorical(["icu"] * 20)), table()[0], Folders(*COLORS)
+    [word] = digests_of(federation(described()), described(), step, data)
+    assert re.fullmatch(r"([0-9a-f]{8}\.){6}[0-9a-f]{8}", word)
+    assert len(declare_all(f"{transferring(AGENT, -2**63)} digests={word}") + f",{PROVISIONAL}") <= 256
+    noisy = federation(described(), noise={"by": "JOB", "multiplier": 1, "clip": 1})
+    for run, noise in (noisy, None), (federation(described()), "job"):
+        assert digests_of(run, described(), step, data, floor=anabranch.PrivacyFloor(noise=noise)) == [
+            "." * 6 + word[-8:]]
+
+
+@pytest.mark.full
+def test_job_compares_remote_sites_without_an_example(tmp_path):
+    def join(name, order):
+        return anabranch.join(anabranch.Invitation(jvm.federation, [jvm.brokers], name), net(), by_position,
+                              data=table(order), state=tmp_path / name, quiet=True).notices
+
+    with Jvm({"federation": "schemas", "cohort.size": 3, "round.limit": 3}, reuse=True) as jvm:
+        anabranch.publish(net(), anabranch.Invitation(jvm.federation, [jvm.brokers]))
+        jvm.submit()
+        with warned() as texts, concurrent.futures.ThreadPoolExecutor(3) as pool:
+            notices = list(pool.map(join, "abc", [SORTED, COLUMNS, COLUMNS]))
+    assert [[notice.kind for notice in each] for each in notices] == [["MISMATCH"], [], []]
+    assert any("a: this site differs in its column order from b" in text for text in texts)
 
 
 def scaled(mean, model=None):

@@ -35,6 +35,8 @@ class SchemaCheck(SiteExtension):
     """A difference is an error only if it is known to reach the model, because `fit` may correct it.
 
     peers: the sites of the same simulation
+    adapters, tables, index_digests: what remote sites compare. What agrees with the published schema takes
+        its form, so that a further column or a lacking class is no difference between sites either
     """
 
     def __init__(self, data: Any, test: Any, peers: Peers | None, warn: Callable[[str], None]) -> None:
@@ -44,10 +46,14 @@ class SchemaCheck(SiteExtension):
         is_scored = isinstance(test, (tuple, list)) and len(test) == 2 and test[0] is self._test.frame
         self._references = [Columns(names, TEST, is_scored) for names in self._test.columns[:1]]
         self._undecided = self._has_noise = False
+        self.adapters: dict[str, Fields] = {}
+        self.tables: list[list[str]] = []
+        self.index_digests: dict[str, str] = {}
 
     def prepare(self, model: Model, manifest: Fields) -> None:
         self._model, published = model, published_schema(manifest)
-        _require_adapters(adapters_of(model, manifest), published["adapters"])
+        self.adapters = adapters_of(model, manifest)
+        _require_adapters(self.adapters, published["adapters"])
         own = self._data.completed_by(self._test).completed_by(Schema(indices=labels_of(model)))
         for text in warnings_between(self._data, DATA, self._test, TEST):
             self._warn(text)
@@ -57,6 +63,9 @@ class SchemaCheck(SiteExtension):
         self._compare_published_columns(common.columns, published["columns"])
         self._undecided = any(column_difference(names, "", other.names, "")
                               for names in self._data.columns[:1] for other in self._others())
+        self.tables = list(common.columns)
+        if self.tables:
+            self.tables[0] = [] if self._undecided else self._inputs(self.tables[0])
 
     def narrow(self, plan: Fields, manifest: Fields) -> Fields:
         self._has_noise |= has_noise(plan)
@@ -77,8 +86,16 @@ class SchemaCheck(SiteExtension):
     def _others(self) -> list[Columns]:
         return self._references + (self._peers.inputs if self._peers else [])
 
+    def _inputs(self, names: list[str]) -> list[str]:
+        """The example and the test data show which of the training columns are inputs."""
+        return next((other.names for other in reversed(self._references)
+                     if set(other.names) <= set(names) and not order_difference(names, "", other.names, "")),
+                    names)
+
     def _compare_inputs(self, used: list[str] | None) -> None:
         declared = self._data.columns[0]
+        if self.tables:
+            self.tables[0] = self._inputs(used or declared)
         peers = self._peers.exchange(declared, used) if self._peers else []
         as_given = used is not None and not order_difference(used, "", declared, "")
         here = DATA if as_given or not used else "the batches of fit"
@@ -114,6 +131,8 @@ class SchemaCheck(SiteExtension):
                 difference = theirs and index_difference(ours, here, theirs, there, digest)
             if difference:
                 self._warn(index_warning(subject, difference))
+            agrees = theirs and isinstance(theirs, dict) and not difference
+            self.index_digests[subject] = digest(theirs if agrees else concealed(ours))
 
     def _compare_published_columns(self, tables: list[list[str]], published: list[Any]) -> None:
         here = DATA if self._data.columns else TEST

@@ -9,6 +9,7 @@ import sys
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
+from anabranch._agreement.digests import SchemaDigests
 from anabranch._agreement.peers import Peers
 from anabranch._agreement.schema_check import SchemaCheck
 from anabranch._agreement.tensor_checks import ReplacedBuffers, UnsharedIntegers
@@ -33,6 +34,7 @@ from anabranch._site.training import Fit, Training
 from anabranch._site.trial import Trial, count_samples, resolve
 from anabranch._transport.console import Console
 from anabranch._transport.topics import Topics
+from anabranch._wire.notices import Notice
 from anabranch._wire.records import Fields
 from anabranch.budget import build, site_budget
 from anabranch.errors import AnabranchError
@@ -97,7 +99,11 @@ class Site:
             stack.callback(self._alone.close)
             client = backend.client(self._invited, topics, self._state, training, console, self._memory,
                                     options.floor, self._methods)
-            client.on_notice = options.on_notice
+            client.on_notice = self._on_notice
+            if not self.peers:
+                training.extensions.append(SchemaDigests(
+                    self._schema, self._invited.federation, bool(options.floor.noise),
+                    functools.partial(declare_digests, client)))
             if self._budget:
                 self._budget.declare = functools.partial(declare_memory, client)
             try:
@@ -106,6 +112,12 @@ class Site:
                 client.close()
                 training.settle()
             return self._result(client, finished)
+
+    def _on_notice(self, notice: Notice) -> None:
+        if notice.kind == "MISMATCH":  # a quiet site must see it too
+            self._training.warn(f"this site {notice.message}")
+        if self._options.on_notice:
+            self._options.on_notice(notice)
 
     def _prepare(self, topics: Topics) -> None:
         training, options, test, base = self._training, self._options, self._test, ExternalBase()
@@ -170,6 +182,12 @@ class Site:
 def declare_memory(client: Client, size: int) -> None:
     """Tells the job the memory by which it assigns spans to this site."""
     client.declared_memory = size
+    client.check_in()
+
+
+def declare_digests(client: Client, digests: str) -> None:
+    """Gives the job the digests by which it compares this site with the others."""
+    client.digests = digests
     client.check_in()
 
 

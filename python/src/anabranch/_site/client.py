@@ -142,6 +142,7 @@ class Client:
         self._download_seconds = 0.0
         self.check_ins = CheckIns()
         self._session = OwnSession(self.me, state.session)
+        self.digests = ""  # internal: of the site's schema, for its check-ins
         self.notices: list[Notice] = []  # about this client
         self.on_notice: Callable[[Notice], None] | None = None
         # Counts the rows if `state.samples` is 0 and the first round may not count them. It is told why.
@@ -290,6 +291,7 @@ class Client:
             self._older = plan["planId"] if plan else 0
 
     def _check_in(self, status: str, agent: str) -> Fields:
+        agent += f" digests={self.digests}" if self.digests else ""
         samples = self.state.samples
         return {"clientId": self.me, "session": self.state.session, "status": status, "samples": samples or 1,
                 "memoryBytes": self._declared(), "agent": declare_all(agent) + ("" if samples else f",{PROVISIONAL}")}

@@ -15,7 +15,7 @@ REMEMBERED = 800  # twice what one announcement can hold
 class Notice(NamedTuple):
     """What happened to one site's update in one round.
 
-    kind: SKIPPED, REJECTED, CLIPPED, CAPPED, OUTLIER, REPLACED, MISSED or UNTRAINED
+    kind: SKIPPED, REJECTED, CLIPPED, CAPPED, OUTLIER, REPLACED, MISSED, UNTRAINED or MISMATCH
     message: the cause, with the tensor and the setting involved
     """
 
