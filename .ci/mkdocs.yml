@@ -54,6 +54,7 @@ nav:
       - Secure aggregation: docs/secure-aggregation.md
   - Guides:
       - Choosing settings: docs/choosing-settings.md
+      - Consistent data: docs/consistent-data.md
       - Deployment: docs/deployment.md
       - Flink and containers: deploy/README.md
       - Clients: docs/clients.md
