@@ -57,7 +57,7 @@ class SigningKeyTest(unittest.TestCase):
         self.assertEqual(0o600, self.key.stat().st_mode & 0o777)
         [example] = re.findall(r"(?s)```python\n(.*?)```", PAGE.read_text(encoding="utf-8"))
         with mock.patch("anabranch.join") as join:
-            exec(example.replace('"hospital-1.', f'"{self.key.parent}/hospital-1.'),
+            exec(re.sub(r'"(hospital-1\.\w+)"', lambda name: repr(str(self.key.parent / name[1])), example),
                  {"anabranch": anabranch, "Net": dict, "fit": None, "x": [], "y": []})
         self.assertEqual(Signer(join.call_args.args[0].key).public.hex() + "\n", printed)
 
