@@ -95,6 +95,7 @@ class Ask:
     _unchanged: Callable[[], Collection[Any]] | None = _private()  # storage that a checkpoint can omit
     purpose: str = dataclasses.field(default="train", kw_only=True)
     _persisted: Any = _private()
+    _rank: Any = _private()  # the epoch checkpoints of one of several ranks
 
     @property
     def seed32(self) -> int:
@@ -150,7 +151,8 @@ class Ask:
             numpy.random.Generator, or a dict of arrays. The global random generators of Python, NumPy and
             PyTorch are saved too, unless they supply noise.
         """
-        kept = self.kept()
+        store = self._rank or self
+        kept = store.kept()
         begin = 0
         if kept is not None:
             begin = kept["epochs"]
@@ -167,18 +169,21 @@ class Ask:
             now = time.monotonic()
             if now >= not_before and epoch + 1 < self.epochs:
                 omitted = self._unchanged() if self._unchanged else ()
-                self.keep({"epochs": epoch + 1, "state": [held_of(each, omitted) for each in state],
-                           "persisted": self._persisted.state_dict() if self._persisted else [],
-                           "random": None if self.noise_multiplier else global_random()})
+                store.keep({"epochs": epoch + 1, "state": [held_of(each, omitted) for each in state],
+                            "persisted": self._persisted.state_dict() if self._persisted else [],
+                            "random": None if self.noise_multiplier else global_random()})
                 taken = time.monotonic() - now
-                not_before = 0.0 if taken < SHORT else now + (REST + 1) * taken
+                # Ranks can only resume from an epoch that all of them have saved.
+                not_before = 0.0 if taken < SHORT or self._rank else now + (REST + 1) * taken
         self._tell(self.epochs, self.epochs)
 
     def keep(self, state: Any) -> None:
         """Saves a checkpoint of this round's training, replacing the previous one.
 
-        state: any object that can be pickled
+        state: any object that can be pickled. Of several ranks, the first one's is saved
         """
+        if self._rank and self._rank.position:
+            return
         write(self.folder / "kept", self._pack(state) if self._pack else state,
               self._counter.total if self._counter else None)
 
