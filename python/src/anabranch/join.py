@@ -5,8 +5,11 @@ from __future__ import annotations
 import contextlib
 import os
 import pathlib
-from typing import Any, Callable, Iterable, Literal
+from typing import Any, Callable, Iterable, Iterator, Literal
 
+from anabranch._join.distributed.follower import Follower
+from anabranch._join.distributed.leader import Leader
+from anabranch._join.distributed.rendezvous import meeting
 from anabranch._join.options import SiteOptions
 from anabranch._join.result import Result as Result
 from anabranch._join.rounds import take_part
@@ -15,6 +18,7 @@ from anabranch._loop.score import Metric
 from anabranch._site.client import Client
 from anabranch._site.state import State, default_folder
 from anabranch._site.training import Fit
+from anabranch._transport.console import Console
 from anabranch._transport.idle_readers import IdleReaders
 from anabranch._transport.topics import Topics
 from anabranch._wire.notices import Notice
@@ -72,18 +76,33 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
     methods: client methods that the federation may ask for with `training.method`, in addition to the
         built-in ones. The site skips rounds that ask for any other
 
+    Under torchrun, the ranks that pass the same invitation form one site, and `samples` is their total; see
+    docs/gpus.md.
+
     On Ctrl-C the client leaves the federation cleanly and `join` returns. Problems that you must fix raise
     AnabranchError.
     """
     options, invited = SiteOptions.of(locals()), invitation(invite)
-    site = Site(invited, model, fit, data, options)
     folder = pathlib.Path(state) if state else default_folder(invited.federation, invited.client)
+    opening = _backend(invited, folder, options)
+    with meeting(invited, Console(quiet).say) as channel:
+        if channel and channel.position:
+            return Follower(channel, model, fit, data, options).run()
+        if channel:
+            return Leader(channel, model, fit, data, options).run(invited, opening, rounds)
+        site = Site(invited, model, fit, data, options)
+        with opening as backend:
+            return site.run(backend, rounds)
+
+
+@contextlib.contextmanager
+def _backend(invited: Invitation, folder: pathlib.Path, options: SiteOptions) -> Iterator[Backend]:
     with contextlib.ExitStack() as stack:
         def connect() -> Topics:
-            topics = Topics(invited, ModelKey(floor.model_key))
-            if not max_memory:  # a budget's plans leave no room for a consumer during training
+            topics = Topics(invited, ModelKey(options.floor.model_key))
+            if not options.max_memory:  # a budget's plans leave no room for a consumer during training
                 topics.idle_readers = stack.enter_context(contextlib.closing(IdleReaders(topics.cluster)))
             return topics
 
         kept = stack.enter_context(contextlib.closing(State(folder, invited.federation, invited.client)))
-        return site.run(Backend(kept, connect, Client, take_part), rounds)
+        yield Backend(kept, connect, Client, take_part)
