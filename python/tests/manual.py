@@ -15,6 +15,7 @@ RUN_ELSEWHERE = [
     ("docs/extending.md", "python/tests/test_plugins.py", ["fednova"]),
     ("docs/fine-tuning.md", "python/tests/test_fine_tuning_page.py",
      ["def load_base(", "anabranch.publish(", "anabranch.join(", "export_adapter(", "anabranch.follow("]),
+    ("docs/gpus.md", "python/tests/test_torchrun.py", ["init_process_group"]),
     ("docs/protocol.md", "tools/quickstart/src/test/java/anabranch/quickstart/PlainProducerITCase.java",
      ["import avro.io"]),
     ("docs/your-own-model.md", ".ci/test_install.py",
