@@ -3,6 +3,7 @@
 import copy
 import os
 import pathlib
+import shutil
 import socket
 import subprocess
 import sys
@@ -15,6 +16,8 @@ from offline_site import needs, optional
 from test_simulate import built
 
 import anabranch
+from anabranch._join.distributed.checkpoints import RankCheckpoints, rewind
+from anabranch._loop.steps import StepCounter
 from anabranch.jvm import Jvm
 
 if torch := optional("torch"):
@@ -64,6 +67,16 @@ def torchrun(script, folder):
 def test_cases_without_a_broker(tmp_path):
     status, errors = torchrun(TESTS / "rank_cases.py", tmp_path)
     assert status == 0, errors
+
+
+def test_stored_checkpoints_of_ranks_open(tmp_path):
+    """Only rank 0 had saved the second epoch."""
+    folder = shutil.copytree(TESTS / "fixtures/rank-checkpoints-1", tmp_path / "files")
+    for rank in range(2):
+        counter = StepCounter({}, (), resumed=True)
+        kept = RankCheckpoints(folder, rank, 2, rewind(folder, 2), counter).kept()
+        assert (kept["epochs"], kept["state"], counter.total) == (1, [{"rank": rank}], 4)
+    assert rewind(folder, 3) == 0
 
 
 def train(model, ask, x, y):
