@@ -75,7 +75,7 @@ class FrozenBaseTest(unittest.TestCase):
                 mock.patch.object(snapshot, "append", side_effect=snapshot.append) as append:
             anabranch.join(anabranch.Invitation("f", client="anna"), module, fit, quiet=True,
                            state=tempfile.mkdtemp(dir=self.folder), **options)
-        self.assertEqual(client.call_args.args[2].samples, 7)
+            self.assertEqual(client.return_value.count_samples("noise.by"), 7)
         torch.testing.assert_close(module.state_dict(), network().state_dict(), rtol=0, atol=0)
         return any(call.args[1].shape == SHAPE for call in append.call_args_list)
 

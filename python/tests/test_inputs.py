@@ -38,7 +38,7 @@ if torch:
 
 class JoinTestCase(unittest.TestCase):
     def declared(self, module=None, fit=print, folder=None, **options):
-        """The sample count with which join checks in."""
+        """The sample count with which join checks in, if the job needs it before the first round."""
         module = {"w": np.zeros(1)} if module is None else module
         if folder is None:
             state = OfflineSite(self, module, fit).state
@@ -48,7 +48,7 @@ class JoinTestCase(unittest.TestCase):
                              Client=(client := mock.Mock())):
             anabranch.join(anabranch.Invitation("f", ["unused:1"], "anna"), module, fit, state=folder,
                            quiet=True, **options)
-        return client.call_args.args[2].samples
+        return client.call_args.args[2].samples or client.return_value.count_samples("noise.by")
 
 
 class ArraysTest(JoinTestCase):
@@ -66,6 +66,8 @@ class ArraysTest(JoinTestCase):
         state.save()
         checkpoint = state.task_folder("round 3") / "kept"
         checkpoint.write_text("epoch 2")
+        state.asked = {"steps": 5, "extra": {}}  # no such round can count the rows
+        state.save()
         state.close()
         self.assertEqual(self.declared(fit=lambda *_: {"samples": 2000}, folder=state.folder), 2000)
         self.assertEqual(checkpoint.read_text(), "epoch 2")

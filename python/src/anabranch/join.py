@@ -55,7 +55,7 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
     metric: for test data: "auc", "accuracy", "dice", "r2", or a function of (y_true, y_pred) for which higher
         is better. By default it is inferred from the model's output and the targets
     samples: the number of training rows, which is this client's weight. The default is the rows of `data`;
-        if these are unclear, fit is first called for one epoch, and the rows that reach the model are counted
+        if these are unclear, the rows that reach the model in the first round are counted
     alone: when to train the local-only baseline, which needs `test` and calls fit once more for each round.
         By default only when `result.alone` is read; with True before join returns; with False never. With
         "live" it is trained round by round, and its score is reported to the dashboard

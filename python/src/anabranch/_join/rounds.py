@@ -13,7 +13,8 @@ from anabranch.errors import Away
 
 def take_part(client: Client, training: Training, console: Console, rounds: int | None) -> bool:
     """Answers plans to the end, then gives the model the newest weights; returns whether it was the end."""
-    console.say(f"{client.me} joins '{client.topics.federation}' with {client.state.samples} samples")
+    rows = f" with {client.state.samples} samples" if client.state.samples else ""
+    console.say(f"{client.me} joins '{client.topics.federation}'{rows}")
     try:
         try:
             newest = client.take_part(rounds)

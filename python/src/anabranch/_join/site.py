@@ -27,15 +27,15 @@ from anabranch._model.model import model_of
 from anabranch._model.spans import bytes_of
 from anabranch._site.alone import Alone
 from anabranch._site.client import Client
-from anabranch._site.early_manifest import downloaded_base, early_manifest
+from anabranch._site.early_manifest import early_manifest
 from anabranch._site.external_base import ExternalBase
+from anabranch._site.row_count import RowCount
 from anabranch._site.state import State
 from anabranch._site.training import Fit, Training
-from anabranch._site.trial import Trial, count_samples, resolve
+from anabranch._site.trial import Trial, resolve
 from anabranch._transport.console import Console
 from anabranch._transport.topics import Topics
 from anabranch._wire.notices import Notice
-from anabranch._wire.records import Fields
 from anabranch.budget import build, site_budget
 from anabranch.errors import AnabranchError
 from anabranch.invitation import Invitation
@@ -104,6 +104,8 @@ class Site:
                 training.extensions.append(SchemaDigests(
                     self._schema, self._invited.federation, bool(options.floor.noise),
                     functools.partial(declare_digests, client)))
+            client.count_samples = self._rows.by_trial
+            self._rows.on_change = lambda: client.check_ins.missed()
             if self._budget:
                 self._budget.declare = functools.partial(declare_memory, client)
             try:
@@ -128,6 +130,7 @@ class Site:
         manifest = early_manifest(topics, training.model) if callable(test) or not self._samples else None
         if manifest:
             base.prepare(training.model, manifest)
+        training.reports_untrained = True
         can_compare = test is not None and not self._memory
         training.keeps_initial = (options.alone is None or bool(options.alone)) and can_compare
         self._alone = Alone(training, None, self._state, self._console)
@@ -137,16 +140,17 @@ class Site:
             self._budget.attach(training, self._state, test, options.evaluate, self._methods)
         elif test is not None:
             training.score()  # unusable test data must fail before other sites wait for this one
-        self._state.samples = self._samples or self._count(manifest)
-        self._state.save()
-
-    def _count(self, manifest: Fields | None) -> int:
-        training, model = self._training, self._training.model
-        if self._memory and self._readings:
-            return resolve(self._readings, Trial(), training.warn)
-        replaced = downloaded_base(manifest, model) if manifest and not training.keeps_initial else set()
-        initial = model.snapshot(model.types().keys() - model.external - replaced)
-        return count_samples(training, initial, self._state, self._readings)
+        self._rows = RowCount(training, self._state, self._readings, manifest)
+        if self._samples:
+            self._state.samples = self._samples
+        elif self._memory and self._readings:
+            self._state.samples = resolve(self._readings, Trial(), training.warn)
+        elif self._budget:
+            self._state.samples = self._rows.by_trial("max_memory")
+        else:
+            self._rows.in_first_round()
+        if self._state.samples:
+            self._state.save()
 
     def _result(self, client: Client, finished: bool) -> Result:
         training, state, budget = self._training, self._state, self._budget

@@ -16,6 +16,7 @@ from anabranch._model.model import Model
 from anabranch._site.persisted import PREFIX, Persisted
 from anabranch._site.state import State
 
+Call = Callable[[Ask], dict[str, float]]  # the user's loop, with its model and data bound
 _REASONS = {"baseline": "to train the local-only baseline", "plan": "in dry runs that plan for max_memory",
             "count": "to count its rows", "personal": "in every round, to train the personal model"}
 
@@ -33,6 +34,7 @@ class Calls:
 
     plan_id: of the round that is being trained
     persisted: of the running call
+    watch: makes each call, and may count its rows
     """
 
     def __init__(self, model: Model, fit: object, state: State, say: Callable[[str], None],
@@ -43,6 +45,7 @@ class Calls:
         self._undone_by: LoopState | None = None
         self._is_first = True
         self.purpose = "train"
+        self.watch: Callable[[Call, Ask], dict[str, float]] = lambda fit, ask: fit(ask)
         self.plan_id: int | None = None
         self.persisted: Persisted | None = None
 

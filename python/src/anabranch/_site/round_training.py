@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import dataclasses
 import functools
 import pathlib
 import shutil
@@ -11,6 +12,7 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
+from anabranch._loop.ask import Ask
 from anabranch._loop.loop_state import LoopState
 from anabranch._methods.method_loop import Loop
 from anabranch._methods.method_run import MethodRun
@@ -18,10 +20,12 @@ from anabranch._model.corrections import Correction, Terms
 from anabranch._model.finite import value_problem
 from anabranch._model.layout import Layout, some
 from anabranch._model.model import Adjust, Array, Arrays
+from anabranch._model.model import changed as differing
 from anabranch._site.client import Trained, Vectors
 from anabranch._site.method_residual import TensorResiduals
 from anabranch._site.persisted import PREFIX
 from anabranch._site.restriction import Restriction
+from anabranch._site.server_facts import training_round
 from anabranch._site.state import State
 from anabranch._wire.block_marks import marked
 from anabranch._wire.records import Fields
@@ -33,11 +37,16 @@ from anabranch.errors import SitOut
 if TYPE_CHECKING:
     from anabranch._site.training import Training
 
+UNTRAINED = ("fit trained nothing: no parameter of the given model was stepped or changed, yet the update "
+             "counts with all of this site's rows. Build the optimizer from the model that fit receives, and "
+             "do not train a copy or reuse a finished Trainer")
+
 
 class RoundTraining:
     """The constructor loads the received version into the model.
 
     changed: the shared tensors that were stepped or changed
+    is_untrained: whether `fit` left all parameters as they were, although it could have trained some
     """
 
     def __init__(self, training: Training, state: State, layout: Layout, announcement: Fields,
@@ -56,6 +65,7 @@ class RoundTraining:
         self._frozen = self._model.frozen()
         self._thawed: set[str] | None = None  # the frozen tensors that had changed when `_stored` last ran
         self.changed: set[str] = set()
+        self.is_untrained = False
 
     def train(self, method: MethodRun | None) -> tuple[Arrays, dict[str, float]]:
         """Returns the values to upload instead of the model's, and the metrics."""
@@ -167,9 +177,15 @@ class RoundTraining:
     def _fit(self, checkpoints: pathlib.Path, hook: Adjust | None) -> dict[str, float]:
         self._thawed = None
         measured = self._training.fit(self._plan["round"], self._encoder.seed, self._trained, hook,
-                                      checkpoints, local=self._local.keys(), stored=self._stored)
+                                      checkpoints, local=self._local.keys(), stored=self._stored,
+                                      amend=self._amend)
         self._check_result()
         return measured
+
+    def _amend(self, ask: Ask) -> Ask:
+        if "modelVersion" not in self._announcement:  # callers of Training.train never had to pass it
+            return ask
+        return dataclasses.replace(ask, schedule_round=training_round(self._announcement))
 
     def _check_result(self) -> None:
         version, sent, local, views = self._version, self._sent, self._local, self._model.views()
@@ -184,3 +200,8 @@ class RoundTraining:
             raise SitOut(f"fit produced {problem}: check the data for NaN or extreme values, or lower "
                          "the learning rate")
         self.changed = changed | self._training.stepped.intersection(sent)
+        if self._training.calls.purpose == "train":
+            # A forward pass alone changes BatchNorm's statistics.
+            trainable = self._trained - self._frozen - self._model.buffers()
+            moved = changed | differing(local, own).keys() | self._training.stepped
+            self.is_untrained = bool(trainable) and not moved - self._model.buffers()

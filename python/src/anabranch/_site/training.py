@@ -34,7 +34,7 @@ from anabranch._wire.records import Fields
 from anabranch._wire.reported import as_number, limited, sendable
 from anabranch._loop.score import Metric, Score, score
 from anabranch._model.snapshot import Snapshot
-from anabranch._site.round_training import RoundTraining
+from anabranch._site.round_training import UNTRAINED, RoundTraining
 from anabranch._site.state import State
 from anabranch._loop.stepped import recording_steps
 from anabranch._loop.steps import METRIC as STEPS, StepCounter
@@ -60,6 +60,7 @@ class Training:
     call: runs the user's code, given its name; a memory budget replaces it
     extensions: their hooks are called in this order
     keeps_initial: whether `initial` will be needed after the model has been overwritten
+    reports_untrained: whether a round that changes no parameter gets a warning and the metric `untrained`
     """
 
     streams = True
@@ -75,7 +76,7 @@ class Training:
         self._local = LocalTensors(state)
         self.warn, self.say = WarnOnce(site), console.say
         self.extensions: list[SiteExtension] = []
-        self.keeps_initial = False
+        self.keeps_initial = self.reports_untrained = False
         self.base: frozenset[str] = frozenset()  # see Result
         self.calls = Calls(model, fit, state, self.say, self.warn)
         self._origin: Origin | None = None
@@ -175,6 +176,10 @@ class Training:
             self.warn(f"round {plan['round']}: {reason}. {ZERO_UPDATE}")
             return round_.zero_update(self._limited(metrics, 0))
         self._changed = round_.changed
+        if round_.is_untrained and self.reports_untrained:
+            self.warn(UNTRAINED)
+            if not has_noise(plan):  # where nothing that is sent may depend on the data
+                metrics["untrained"] = 1
         if has_noise(plan):
             round_.explain_fixed_tensors(manifest)
         self._local.stage(plan["planId"], self.model.read(round_.local_names()), round_.undo())
@@ -255,7 +260,7 @@ class Training:
                 ask = stack.enter_context(extension.around_fit(ask))
             with self.calls.around_fit(ask) as ask, \
                     secret(self.warn) if ask.noise_multiplier else contextlib.nullcontext():
-                measured = self._call_fit(ask)
+                measured = self.calls.watch(self._call_fit, ask)
         metrics = {"seconds": time.perf_counter() - start, **counter.metrics()}
         for extension in self.extensions:
             metrics.update(extension.metrics())

@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Counts a site's rows by running its training loop for a trial epoch."""
+"""Counts a site's rows by watching a call of its training loop, such as a trial epoch."""
 from __future__ import annotations
 
 import contextlib
 import dataclasses
+import functools
 import pathlib
 import sys
 import tempfile
@@ -14,6 +15,7 @@ from anabranch._data.readings import Readings, is_token_sequence, leaves
 from anabranch._loop.ask import Ask
 from anabranch._model.model import Arrays, batch_rows
 from anabranch._model.wrappers import unwrap
+from anabranch._site.calls import Call
 from anabranch._site.state import State
 from anabranch._site.training import Training
 from anabranch._wire.records import Fields
@@ -31,6 +33,9 @@ class Trial:
     reported: whether `rows` is the `samples` metric of fit
     shapes: of the model's inputs
     unbatched: whether a convolutional or recurrent layer got an input without a batch axis
+    batches: the rows of each call of the model
+    read: the attributes of `ask` that the loop used
+    epoch: the batches of one pass of `ask.each_epoch`
     """
 
     rows: int = 0
@@ -39,6 +44,9 @@ class Trial:
     shapes: set[tuple[int, ...]] = dataclasses.field(default_factory=set)
     unbatched: bool = False
     read_steps: bool = False
+    batches: list[int] = dataclasses.field(default_factory=list)
+    read: set[str] = dataclasses.field(default_factory=set)
+    epoch: list[int] | None = None
 
 
 def count_samples(training: Training, initial: Arrays, kept: State,
@@ -51,21 +59,30 @@ def count_samples(training: Training, initial: Arrays, kept: State,
 def count_by_trial(training: Training, initial: Arrays, settings: Fields,
                    readings: Readings | None, earlier: int) -> int:
     """The site's rows, with a warning if they stay uncertain. earlier: the count of the last join, or 0."""
-    torch = sys.modules.get("torch")
-    if readings and torch and isinstance(unwrap(training.model.module), torch.jit.ScriptModule):
-        return resolve(readings, Trial(), training.warn)  # TorchScript allows no hooks
+    if readings and _is_scripted(training.model.module):
+        return resolve(readings, Trial(), training.warn)
     trial = _run(training, initial, settings, 1)
     if trial.read_steps and (not trial.reported or trial.rows == settings["batchSize"]):
         longer = _run(training, initial, settings, 2)
         by_rows = trial.reported or not trial.calls  # calls are steadier if batches have random sizes
         if longer.rows > trial.rows if by_rows else longer.calls > trial.calls:
-            count = max(1, readings.likely if readings else earlier or trial.rows)
-            options = f" The data may have {_either(readings.candidates)} rows." if readings else ""
-            training.warn(f"fit trains for ask.steps, so a trial epoch cannot count its rows.{options} "
-                          f"This site counts as {count}, which may be wrong. {ADVICE}")
-            return count
+            return count_of_steps(trial, readings, earlier, training.warn)
+    return count_of_epoch(trial, readings, training.warn)
+
+
+def count_of_steps(trial: Trial, readings: Readings | None, earlier: int, warn: Callable[[str], None]) -> int:
+    """The count for a loop that runs for `ask.steps` instead of passing over its rows."""
+    count = max(1, readings.likely if readings else earlier or trial.rows)
+    options = f" The data may have {_either(readings.candidates)} rows." if readings else ""
+    warn(f"fit trains for ask.steps, so its rows cannot be counted.{options} This site counts as {count}, "
+         f"which may be wrong. {ADVICE}")
+    return count
+
+
+def count_of_epoch(trial: Trial, readings: Readings | None, warn: Callable[[str], None]) -> int:
+    """The count for a loop that has passed over its rows once."""
     if readings and not (trial.reported and trial.rows):
-        return resolve(readings, trial, training.warn)
+        return resolve(readings, trial, warn)
     if trial.rows < 1:
         raise AnabranchError("fit trained on no rows that could be counted. If the site has data, pass the "
                              "number of rows with join(..., samples=)")
@@ -112,25 +129,50 @@ def _either(counts: list[int]) -> str:
 
 def _run(training: Training, initial: Arrays, settings: Fields, steps: int) -> Trial:
     trial = Trial()
+    calls, outer = training.calls, training.calls.watch
+    calls.watch = functools.partial(watch, training.model.module, trial)
+    try:
+        # Not in the state's training folder, which may hold the checkpoint of an interrupted round.
+        with tempfile.TemporaryDirectory(prefix="anabranch-") as folder, calls.extra("count"):
+            training.fit(0, 0, frozenset(initial), None, pathlib.Path(folder), settings,
+                         amend=lambda ask: dataclasses.replace(ask, steps=steps))
+    finally:
+        calls.watch = outer
+        training.model.write(initial)
+    return trial
+
+
+def watch(module: Any, trial: Trial, fit: Call, ask: Ask) -> dict[str, float]:
+    """Calls `fit`, and records in `trial` what it does."""
 
     class Watched(Ask):
         def __getattribute__(self, name: str) -> Any:
-            trial.read_steps |= name == "steps"
+            caller = sys._getframe(1)  # printing or copying an ask reads all of it
+            if caller.f_code.co_name != "__repr__" and caller.f_globals.get("__name__") != "dataclasses":
+                trial.read.add(name)
             return super().__getattribute__(name)
 
         def __reduce__(self) -> Any:  # pickle cannot find a local class
             return _plain, (dict(vars(self)),)
 
-    # Not in the state's training folder, which may hold the checkpoint of an interrupted round.
-    try:
-        with tempfile.TemporaryDirectory(prefix="anabranch-") as folder, training.calls.extra("count"), \
-                training.model.counting() as counted, _observing(training.model.module, trial):
-            metrics = training.fit(0, 0, frozenset(initial), None, pathlib.Path(folder), settings,
-                                   amend=lambda ask: Watched(**{**vars(ask), "steps": steps}))
-    finally:
-        training.model.write(initial)
-    trial.rows, trial.reported = int(metrics.get("samples", counted[0])), "samples" in metrics
-    return trial
+        def each_epoch(self, *state: Any) -> Iterator[int]:
+            for epoch in super().each_epoch(*state):
+                begin = len(trial.batches)
+                yield epoch
+                trial.epoch = trial.epoch or trial.batches[begin:]
+
+    Watched.__qualname__ = Ask.__qualname__
+    with _observing(module, trial):
+        metrics = fit(Watched(**vars(ask)))
+    trial.rows, trial.reported = int(metrics.get("samples", sum(trial.batches))), "samples" in metrics
+    trial.calls, trial.read_steps = len(trial.batches), "steps" in trial.read
+    return metrics
+
+
+def _is_scripted(module: Any) -> bool:
+    """TorchScript allows no hooks."""
+    torch = sys.modules.get("torch")
+    return bool(torch and isinstance(unwrap(module), torch.jit.ScriptModule))
 
 
 def _plain(fields: dict[str, Any]) -> Ask:
@@ -142,8 +184,8 @@ def _observing(module: Any, trial: Trial) -> Iterator[None]:
     torch: Any = sys.modules.get("torch")
 
     def before_model(model: Any, args: Any, kwargs: Any) -> None:
-        if model.training and torch.is_grad_enabled() and batch_rows([*args, kwargs]):
-            trial.calls += 1
+        if model.training and torch.is_grad_enabled() and (rows := batch_rows([*args, kwargs])):
+            trial.batches.append(rows)
             trial.shapes |= {tuple(each.shape) for each in leaves([*args, kwargs]) if hasattr(each, "shape")}
 
     def before_layer(layer: Any, args: Any) -> None:
@@ -151,7 +193,7 @@ def _observing(module: Any, trial: Trial) -> Iterator[None]:
         trial.unbatched |= bool(args) and getattr(args[0], "ndim", None) == axes
 
     with contextlib.ExitStack() as hooks:
-        if torch and isinstance(module, torch.nn.Module):
+        if torch and isinstance(module, torch.nn.Module) and not _is_scripted(module):
             hooks.enter_context(unwrap(module).register_forward_pre_hook(before_model, with_kwargs=True))
             for layer in module.modules():
                 if isinstance(layer, (torch.nn.RNNBase, torch.nn.Conv2d, torch.nn.Conv3d, torch.nn.Conv1d)):
