@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks how apps of Flower's are asked to train, and what they keep."""
+import dataclasses
 import pathlib
 import pickle
 import shutil
 import tempfile
 import unittest
+from unittest import mock
 
 import numpy as np
 
@@ -76,6 +78,23 @@ class SiteTest(unittest.TestCase):
         self.assertEqual(model["b"].dtype, np.float32)
         self.assertEqual(metrics, {
             "samples": 7, "train_loss": 0.5, "rounds": 1, "lr": 0.25, "batch-size": 32, "partition": 3})
+
+    def test_app_keeps_its_own_settings_unless_the_operator_set_others(self):
+        app = ClientApp()
+
+        @app.train()
+        def train(message, context):
+            config = message.content["config"]
+            seen.append([config["lr"], context.run_config["batch-size"], config.get("local_epochs", 7),
+                         context.run_config.get("epochs", 7), config["epochs"]])
+            return Message(RecordDict({"arrays": message.content["arrays"]}), reply_to=message)
+
+        seen = []
+        with mock.patch("anabranch.flower.project_config", lambda: {"learning-rate": 0.1, "batch-size": 64}):
+            for task, explicit in enumerate([(), ("learningRate", "epochs")]):
+                ask = dataclasses.replace(self.ask(1, str(task)), _explicit=frozenset(explicit))
+                self.site(app).fit(dict(MODEL), ask)
+        self.assertEqual(seen, [[0.1, 64, 7, 7, 2], [0.25, 64, 2, 2, 2]])
 
     def test_settings_given_here_count_more(self):
         ask = self.ask(1, "1", {"batch-size": "8", "lr": "1e-3"})

@@ -26,6 +26,7 @@ from anabranch._transport.console import Console
 from anabranch.errors import AnabranchError, Away, WarnOnce
 from anabranch._base.formats import require_format
 from anabranch.invitation import Invitation, invitation
+from anabranch._join import app_settings
 from anabranch._join.options import SiteOptions
 from anabranch._wire.notices import Notice
 from anabranch.join import Result
@@ -57,6 +58,13 @@ HELD_OUT = {"loss": "heldOutLoss", "acc": "heldOutAccuracy", "accuracy": "heldOu
 YEAR = 365 * 24 * 3600.0  # seconds, in which a message is answered
 
 Settings = Mapping[str, "bool | int | float | str"]
+
+
+class _Config(ConfigRecord):
+    """As in `app_settings.Settings`, an app's default in `get` beats a default of the federation."""
+
+    def get(self, key: str, default: Any = None) -> Any:
+        return default if key in vars(self)["defaults"] and default is not None else super().get(key, default)
 
 
 def join(invite: str | os.PathLike[str] | Invitation, app: Any, model: Any = None, *,
@@ -131,7 +139,7 @@ class Site:
         if ask.round:
             self._before = ask.round, self._state(ask.round)
             self._keep_state(ask.round, done["state"])
-        else:
+        elif ask.purpose != "count":  # which must not reach the baseline
             self._apart = done["state"]
         load(model, done["arrays"])
         return dict(done["metrics"])
@@ -145,15 +153,19 @@ class Site:
 
     def evaluate(self, model: Any, ask: Ask) -> dict[str, float]:
         """Has the app measure the model, in an evaluation round."""
-        return self._evaluate(arrays_of(model), settings_of(ask), self._context(ask))
+        return self._evaluate(arrays_of(model), self._settings(ask), self._context(ask))
+
+    def _settings(self, ask: Ask) -> app_settings.Settings:
+        return app_settings.merged(settings_of(ask), {**self._project, **self._run_config}, ask)
 
     def _context(self, ask: Ask) -> Context:
+        settings = self._settings(ask)
+        settings.update({**self._project, **settings, **self._run_config})
         return Context(self._run, self._node, dict(self._node_config),
-                       records_of(self._state(ask.round) if ask.round else self._apart),
-                       {**self._project, **settings_of(ask), **self._run_config})
+                       records_of(self._state(ask.round) if ask.round else self._apart), settings)
 
     def _train(self, received: ArrayRecord, ask: Ask) -> dict[str, Any]:
-        settings, context = settings_of(ask), self._context(ask)
+        settings, context = self._settings(ask), self._context(ask)
         metrics = self._evaluate(received, settings, context) if ask.round else {}
         reply = self._ask("train", received, settings, context)
         if reply is None:
@@ -183,7 +195,8 @@ class Site:
              ) -> RecordDict | None:
         """Sends the app a message; returns the content of its answer, None if it has no function for it."""
         arrays = ArrayRecord(dict(received))  # which the app may empty
-        config = ConfigRecord({**settings, **{n.replace("-", "_"): value for n, value in settings.items()}})
+        config = _Config({**settings, **{n.replace("-", "_"): value for n, value in settings.items()}})
+        vars(config)["defaults"] = getattr(settings, "defaults", ())
         if self.is_numpy:
             ins = "fitins" if what == "train" else "evaluateins"
             content = RecordDict({f"{ins}.parameters": arrays, f"{ins}.config": config})
@@ -346,7 +359,7 @@ def metrics_of(content: RecordDict) -> dict[str, Any]:
 
 def plain(state: RecordDict) -> Fields:
     """What an app keeps, in types that every release of Flower can be given back."""
-    return {name: (type(record).__name__, {
+    return {name: ("ConfigRecord" if isinstance(record, ConfigRecord) else type(record).__name__, {
         key: (value.dtype, value.shape, value.stype, value.data) if isinstance(value, Tensor) else value
         for key, value in record.items()}) for name, record in state.items()}
 

@@ -96,6 +96,7 @@ class Ask:
     purpose: str = dataclasses.field(default="train", kw_only=True)
     _persisted: Any = _private()
     _rank: Any = _private()  # the epoch checkpoints of one of several ranks
+    _explicit: frozenset[str] | None = _private()  # the plan's fields that the operator set; None for all
 
     @property
     def seed32(self) -> int:

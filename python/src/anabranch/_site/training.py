@@ -35,6 +35,7 @@ from anabranch._wire.reported import as_number, limited, sendable
 from anabranch._loop.score import Metric, Score, score
 from anabranch._model.snapshot import Snapshot
 from anabranch._site.round_training import UNTRAINED, RoundTraining
+from anabranch._site.server_facts import explicit_settings
 from anabranch._site.state import State
 from anabranch._loop.stepped import recording_steps
 from anabranch._loop.steps import METRIC as STEPS, StepCounter
@@ -316,7 +317,7 @@ class Training:
                    micro_batch_size=asked.get("microBatchSize") or asked["batchSize"],
                    mask_absent_labels=asked.get("maskAbsentLabels", False),
                    noise_multiplier=multiplier, noise_clip=inside["clip"], samples=self._state.samples,
-                   schedule_round=round_)
+                   schedule_round=round_, _explicit=explicit_settings(asked))
 
 
 def has_checkpoint(folder: pathlib.Path) -> bool:

@@ -135,7 +135,7 @@ def _run(training: Training, initial: Arrays, settings: Fields, steps: int) -> T
         # Not in the state's training folder, which may hold the checkpoint of an interrupted round.
         with tempfile.TemporaryDirectory(prefix="anabranch-") as folder, calls.extra("count"):
             training.fit(0, 0, frozenset(initial), None, pathlib.Path(folder), settings,
-                         amend=lambda ask: dataclasses.replace(ask, steps=steps))
+                         amend=lambda ask: dataclasses.replace(ask, steps=steps, _explicit=None))
     finally:
         calls.watch = outer
         training.model.write(initial)
