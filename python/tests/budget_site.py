@@ -125,7 +125,7 @@ class Job:
         self._manifest, sizes = pickle.loads((folder / "manifest").read_bytes())
         self._version = {block: VectorFile(folder / f"block-{block}", size) for block, size in sizes.items()}
         self._rounds, self._masked, self._settings = rounds, masked, settings
-        self.client = types.SimpleNamespace(notices=[], declared_memory=0, close=lambda: None,
+        self.client = types.SimpleNamespace(notices=[], newest=None, declared_memory=0, close=lambda: None,
                                             check_in=lambda: None)
         self.events: list[str] = []
         self.blocks: list[list[int]] = []

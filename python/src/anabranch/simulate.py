@@ -29,6 +29,7 @@ from anabranch._model.finite import value_problem
 from anabranch._data.inputs import count_rows, hold_out
 from anabranch.invitation import Invitation
 from anabranch._join.options import SiteOptions
+from anabranch._join.result import better_version
 from anabranch._join.site import Site as JoinedSite
 from anabranch._site.calls import announcement as extra_calls
 from anabranch.join import Result, join
@@ -311,7 +312,7 @@ class Commentary:
         self._sites, self._rounds, self._console = sites, rounds, console
         self._watchdog = Watchdog(len(sites), methods)
         self._outliers: set[str] = set()
-        self._note = ""
+        self._note, self._warn = "", WarnOnce()
         self._end: Fields | None = None  # the announcement that the federation is finished
         self._reported = self._uploaded = self._dense = 0  # the newest version, and bytes of all rounds
 
@@ -372,6 +373,9 @@ class Commentary:
         note = "; ".join(part for part in (report["note"] or "").split("; ") if not part.startswith(sites))
         parts.append(note if note != self._note else "")
         self._note = note
+        for part in note.split("; "):
+            if part.startswith("stop.metric:"):
+                self._warn(part)
         self._console.say(f"round {report['round']}: {', '.join(filter(None, parts))}")
         if report["modelVersion"] >= self._rounds:
             self._console.now("evaluating the sites")
@@ -429,15 +433,18 @@ def table(results: Mapping[str, Result], data: Sites, counts: Mapping[str, int] 
     rows: list[str] = []
     measure = ""
     compared = any(result.alone for result in results.values())
+    peaked = any(map(better_version, results.values()))
     personal = any(result.personal_score for result in results.values())
     for name, result in results.items():
         if result.together:
             samples = (counts or {}).get(name) or count_rows(data[name]) or ""
             if measure != result.together.name:
                 measure = result.together.name
-                rows.append(f"{'':{width}}  samples  {measure} together{'  personal' * personal}{'  alone' * compared}")
-            own = result.personal_score or result.together
+                rows.append(f"{'':{width}}  samples  {measure} together{'   best' * peaked}"
+                            f"{'  personal' * personal}{'  alone' * compared}")
+            best = better_version(result) or result.together
+            own = result.personal_score or best
             rows.append(f"{name:{width}}  {samples:>7}  {result.together.value:{len(measure) + 9}.3f}  "
-                        + f"{own.value:8.3f}  " * personal
+                        + f"{best.value:5.3f}  " * peaked + f"{own.value:8.3f}  " * personal
                         + (f"{result.alone.value:5.3f}  {verdict(own, result.alone)}" if result.alone else ""))
     return "\n".join(row.rstrip() for row in rows)

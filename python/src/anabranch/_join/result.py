@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import dataclasses
+import math
 import os
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from anabranch._loop.score import Score, verdict
 from anabranch._model import adapter
+from anabranch._model.model import Arrays, model_of
 from anabranch._wire.notices import Notice
+from anabranch.errors import AnabranchError
 
 
 class OnRequest(NamedTuple):
@@ -56,6 +59,9 @@ class Result:
     personal: the site's own model under a client method that keeps one, else None. It is a copy of `model`
         that shares its frozen tensors
     personal_score: the personal model's score on the test data
+    best_version: the version with the best `stop.metric`, or else with the best held-out score over all
+        sites; see `load_best`. None if the run has not ended, or the server keeps no such version
+    best_score: that version's score on the test data
     """
 
     model: Any
@@ -69,13 +75,25 @@ class Result:
     plan: str | None = None
     personal: Any = None
     personal_score: Score | None = None
+    best_version: int | None = None
+    best_score: Score | None = None
+    _best_weights: Arrays | None = dataclasses.field(default=None, repr=False, compare=False)
+
+    def load_best(self) -> Any:
+        """Replaces the final weights in `model` with those of `best_version`, and returns the model."""
+        if self._best_weights is None:
+            raise AnabranchError("this result has no best version: the run must have ended, and the operator "
+                                 "must set stop.metric to a metric that the sites report")
+        model_of(self.model).write(self._best_weights)
+        return self.model
 
     def save_adapter(self, folder: str | os.PathLike[str]) -> None:
         """Saves the model's PEFT adapter, for `peft.PeftModel.from_pretrained`."""
         adapter.save_adapter(self.model, folder, self.base)
 
     def __getstate__(self) -> dict[str, Any]:
-        return {**vars(self), "alone": self.alone}  # a copy has no loop with which to train it later
+        # A copy has no loop with which to train the baseline later.
+        return {**vars(self), "alone": self.alone}
 
     def __repr__(self) -> str:
         shown = (f"{each.name}={vars(self).get(each.name)!r}"
@@ -86,15 +104,23 @@ class Result:
         together, alone, personal = self.together, vars(self)["alone"], self.personal_score
         if together is None:
             return f"contributed to {self.counted} rounds; pass test=(x, y) for a local-only baseline"
+        best = better_version(self)
+        at_best = f" ({best.value:.2f} in version {self.best_version})" if best else ""
         if not isinstance(alone, Score):
             return (f"{personal} with the personal model, {together.value:.2f} together" if personal
-                    else f"{together} together")
+                    else f"{together} together{at_best}")
         if personal:
             return (f"{personal} with the personal model, {together.value:.2f} together, "
                     f"{alone.value:.2f} alone: {verdict(personal, alone)}")
         digits = 2 if f"{together.value:.2f}" != f"{alone.value:.2f}" else 3
-        return (f"{together.name} {together.value:.{digits}f} together, {alone.value:.{digits}f} alone: "
-                f"{verdict(together, alone)}")
+        return (f"{together.name} {together.value:.{digits}f} together{at_best}, {alone.value:.{digits}f} "
+                f"alone: {verdict(best or together, alone)}")
+
+
+def better_version(result: Result) -> Score | None:
+    """The best version's score if it beats the final one. The baseline's score is its best, too."""
+    best, final = result.best_score, result.together
+    return best if best and final and not best.value <= final.value and not math.isnan(best.value) else None
 
 
 # Assigned in the class body, it would be taken for the field's default.

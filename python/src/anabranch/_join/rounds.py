@@ -42,8 +42,12 @@ def take_part(client: Client, training: Training, console: Console, rounds: int 
 def bring_home(client: Client, training: Training, newest: Fields) -> None:
     """Gives the model the weights of an announcement."""
     manifest = client.manifest(newest)
-    deployed = manifest["stages"][-1] if manifest["stages"] else None
-    blocks = (sorted(deployed["trainBlocks"] + deployed["holdBlocks"]) if deployed
-              else [block["index"] for block in manifest["blocks"]])
-    training.load(client.download(newest, blocks))
+    training.load(client.download(newest, deployed_blocks(manifest)))
     training.base = adapter.unchanged_base(manifest, newest, training.model)
+
+
+def deployed_blocks(manifest: Fields) -> list[int]:
+    """The blocks of the user's module, without the output modules of earlier stages."""
+    if not manifest["stages"]:
+        return [block["index"] for block in manifest["blocks"]]
+    return sorted(manifest["stages"][-1]["trainBlocks"] + manifest["stages"][-1]["holdBlocks"])

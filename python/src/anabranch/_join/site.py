@@ -17,6 +17,7 @@ from anabranch._base._durable import make_private_folder
 from anabranch._base.factory import is_factory
 from anabranch._data.batches import reusable
 from anabranch._data.inputs import count_rows, possible_rows
+from anabranch._join.best import Best, fetch_best
 from anabranch._join.options import SiteOptions
 from anabranch._join.result import OnRequest, Result
 from anabranch._join.rounds import take_part
@@ -158,11 +159,13 @@ class Site:
         together = score() if score else None
         personal = personal_model(training.model, by_name(self._methods), state.folder, training.asked, score,
                                   training.warn)
+        best = fetch_best(client, training, together) if finished else Best()
         baseline: Any = None
         if training.keeps_initial and finished and state.rounds and training.asked:
             baseline = self._baseline() if self._options.alone else OnRequest(self._baseline_later)
         return Result(training.model.module, state.rounds, together, baseline, self._console.rounds, finished,
-                      client.notices, training.base, budget.description if budget else None, *personal)
+                      client.notices, training.base, budget.description if budget else None, *personal,
+                      best.version, best.score, best.weights)
 
     def _baseline(self) -> Score | None:
         return self._budget.baseline(self._alone.best) if self._budget else self._alone.best()

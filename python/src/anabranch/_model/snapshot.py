@@ -79,6 +79,9 @@ class Snapshot(Mapping[str, Array]):
         shape = self._entries[name][1].shape
         return self._read(name, slice(0, math.prod(shape))).reshape(shape)
 
+    def __reduce__(self) -> tuple[object, ...]:
+        return dict, (dict(self),)  # an open file cannot be pickled or copied
+
     def __or__(self, other: Snapshot) -> Snapshot:
         return Snapshot({**self._entries, **other._entries})
 

@@ -1,0 +1,48 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Sites get the best version, and compare it with their best local round."""
+import pickle
+import unittest
+
+import numpy as np
+from offline_site import warned
+from test_simulate import built
+
+import anabranch
+from anabranch.simulate import table
+
+
+def fit(model, ask, rows):
+    model["w"] += rows[0]
+
+
+def closeness(model):
+    """The federation, with its step of 3, meets the optimum in version 2. Alone, both sites step over it."""
+    return -abs(model["w"][0] - 6)
+
+
+@unittest.skipIf(built(), "needs Java and the built jars")
+class BestVersionTest(unittest.TestCase):
+    def simulate(self, rounds, settings):
+        return anabranch.simulate({"w": np.zeros(1)}, fit, [np.full(4, 2.5), np.full(4, 3.5)], test=closeness,
+                                  rounds=rounds, settings=settings, quiet=True)
+
+    def test_a_run_that_overshoots_keeps_its_best_version(self):
+        for settings in {}, {"stop.metric": "heldOutScore", "stop.patience": 6}:
+            with self.subTest(settings):
+                results = self.simulate(9, settings)
+                result = pickle.loads(pickle.dumps(results["site-1"]))
+                self.assertEqual(result.best_version, 2)
+                self.assertEqual((result.best_score.value, result.alone.value), (0, -1))
+                self.assertEqual(result.model["w"], 3 * result.counted)
+                self.assertRegex(str(result), r"together \(-0.00 in version 2\), -1.00 alone: worth it")
+                self.assertRegex(table(results, {}, dict.fromkeys(results, 4)), r"best.*\n.*0  worth it")
+                self.assertEqual((result.load_best()["w"], results["site-2"].load_best()["w"]), (6, 6))
+
+    def test_the_best_of_an_improving_run_is_its_last(self):
+        result = self.simulate(2, {})["site-1"]
+        self.assertEqual((result.best_version, result.load_best()["w"]), (2, 6))
+
+    def test_a_misspelled_metric_gets_a_warning_in_a_quiet_run(self):
+        with warned() as texts:
+            self.simulate(3, {"stop.metric": "heldOutSCORE"})
+        self.assertRegex(" ".join(texts), "stop.metric:.*heldOutSCORE")
