@@ -133,7 +133,7 @@ final class SiteRequests extends ArrayBlockingQueue<Object> implements AutoClose
           if (before.refused() == 0) {
             LOG.warn(
                 "Refusing records of the login {}: they are malformed or too large, or it has"
-                    + " written too many updates in one round, or check-ins under other names. See"
+                    + " written too many updates or check-ins, or check-ins under other names. See"
                     + " 'clients list --logins'",
                 user);
           }

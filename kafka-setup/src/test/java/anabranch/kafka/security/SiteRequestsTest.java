@@ -9,9 +9,13 @@ import anabranch.kafka.broker.LocalBroker;
 import anabranch.kafka.broker.LocalBrokerSettings;
 import anabranch.kafka.broker.LoginTraffic;
 import anabranch.protocol.Topics;
+import java.net.InetAddress;
+import java.net.Socket;
+import java.net.SocketTimeoutException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Properties;
 import org.apache.kafka.clients.admin.Admin;
@@ -20,8 +24,11 @@ import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.InvalidRecordException;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.condition.EnabledOnOs;
+import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 
 class SiteRequestsTest {
@@ -59,7 +66,10 @@ class SiteRequestsTest {
       send(site, "none", topics.clients(), "junk-1");
       assertThatThrownBy(() -> send(site, "none", topics.clients(), "junk-2"))
           .hasCauseInstanceOf(InvalidRecordException.class);
-      send(site, "none", topics.clients(), "st.mary");
+      // 64 MiB hold 111 such records, and one is there.
+      send(site, "zstd", topics.clients(), "st.mary", 600_000, 110);
+      assertThatThrownBy(() -> send(site, "none", topics.clients(), "st.mary"))
+          .hasCauseInstanceOf(InvalidRecordException.class);
 
       // 256 MiB hold 447 such records, and five are there.
       send(site, "zstd", topics.updates(), "st.mary", 600_000, 442);
@@ -73,8 +83,37 @@ class SiteRequestsTest {
     }
 
     LoginTraffic traffic = LoginTraffic.read(broker.directory()).get(user);
-    assertThat(traffic.sent() - traffic.refused()).isBetween(450 * 600_000L, 450 * 600_200L);
+    assertThat(traffic.sent() - traffic.refused()).isBetween(559 * 600_000L, 559 * 600_200L);
     assertThat(traffic.foreign()).isBetween(600_000L, 600_200L);
+  }
+
+  @Test
+  @Timeout(180)
+  @Tag("full")
+  @EnabledOnOs(OS.LINUX) // which has further loopback addresses
+  void connectionBeyondTheLimitOfOneAddressIsClosed(@TempDir Path folder) throws Exception {
+    Endpoint bind = new Endpoint("127.0.0.1", FreePort.find());
+    LocalBroker broker =
+        LocalBroker.start(
+            new SecuredBroker(authority, Logins.newPassword(), List.of(), Duration.ofDays(1))
+                .open(LocalBrokerSettings.keptIn(folder).withPort(FreePort.find()), bind, bind));
+    List<Socket> sockets = new ArrayList<>();
+    try (broker) {
+      for (int i = 0; i <= 2048; i++) {
+        sockets.add(new Socket("127.0.0.1", bind.port(), InetAddress.getByName("127.0.0.2"), 0));
+        Thread.sleep(2); // keeps the listener's backlog from overflowing
+      }
+      sockets.get(2048).setSoTimeout(60_000);
+      sockets.get(0).setSoTimeout(100);
+
+      assertThat(sockets.get(2048).getInputStream().read()).isEqualTo(-1);
+      assertThatThrownBy(sockets.get(0).getInputStream()::read)
+          .isInstanceOf(SocketTimeoutException.class);
+    } finally {
+      for (Socket socket : sockets) {
+        socket.close();
+      }
+    }
   }
 
   private static void send(Properties site, String codec, String topic, String key)
