@@ -52,11 +52,10 @@ public record AggregationPolicy(
     this(rule, optimizer, clipping, selection, damping, GridMode.AUTO);
   }
 
-  /** Whether every update is aggregated exactly as it was sent. */
+  /** Whether nothing limits how far one update can move the model. A weighting does not. */
   boolean isUnguarded() {
     return !clipping.isOn()
         && !selection.isOn()
-        && !weighting.isOn()
         && rule instanceof SummingRule summing
         && summing.isLinear();
   }

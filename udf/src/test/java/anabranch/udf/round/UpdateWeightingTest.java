@@ -41,6 +41,18 @@ class UpdateWeightingTest {
   }
 
   @Test
+  void outlierIsReportedUnderAWeighting() {
+    ControlPlane plane =
+        ControlPlane.running(
+            policy().cohort(5).weighting(FED_NOVA, 1000).build(), "a", "b", "c", "d", "e");
+    for (String client : new String[] {"a", "b", "c", "d", "e"}) {
+      plane.send(answer(client, plane.plan()).norm(client.equals("c") ? 1000 : 1));
+    }
+
+    assertThat(plane.lastReport().note()).contains("c: ", "anabranch rollback 0");
+  }
+
+  @Test
   void factorsReachParametersButNotBuffersAndSurviveARestart() {
     ControlPlane plane =
         ControlPlane.running(policy().cohort(3).weighting(FED_NOVA, 1000).build(), "a", "b", "c");

@@ -37,7 +37,7 @@ public record NormNotices(SiteNotices notices) {
                     round,
                     client,
                     SiteNotice.Kind.OUTLIER,
-                    "sample count × update norm is %s times the round's 75th percentile. The update was aggregated unchanged, which is right for a large site. If the site is not trusted, set aggregation.clipping or round.max-weight-ratio, or use invite --max-samples. To undo the round, the operator runs 'anabranch rollback %d'"
+                    "sample count × update norm is %s times the round's 75th percentile. The update was aggregated without clipping, which is right for a large site. If the site is not trusted, set aggregation.clipping or round.max-weight-ratio, or use invite --max-samples. To undo the round, the operator runs 'anabranch rollback %d'"
                         .formatted(rounded(OUT_OF_LINE.factor() / scale), modelVersion));
               }
             });
