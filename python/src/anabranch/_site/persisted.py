@@ -7,7 +7,6 @@ effect once the site has answered that plan. `persisted-<position>.initial` has 
 from __future__ import annotations
 
 import io
-import os
 import pathlib
 import pickle
 import sys
@@ -16,7 +15,7 @@ from typing import Any
 
 import numpy as np
 
-from anabranch._base._durable import sync_folder
+from anabranch._base._durable import rename
 from anabranch._loop.ask import Ask, held_of, restore
 from anabranch._model import tensor_file
 from anabranch._model.model import Model, TorchModel, storage_of
@@ -32,8 +31,7 @@ def commit(folder: pathlib.Path, is_answered: Callable[[int], bool]) -> None:
     for file in list(folder.glob(f"{PREFIX}*{_STAGED}")):
         name, plan_id, _ = file.name.split(".")
         if is_answered(int(plan_id)):
-            os.replace(file, folder / name)
-            sync_folder(folder)
+            rename(file, folder / name)
 
 
 def discard(folder: pathlib.Path) -> None:
