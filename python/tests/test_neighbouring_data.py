@@ -7,10 +7,12 @@ import unittest
 from typing import Any
 from unittest import mock
 
-from offline_site import needs, optional, warned
+import numpy as np
+from offline_site import OfflineSite, needs, optional, warned
 from test_simulate import built
 
 import anabranch
+from anabranch._memory.errors import TrainAgain
 from anabranch.outbox import each_record
 
 torch = optional("torch")
@@ -37,6 +39,13 @@ def fit(model: Any, ask: anabranch.Ask, x: Any, y: Any) -> Any:
     torch.nn.functional.mse_loss(model(x), y).backward()
     optimizer.step()
     return None
+
+
+class RetryTest(unittest.TestCase):
+    def test_a_leaner_memory_plan_trains_again_instead_of_sending_zeros(self) -> None:
+        site = OfflineSite(self, {"w": np.zeros(1)}, mock.Mock(side_effect=TrainAgain("a leaner plan")))
+        with self.assertRaises(TrainAgain):
+            site.train(1, noise={"by": "JOB", "multiplier": 1, "clip": 1})
 
 
 @needs("torch", "opacus")

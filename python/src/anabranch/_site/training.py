@@ -12,6 +12,7 @@ from typing import Any, Callable, Collection, Iterator, Mapping, Protocol, runti
 
 
 from anabranch._site import fit_result, persisted
+from anabranch._memory.errors import TrainAgain
 from anabranch._site.calls import Calls
 from anabranch._site.origin import Origin
 from anabranch.codec._noised import ZERO_UPDATE, has_noise, protects_sites
@@ -172,7 +173,7 @@ class Training:
         try:
             uploaded, measured = round_.train(method)
         except SitOut as reason:
-            if not protects_sites(plan):
+            if not protects_sites(plan) or isinstance(reason, TrainAgain):
                 raise
             self.warn(f"round {plan['round']}: {reason}. {ZERO_UPDATE}")
             return round_.zero_update(self._limited(metrics, 0))
