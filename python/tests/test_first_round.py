@@ -130,7 +130,7 @@ class UntrainedTest(unittest.TestCase):
         with warned() as texts:
             federation.join(model, fit, samples=9)
         warns = "fit trained nothing" in "".join(texts)
-        self.assertEqual(warns, "untrained" in federation.updates[0][1])
+        self.assertEqual(warns, "anabranch.untrained" in federation.updates[0][1])
         return warns
 
     def test_arrays(self):

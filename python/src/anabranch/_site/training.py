@@ -62,7 +62,7 @@ class Training:
     call: runs the user's code, given its name; a memory budget replaces it
     extensions: their hooks are called in this order
     keeps_initial: whether `initial` will be needed after the model has been overwritten
-    reports_untrained: whether a round that changes no parameter gets a warning and the metric `untrained`
+    reports_untrained: whether a round that changes no parameter is reported to the site and the job
     """
 
     streams = True
@@ -181,7 +181,7 @@ class Training:
         if round_.is_untrained and self.reports_untrained:
             self.warn(UNTRAINED)
             if not has_noise(plan):  # where nothing that is sent may depend on the data
-                metrics["untrained"] = 1
+                metrics["anabranch.untrained"] = 1
         if has_noise(plan):
             round_.explain_fixed_tensors(manifest)
         self._local.stage(plan["planId"], self.model.read(round_.local_names()), round_.undo())

@@ -36,7 +36,7 @@ public record SiteNotice(
     REJECTED,
     CLIPPED,
     CAPPED,
-    /** It was aggregated unchanged, but is much larger than the others. */
+    /** It was aggregated without clipping, but is much larger than the others. */
     OUTLIER,
     /** Two processes have used the site's name at the same time. */
     REPLACED,

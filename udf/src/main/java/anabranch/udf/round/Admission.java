@@ -330,8 +330,7 @@ final class Admission {
     }
     // Every site reads the notices, and noise does not cover them.
     if (round.plan().training().noise() == null
-        && (submission.metrics().containsKey(SiteNotice.UNTRAINED_METRIC)
-            || submission.metrics().getOrDefault("untrained", 0.0) == 1)) {
+        && submission.metrics().containsKey(SiteNotice.UNTRAINED_METRIC)) {
       state.notices.add(
           new SiteNotice(
               round.plan().round(),

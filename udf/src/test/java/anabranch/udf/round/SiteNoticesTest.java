@@ -72,9 +72,11 @@ class SiteNoticesTest {
   void updateThatTrainedNothingCountsAndIsReported() {
     ControlPlane plane = running(PolicyBuilder.policy().cohort(3));
     plane.send(
-        UpdateBuilder.answer("a", plane.plan()).samples(7).metrics(Map.of("untrained", 1.0)));
+        UpdateBuilder.answer("a", plane.plan())
+            .samples(7)
+            .metrics(Map.of("anabranch.untrained", 1.0)));
     plane.restart(Duration.ZERO);
-    plane.send(UpdateBuilder.answer("b", plane.plan()).metrics(Map.of("untrained", 0.0)));
+    plane.send(UpdateBuilder.answer("b", plane.plan()).metrics(Map.of("anabranch.untrained", 0.0)));
     plane.answer("c");
 
     String expected = "a: fit trained nothing, but the update counts with its 7 rows";
