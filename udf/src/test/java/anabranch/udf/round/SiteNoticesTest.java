@@ -76,7 +76,7 @@ class SiteNoticesTest {
             .samples(7)
             .metrics(Map.of("anabranch.untrained", 1.0)));
     plane.restart(Duration.ZERO);
-    plane.send(UpdateBuilder.answer("b", plane.plan()).metrics(Map.of("anabranch.untrained", 0.0)));
+    plane.send(UpdateBuilder.answer("b", plane.plan()).metrics(Map.of("untrained", 1.0)));
     plane.answer("c");
 
     String expected = "a: fit trained nothing, but the update counts with its 7 rows";

@@ -32,7 +32,7 @@ public record NormNotices(SiteNotices notices) {
                   update.complete()
                       ? Math.min(limits.scale(update), limits.bufferScale(update))
                       : 1;
-              if (scale < 1 && !notices.has(client, SiteNotice.Kind.CAPPED)) {
+              if (scale < 1) {
                 add(
                     round,
                     client,
