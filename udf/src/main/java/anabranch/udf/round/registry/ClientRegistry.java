@@ -41,6 +41,7 @@ public final class ClientRegistry {
   private SessionListener sessions = (checkIn, registered) -> {};
 
   /** Is told of each check-in whose session is not the registered one. */
+  @Internal
   public interface SessionListener {
     /**
      * @param registered the session until now, or 0
