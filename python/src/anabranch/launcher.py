@@ -2,6 +2,7 @@
 """The `anabranch` command: starts the Java command line from the installed jars."""
 from __future__ import annotations
 
+import importlib.metadata
 import os
 import pathlib
 import shutil
@@ -24,6 +25,10 @@ def main() -> NoReturn:
     try:
         command = [*java_command(name), *sys.argv[1:]]
     except AnabranchError as problem:
+        if sys.argv[1:] in (["--version"], ["-V"]):  # a site has no jars to ask
+            for installed in importlib.metadata.distributions(name="anabranch"):
+                print(f"anabranch {installed.version}")
+                sys.exit(0)
         if sys.argv[1:3] != signing_key.COMMAND:
             sys.exit(f"anabranch: {problem}")
         signing_key.run_command(name, sys.argv[3:])
