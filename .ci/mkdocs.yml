@@ -55,6 +55,7 @@ nav:
   - Guides:
       - Choosing settings: docs/choosing-settings.md
       - Consistent data: docs/consistent-data.md
+      - GPUs and torchrun: docs/gpus.md
       - Deployment: docs/deployment.md
       - Flink and containers: deploy/README.md
       - Clients: docs/clients.md

@@ -36,7 +36,7 @@ class Ask:
 
     round: the round number, from 1; 0 in dry runs and for the local-only baseline
     purpose: "train" in the one call per round whose result is uploaded; write your own files only then.
-        Extra calls, which are undone, have "baseline" (local-only training), "plan" (a dry run for
+        Extra calls, which are undone, have "baseline" (local-only training), "plan" (planning for
         max_memory), "count" (counting rows) or "personal" (a second pass, as in Ditto). `evaluate=` gets
         "evaluate"
     epochs: passes over the data, at least 1. If the federation sets `training.steps`, the last may be partial
