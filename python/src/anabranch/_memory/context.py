@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextvars
 import pathlib
+import threading
 
 # Set in the thread of a simulated site. The site plans as usual, but cannot measure its own memory.
 shared_process = contextvars.ContextVar("shared_process", default=False)
@@ -13,3 +14,5 @@ in_dry_run = contextvars.ContextVar("in_dry_run", default=False)
 splits_batches = contextvars.ContextVar("splits_batches", default=False)
 # The folder of the checkpoint that is being read, which may have moved since it was written.
 reading_from: contextvars.ContextVar[pathlib.Path | None] = contextvars.ContextVar("folder", default=None)
+# Running threads of this package that allocate next to nothing.
+own_threads: set[threading.Thread] = set()

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator
 
 from confluent_kafka import KafkaException
 
+from anabranch._memory.context import own_threads
 from anabranch._transport.transfer import REPORTS_PER_DEADLINE
 from anabranch._wire.features import max_deadline_millis
 from anabranch._wire.records import Fields
@@ -36,8 +37,10 @@ def heartbeat(plan: Fields, report: Callable[[int], None]) -> Iterator[None]:
 
     thread = threading.Thread(target=beat, name="anabranch-heartbeat", daemon=True)
     thread.start()
+    own_threads.add(thread)
     try:
         yield
     finally:
+        own_threads.discard(thread)
         done.set()
         thread.join()  # a report after the site has left would check it in again

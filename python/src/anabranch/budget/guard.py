@@ -11,6 +11,7 @@ import threading
 from collections.abc import Callable, Iterator
 from typing import Any, TypeVar
 
+from anabranch._memory.context import own_threads
 from anabranch._memory.data_limit import DATA_LIMIT
 from anabranch._memory.process import FOLIO, MIB, Meter
 from anabranch.budget.mapped_reads import checking_reads
@@ -58,14 +59,14 @@ class Guard(DispatchMode):  # type: ignore[misc]
         self._weights = Weights.TILED
         self._resident: set[int] = set()
         self._process = os.getpid()
-        self._threads = threading.active_count()
+        self._threads = threading.active_count() - len(own_threads)
 
     def __torch_dispatch__(self, operator: Any, types: Any, args: Any = (), kwargs: Any = None) -> Any:
         if os.getpid() != self._process:  # a forked DataLoader worker
             return operator(*args, **kwargs or {})
         # Operators are checked by prediction, and their libraries do not survive a failed allocation well.
         # The limit stays on only if threads of the user's code may allocate in the meantime.
-        margin = (math.inf if threading.active_count() <= self._threads
+        margin = (math.inf if threading.active_count() - len(own_threads) <= self._threads
                   else WORKER * (torch.get_num_threads() - 1) - NEW_CODE)
         return DATA_LIMIT.excusing(margin, self._handler, operator, args, kwargs or {})
 
