@@ -45,6 +45,16 @@ class ArraysTest(unittest.TestCase):
         self.assertEqual(self.join(test=lambda model: model["w"][0], alone="live").alone.value, 1 + 2 + 3)
         self.assertEqual(self.federation.version[0], 1 + 2 + 3)
 
+    def test_a_baseline_after_the_state_folder_is_gone_is_right_or_withheld(self):
+        for fit, expected in (counting, None), (lambda model, ask: model.update(w=model["w"] + 1), 3):
+            self.setUp()
+            for rounds in 1, None:
+                result = self.join(fit, test=lambda model: model["w"][0], rounds=rounds)
+            shutil.rmtree(self.federation.folder)
+            with warned() as texts:
+                self.assertEqual(result.alone and result.alone.value, expected)
+            self.assertEqual("no longer in" in "".join(texts), expected is None)
+
     def test_wrong_objects_and_damage_are_explained(self):
         self.join(rounds=1)
         for value, message in (3, "cannot keep a int"), (np.random.default_rng(), "that of a dict"):

@@ -30,6 +30,7 @@ from anabranch._site.alone import Alone
 from anabranch._site.client import Client
 from anabranch._site.early_manifest import early_manifest
 from anabranch._site.external_base import ExternalBase
+from anabranch._site.persisted import PREFIX
 from anabranch._site.row_count import RowCount
 from anabranch._site.state import State
 from anabranch._site.training import Fit, Training
@@ -162,6 +163,7 @@ class Site:
         best = fetch_best(client, training, together) if finished else Best()
         baseline: Any = None
         if training.keeps_initial and finished and state.rounds and training.asked:
+            self._persisted = list(state.folder.glob(f"{PREFIX}*.initial"))
             baseline = self._baseline() if self._options.alone else OnRequest(self._baseline_later)
         return Result(training.model.module, state.rounds, together, baseline, self._console.rounds, finished,
                       client.notices, training.base, budget.description if budget else None, *personal,
@@ -173,6 +175,10 @@ class Site:
     def _baseline_later(self) -> Score | None:
         """Trains the baseline after `run` has returned."""
         folder, torch = self._state.folder, sys.modules.get("torch")
+        if not all(file.exists() for file in self._persisted):
+            self._training.warn("the local-only baseline is withheld: the original state of ask.persist is "
+                                f"no longer in {folder}. Read result.alone earlier, or pass alone=True")
+            return None
         with contextlib.ExitStack() as stack:
             stack.callback(self._console.now, "")
             if not folder.exists():  # a temporary state folder is gone by now

@@ -17,7 +17,7 @@ class Origin:
     """Create it before the model receives the federation's weights."""
 
     def __init__(self, model: Model, calls: Calls, state: State) -> None:
-        self._model, self._calls, self._file = model, calls, state.folder / "initial"
+        self._calls, self._file = calls, state.folder / "initial"
         self.loop = calls.record()
         has_trained = state.asked is not None
         self._original = unused_optimizers(self.loop) if has_trained else self.loop.optimizers
@@ -27,15 +27,20 @@ class Origin:
             omitted = model.frozen() | model.external
             tensor_file.save(self._file, {name: view for name, view in model.views().items()
                                           if name not in omitted})
-        self._is_stored = has_trained and self._file.exists()
+        self._problem: AnabranchError | None = None
+        if has_trained and self._file.exists():  # opened now, because the folder may be temporary
+            try:
+                stored, _ = tensor_file.load(self._file)
+                names = own_names(stored, model)
+                self._given |= stored.renamed({old: new for old, new in names.items() if new in self._given})
+            except AnabranchError as problem:  # which must not keep the site from training
+                self._problem = problem
 
     def weights(self) -> Snapshot:
         """Returns the weights with which the site first joined this run."""
-        if not self._is_stored:
-            return self._given
-        stored, _ = tensor_file.load(self._file)
-        names = own_names(stored, self._model)
-        return self._given | stored.renamed({old: new for old, new in names.items() if new in self._given})
+        if self._problem:
+            raise self._problem
+        return self._given
 
     def require_original(self, optimizer: Any) -> None:
         """Raises AnabranchError for an optimizer that carries state from federated rounds."""
