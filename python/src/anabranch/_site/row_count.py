@@ -63,6 +63,7 @@ class RowCount:
             raise TrainAgain(f"training starts again, because a resumed call cannot count rows. {ADVICE}")
         count, self._is_counted = self._count(trial, ask), True
         self._state.recount(count)
+        training.say(f"counted {count} rows, which are this site's weight")
         was_cut_short = trial.read_steps and trial.calls <= ask.steps and count > ask.batch_size
         if (was_cut_short and sum(trial.batches) < count
                 or "samples" in trial.read and not trial.calls and not training.stepped
