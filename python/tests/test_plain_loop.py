@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Seeded scripts get the result of plain FedAvg through a real broker and job."""
+"""Seeded scripts get the result of plain FedAvg, with a real broker and job and without them."""
 import concurrent.futures
 import contextlib
+import functools
 import pathlib
 import random
 import tempfile
@@ -10,6 +11,7 @@ import unittest
 
 import numpy as np
 import pytest
+from offline_join import OfflineFederation
 from offline_site import optional, warned
 from test_simulate import built
 from tiers import size
@@ -73,7 +75,7 @@ def script(case, file, kill_at=None):
     """Returns a new model and its loop, as a new process would. Without `ask`, it is a plain loop."""
     model, kept = network(case.cache), {}
     scaler = torch.amp.GradScaler("cpu", 2.0**8, growth_interval=5, enabled=case.mixed)
-    ema = (torch.optim.swa_utils.AveragedModel(network(None)) if case.ema == "module"
+    ema = (torch.optim.swa_utils.AveragedModel(model.body) if case.ema == "module"
            else {name: each.detach().clone() for name, each in model.named_parameters()})
 
     def build():
@@ -110,7 +112,7 @@ def script(case, file, kill_at=None):
             for scheduler in schedulers:
                 scheduler.step()
             if case.ema == "module":
-                ema.update_parameters(model)
+                ema.update_parameters(model.body)
             for name, each in model.named_parameters() if case.ema == "dict" else ():
                 ema[name].lerp_(each.detach(), 0.3)
         # Only a script that asks for extra calls has to guard its files.
@@ -142,6 +144,38 @@ def plain_fedavg(case, file):
     return model.state_dict(), torch.load(file)
 
 
+def run_script(case, folder, join):
+    def start(kill_at=None, rounds=None):
+        return join(*script(case, folder / "saved.pt", kill_at), rounds=rounds, quiet=True,
+                    data=rows(case.rows, 1) if case.data else None, test=rows(60, 2) if case.test else None,
+                    max_memory=case.max_memory,
+                    **{"eager": {"alone": True}, "live": {"alone": "live"}}.get(case.test, {}))
+
+    if case.restart == "between rounds":
+        start(rounds=2)
+    elif case.restart:
+        with pytest.raises(Killed):
+            start(kill_at=("train", 3, 1))
+    return start()
+
+
+class WithPartner(OfflineFederation):
+    def _train(self, training):
+        other = 0.875 * self.version[0].astype(np.float64)
+        super()._train(training)
+        own, weight = self.version[0].astype(np.float64), self.updates[-1][0]
+        self.version = {0: np.float32((own * weight + other * PARTNER_ROWS) / (weight + PARTNER_ROWS))}
+
+
+def offline(case, folder):
+    """Like `federated`, but much faster. The whole site runs, except for its transport."""
+    federation = WithPartner(types.SimpleNamespace(addCleanup=lambda delete: delete()), network(None), ROUNDS,
+                             epochs=EPOCHS, batchSize=16)
+    federation.folder = folder / "script"
+    result = run_script(case, folder, federation.join)
+    return result, dict(result.model.state_dict())
+
+
 def federated(case, folder):
     """Returns the script's result, and the weights that the other site has received."""
     settings = {"federation": "plain", "cohort.size": 2, "round.quorum": 2, "round.limit": ROUNDS,
@@ -151,13 +185,6 @@ def federated(case, folder):
         def invited(name=""):
             return anabranch.Invitation(jvm.federation, [jvm.brokers], name)
 
-        def join(kill_at=None, rounds=None):
-            return anabranch.join(
-                invited("script"), *script(case, folder / "saved.pt", kill_at), rounds=rounds, quiet=True,
-                data=rows(case.rows, 1) if case.data else None, test=rows(60, 2) if case.test else None,
-                max_memory=case.max_memory, state=folder / "script",
-                **{"eager": {"alone": True}, "live": {"alone": "live"}}.get(case.test, {}))
-
         arrays = {name: each.numpy() for name, each in network(None).state_dict().items()}
         anabranch.publish(network(None), invited())
         jvm.submit()
@@ -166,19 +193,16 @@ def federated(case, folder):
         with contextlib.ExitStack() as on_failure:
             on_failure.callback(anabranch.join, invited("substitute"), dict(arrays), shrink, samples=1,
                                 state=folder / "substitute", quiet=True)  # lets the partner finish
-            if case.restart == "between rounds":
-                join(rounds=2)
-            elif case.restart:
-                with pytest.raises(Killed):
-                    join(kill_at=("train", 3, 1))
-            result = join()
+            result = run_script(case, folder, functools.partial(anabranch.join, invited("script"),
+                                                                state=folder / "script"))
             on_failure.pop_all()
         return result, {name: torch.from_numpy(each) for name, each in partner.result().model.items()}
 
 
-@pytest.mark.parametrize("seed", range(size(GROUP, full=200)))
-def test_a_script_gets_the_result_of_plain_fedavg(seed):
-    if missing := built() if torch else "PyTorch is not installed":
+@pytest.mark.parametrize(("run", "seed"), [*((offline, seed) for seed in range(size(2 * GROUP, full=200))),
+                                           *((federated, seed) for seed in range(size(2, full=4 * GROUP)))])
+def test_a_script_gets_the_result_of_plain_fedavg(run, seed):
+    if missing := run is federated and built() if torch else "PyTorch is not installed":
         raise unittest.SkipTest(missing)
     print(case := case_of(seed))
     # bfloat16 can round a difference in the last bit of float32 up to one in its own last bit.
@@ -187,7 +211,7 @@ def test_a_script_gets_the_result_of_plain_fedavg(seed):
         folder = pathlib.Path(name)
         weights, saved = plain_fedavg(case, folder / "plain.pt")
         with warned() as texts:
-            result, published = federated(case, folder)
+            result, published = run(case, folder)
             print(result)
             torch.testing.assert_close(published, dict(weights), **close)
             torch.testing.assert_close(torch.load(folder / "saved.pt"), saved, **close)
@@ -196,4 +220,4 @@ def test_a_script_gets_the_result_of_plain_fedavg(seed):
                 best = max(fit(model, None) or r2(model) for _ in range(ROUNDS))
                 assert result.alone and result.alone.value == pytest.approx(best, abs=1e-5), texts
         torch.testing.assert_close(result.model.state_dict(), weights, **close)
-        assert not [text for text in texts if text.startswith("script:")]
+        assert not [text for text in texts if not text.startswith("partner:")]
