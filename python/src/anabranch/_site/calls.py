@@ -22,6 +22,7 @@ _REASONS = {"baseline": "to train the local-only baseline", "plan": "in dry runs
 
 # The optimizers that any round of this process has stepped, and that are still alive.
 stepped_in_rounds: weakref.WeakSet[Any] = weakref.WeakSet()
+_first_settings: weakref.WeakKeyDictionary[Any, str] = weakref.WeakKeyDictionary()
 
 
 def announcement(purpose: str) -> str:
@@ -83,7 +84,7 @@ class Calls:
         self.persisted = persisted = Persisted(self._model, self._state.folder, self._target,
                                                self.plan_id if ask.round else None, self._before_loading)
         try:
-            with stepping(stepped_in_rounds.add) if trains else contextlib.nullcontext():
+            with stepping(_note_step) if trains else contextlib.nullcontext():
                 yield dataclasses.replace(ask, purpose=self.purpose, _persisted=persisted)
             persisted.save()
             if not persisted.objects and any(
@@ -104,6 +105,22 @@ class Calls:
         """In the first call after a restart, returns the loop's unused optimizers."""
         is_first, self._is_first = self._is_first, False
         return unused_optimizers(self.record(values=False)) if is_first and self._state.rounds else []
+
+
+def _note_step(optimizer: Any) -> None:
+    if optimizer not in stepped_in_rounds:
+        stepped_in_rounds.add(optimizer)
+        _first_settings[optimizer] = _settings(optimizer)
+
+
+def _settings(optimizer: Any) -> str:
+    return repr([{**group, "params": len(group["params"])} for group in optimizer.param_groups])
+
+
+def is_as_new(optimizer: Any) -> bool:
+    """Whether the rounds have left nothing in an optimizer, as with plain SGD at a constant rate."""
+    return (not any(optimizer.state.values()) and "initial_lr" not in optimizer.param_groups[0]
+            and _first_settings.get(optimizer) == _settings(optimizer))
 
 
 def unused_optimizers(state: LoopState) -> list[Any]:

@@ -8,7 +8,7 @@ from anabranch._model import tensor_file
 from anabranch._model.model import Model
 from anabranch._model.names import own_names
 from anabranch._model.snapshot import Snapshot
-from anabranch._site.calls import Calls, stepped_in_rounds, unused_optimizers
+from anabranch._site.calls import Calls, is_as_new, stepped_in_rounds, unused_optimizers
 from anabranch._site.state import State
 from anabranch.errors import AnabranchError
 
@@ -46,7 +46,8 @@ class Origin:
         """Raises AnabranchError for an optimizer that carries state from federated rounds."""
         persisted = self._calls.persisted.objects if self._calls.persisted else []
         is_old = optimizer in stepped_in_rounds or optimizer in self.loop.optimizers
-        if is_old and not any(optimizer is each for each in (*self._original, *persisted)):
+        is_known = any(optimizer is each for each in (*self._original, *persisted))
+        if is_old and not is_known and not is_as_new(optimizer):
             raise AnabranchError(
                 f"the original state of fit's {type(optimizer).__name__} optimizer is unknown. Create it "
                 "inside fit, or pass it to ask.persist")
