@@ -68,7 +68,7 @@ class OfflineFederation:
         method = MethodRun(*requested(plan, by_name(())), announcement, self.state.samples, {})
         trained = training.train_with(method, announcement, self.manifest, self.version,
                                       types.SimpleNamespace(seed=2**40 + number))
-        self.version = {block: vector.copy() for block, vector in trained.new.items()}
         self.state.prepare(announcement, self.state.samples, trained.metrics, [b"update"], {})
         self.state.settle(True)
+        self.version = {block: vector.copy() for block, vector in trained.new.items()}
         self.updates.append((self.state.samples, trained.metrics))
