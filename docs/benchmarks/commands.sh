@@ -36,8 +36,8 @@ run peers-large peers --case 8x21797672 --parallelism 2 --turns 1 --warm-up 100 
 run round-small round --case 2x100 --rounds 50
 run round-large round --case 8x21797672
 run round-large-p2 round --case 8x21797672 --parallelism 2
-run round-small-sync round --case 2x100 --rounds 50 --sync
-run round-large-p2-sync round --case 8x21797672 --parallelism 2 --sync
+run round-no-sync round --case 2x100,8x21797672 --parallelism 2
+run round-sync round --case 2x100,8x21797672 --parallelism 2 --sync
 
 # An update of ResNet-50's size, 20 clients with 10 Mbit/s each.
 line=(round --case 20x25557032 --link 10mbit --warm-up 0)
