@@ -155,6 +155,22 @@ class OutboxTest(unittest.TestCase):
                 self.state.close()
                 self.assertLess(peak_of(self.open), 4 * 4 * SEGMENT)
 
+    def test_a_large_dense_update_is_spooled_only_to_protect_it(self) -> None:
+        for manifest in manifest_of(3), manifest_of(9, 5, length=50_000):
+            for asked, passes in ({}, 0), ({"protected": protection("SEALED")}, 0), (
+                    PROTECTIONS["masked, clipped, wide"], 1):
+                self.start(manifest)
+                with mock.patch.object(Spool, "append", autospec=True, side_effect=Spool.append) as spooled:
+                    records = self.streamed(1, **asked)
+                self.assertEqual(spooled.call_count, passes * len(manifest["segments"]))
+                self.assertTrue(records == self.whole(1, **asked))
+
+    def test_a_large_update_that_fails_at_its_last_segment_leaves_nothing(self) -> None:
+        self.start(manifest_of(3))
+        with mock.patch("anabranch.codec.update.require_unclamped", side_effect=[None, None, SitOut("range")]):
+            self.assertRaises(SitOut, self.prepare, 1)
+        self.assertEqual((self.files(), self.state.has_answered(1)), (set(), False))
+
     def test_a_crash_between_any_two_steps_changes_no_update(self) -> None:
         manifest, asked = manifest_of(2, 1, length=640), {"encoding": FEEDBACK}
         self.start(manifest)

@@ -11,17 +11,33 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 import numpy as np
 
 from anabranch._base.vectors import Sliced
-from anabranch._storage.spool import Spool
-from anabranch._storage.vector_file import Draft
+from anabranch._storage.spool import IN_MEMORY_BYTES, Spool
+from anabranch._storage.vector_file import FLOAT_BYTES, Draft
 from anabranch._wire.records import Fields
 from anabranch.codec import UpdateEncoder, place
 from anabranch.codec._noised import ZERO_UPDATE, is_within
 from anabranch.codec.frozen import Upload
 from anabranch.codec.innovation import Novelty
+from anabranch.codec.transform import PLAIN
 from anabranch.codec.values import Floats
 from anabranch.privacy.update import ProtectedUpdate
 
 COUNT_BYTES = 8  # covers the counts of a record's parts and segments, whose lengths vary
+SEGMENT_BYTES = 64  # covers the fields of an untransformed segment, except its index and values
+
+
+class DenseSegments:
+    """Segments that are encoded whenever they are read. None is larger than its values as float32."""
+
+    def __init__(self, segments: Sequence[Fields], encode: Callable[[Fields], Fields]) -> None:
+        self._segments, self._encode = segments, encode
+        self.max_sizes = [SEGMENT_BYTES + FLOAT_BYTES * segment["length"] for segment in segments]
+
+    def __len__(self) -> int:
+        return len(self._segments)
+
+    def __iter__(self) -> Iterator[Fields]:
+        return map(self._encode, self._segments)
 
 
 class Outbox:
@@ -48,7 +64,8 @@ class Outbox:
                 "Training produced a change that is NaN or beyond ±%g. %s", limit, ZERO_UPDATE)
             self._new = old
         self._files = contextlib.ExitStack()
-        self.segments = self._spooled(())
+        self._spool = self._spooled(())
+        self.segments: Spool[Fields] | DenseSegments = self._spool
         self.kept: dict[int, Draft] = {}
 
     def __enter__(self) -> Outbox:
@@ -59,11 +76,24 @@ class Outbox:
 
     def encode(self, residual: Mapping[int, Floats]) -> None:
         """Encodes the changes. residual: What earlier updates left out, by segment."""
+        if self._needs_no_spool():
+            # A reference to this object would be a cycle, which keeps the trained vectors alive.
+            encoder, upload, old, new = self._encoder, self._upload, self._old, self._new
+            self.segments = DenseSegments(
+                encoder.segments, lambda each: upload.compact(each, encoder.encode_one(each, old, new, {})[0]))
+            return
         for segment in self._encoder.segments:
             self._add(segment, *self._encode_trained(segment, residual))
         for segment in self._omitted:  # a block's file is replaced as a whole
             if segment["block"] in self.kept and segment["index"] in residual:
                 self.kept[segment["block"]][place(segment)] = residual[segment["index"]]
+
+    def _needs_no_spool(self) -> bool:
+        """Whether the update is large and dense, and encoding it changes no state."""
+        encoder, encoding = self._encoder, self._encoder.encoding
+        return ((encoding["index"], encoding["value"], encoder.code[0]) == ("DENSE", "F32", PLAIN)
+                and not (encoding["errorFeedback"] or encoder.method or encoder.sparse or encoder.slices)
+                and FLOAT_BYTES * sum(segment["length"] for segment in encoder.segments) > IN_MEMORY_BYTES)
 
     def _encode_trained(self, segment: Fields, residual: Mapping[int, Floats]
                         ) -> tuple[Fields, Floats | None]:
@@ -96,12 +126,12 @@ class Outbox:
     def protect(self, update: ProtectedUpdate, received: Mapping[int, Sliced]) -> None:
         """Replaces the segments by their clipped, noised, masked or encrypted forms."""
         if update.changes_segments:
-            with self.segments as coded:
+            with self._spool:
                 self.segments = self._spooled(
-                    update.protect_each(coded, self._encoder, received, self._upload.untrained))
+                    update.protect_each(self.segments, self._encoder, received, self._upload.untrained))
 
     def _add(self, segment: Fields, coded: Fields, kept: Floats | None) -> None:
-        self.segments.append(self._upload.compact(segment, coded))
+        self._spool.append(self._upload.compact(segment, coded))
         if kept is not None:
             self._draft(segment["block"])[place(segment)] = kept
 
@@ -123,20 +153,26 @@ def avro_size(values: bytes) -> int:
     return len(values).bit_length() // 7 + 1 + len(values)
 
 
-def each_record(update: Fields, segments: Sequence[Fields] | Spool[Fields], encode: Callable[[Fields], bytes],
-                max_bytes: int, leading: Sequence[Fields] = ()) -> Iterator[bytes]:
+def each_record(update: Fields, segments: Sequence[Fields] | Spool[Fields] | DenseSegments,
+                encode: Callable[[Fields], bytes], max_bytes: int, leading: Sequence[Fields] = ()
+                ) -> Iterator[bytes]:
     """Yields the fewest records that hold the segments in their order.
 
-    Every record states the number of parts, so the segments are measured in a first pass.
+    Every record states the number of parts, so the segments are measured in a first pass. `DenseSegments`
+    count with their largest possible sizes instead.
 
     leading: Entries that precede the segments.
     """
     head = {**update, "part": 0, "parts": len(leading) + len(segments), "segments": []}
     empty = len(encode(head))
-    counts, size = [0], empty + COUNT_BYTES
-    for segment in itertools.chain(leading, segments):
+
+    def size_of(segment: Fields) -> int:
         without_values = len(encode({**head, "segments": [{**segment, "values": b""}]})) - empty
-        more = without_values - avro_size(b"") + avro_size(segment["values"])
+        return without_values - avro_size(b"") + avro_size(segment["values"])
+
+    sizes = segments.max_sizes if isinstance(segments, DenseSegments) else map(size_of, segments)
+    counts, size = [0], empty + COUNT_BYTES
+    for more in itertools.chain(map(size_of, leading), sizes):
         if counts[-1] and size + more > max_bytes:
             counts.append(0)
             size = empty + COUNT_BYTES
