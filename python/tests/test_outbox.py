@@ -167,7 +167,7 @@ class OutboxTest(unittest.TestCase):
 
     def test_a_large_update_that_fails_at_its_last_segment_leaves_nothing(self) -> None:
         self.start(manifest_of(3))
-        with mock.patch("anabranch.codec.update.require_unclamped", side_effect=[None, None, SitOut("range")]):
+        with mock.patch("anabranch.codec.update.require_unclamped", side_effect=[None, None, SitOut("big")]):
             self.assertRaises(SitOut, self.prepare, 1)
         self.assertEqual((self.files(), self.state.has_answered(1)), (set(), False))
 

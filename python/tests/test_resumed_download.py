@@ -49,7 +49,7 @@ class ResumedDownloadTest(unittest.TestCase):
     def setUp(self) -> None:
         self.folder = temporary_folder(self)
         self.model = Published(manifest_of(6, 2, length=64))
-        self.file = self.folder / "download-model-1001.partial"
+        self.file = self.folder / "download-offsets-1001.partial"
 
     def publish(self, version: int = 1, snapshot: int | None = None) -> list[Fields]:
         named = [self.model.named(block, version, snapshot) for block in (0, 1)]
@@ -95,7 +95,7 @@ class ResumedDownloadTest(unittest.TestCase):
         self.assertEqual(len(self.download(self.publish(4, snapshot=1))), 3 * 8 - 5)
 
     def test_a_damaged_entry_is_discarded_with_all_that_follow(self) -> None:
-        for position, intact in (3, 0), (len(FORMAT), 0), (len(FORMAT) + 12, 0), (700, 2), (-1, 4):
+        for position, intact in (3, 0), (len(FORMAT), 0), (len(FORMAT) + 12, 0), (170, 2), (-1, 4):
             with self.subTest(position):
                 self.setUp()
                 named = self.publish()
@@ -126,7 +126,43 @@ class ResumedDownloadTest(unittest.TestCase):
     def test_the_download_of_another_version_is_deleted_first(self) -> None:
         self.download(self.publish(), 2)
         self.download(self.publish(2), 2)
-        self.assertEqual([file.name for file in self.folder.iterdir()], ["download-model-1002.partial"])
+        self.assertEqual({file.name for file in self.folder.iterdir()},
+                         {f"download-{name}-1002.partial" for name in ("offsets", "block0", "block1")})
+
+    def test_values_are_stored_once(self) -> None:
+        self.download(self.publish(), 5)
+        stored = b"".join(file.read_bytes() for file in self.folder.iterdir())
+        self.assertEqual(stored.count(self.model.vector(0, 1)[:64].tobytes()), 1)
+        draft = (self.folder / "download-block0-1001.partial").stat()
+        self.download(self.publish())
+        self.assertEqual((self.folder / "block-0-1-1001").stat().st_ino, draft.st_ino)
+
+    def test_values_that_did_not_reach_the_disk_are_fetched_again(self) -> None:
+        for damage, intact in ((lambda old: old[:600] + b"lost" + old[604:], 2), (lambda old: old[:800], 3),
+                               (lambda old: b"", 0), (lambda old: old + b"more", 5)):
+            self.setUp()
+            named = self.publish()
+            self.download(named, 5)
+            draft = self.folder / "download-block0-1001.partial"
+            draft.write_bytes(damage(draft.read_bytes()))
+            self.assertEqual(len(self.download(named)), 8 - intact)
+
+    def test_a_block_that_the_earlier_process_passed_over_is_fetched(self) -> None:
+        named = self.publish()
+        self.download(named[1:], 1)
+        self.assertEqual(len(self.download(named)), 8)
+
+    def test_the_records_that_an_earlier_release_kept_are_used(self) -> None:
+        named = self.publish()
+        records = iter(self.cluster.topics["f.model"])
+        kept = DownloadJournal(self.folder).read("model", 1001, lambda _: records)
+        next(kept), next(kept), next(kept)
+        self.assertEqual(len(self.download(named)), 5)
+
+    def test_the_stored_offsets_are_resumed(self) -> None:
+        shutil.copytree(pathlib.Path(__file__).parent / "fixtures/download-offsets-1", self.folder,
+                        dirs_exist_ok=True)
+        self.assertEqual(len(self.download(self.publish())), 3)
 
     def test_a_download_completes_without_room_for_the_file(self) -> None:
         def full(path: Any, mode: str) -> Any:

@@ -79,8 +79,8 @@ class Outbox:
         if self._needs_no_spool():
             # A reference to this object would be a cycle, which keeps the trained vectors alive.
             encoder, upload, old, new = self._encoder, self._upload, self._old, self._new
-            self.segments = DenseSegments(
-                encoder.segments, lambda each: upload.compact(each, encoder.encode_one(each, old, new, {})[0]))
+            self.segments = DenseSegments(encoder.segments, lambda each: upload.compact(
+                each, encoder.encode_one(each, old, new, {})[0]))
             return
         for segment in self._encoder.segments:
             self._add(segment, *self._encode_trained(segment, residual))

@@ -119,6 +119,15 @@ class Draft(VectorFile):
             self.path.unlink()
 
 
+class ResumedDraft(Draft):
+    """A draft that starts with whatever an earlier process has left in its file."""
+
+    def __init__(self, path: pathlib.Path, length: int) -> None:
+        VectorFile.__init__(self, path, length)
+        with writing_to(path.parent), open(path, "ab") as file:
+            file.truncate(FLOAT_BYTES * length)
+
+
 class SegmentView(Mapping[int, Floats]):
     """The values of segments by segment index, read from their blocks' vectors on access."""
 

@@ -7,13 +7,13 @@ import functools
 import hashlib
 import pathlib
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from typing import TYPE_CHECKING, Generic, TypeVar
+from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 import numpy as np
 
 from anabranch._base.vectors import Sliced
 from anabranch._storage.spool import Spool
-from anabranch._storage.vector_file import FLOAT_BYTES, Draft
+from anabranch._storage.vector_file import FLOAT_BYTES, Draft, ResumedDraft
 from anabranch._transport.cluster import Record
 from anabranch._transport.download_journal import DownloadJournal
 from anabranch._wire.records import Fields, Records
@@ -27,6 +27,7 @@ if TYPE_CHECKING:
 Target = TypeVar("Target", Floats, Draft)
 
 SHORTCUT_PATIENCE = 3  # seconds to wait for deltas that a full version can replace
+NOT_AVAILABLE = "the announced model version is not available yet"
 
 
 class WrongVersion(Away):
@@ -46,7 +47,7 @@ class Download(Generic[Target]):
             patience: Seconds to wait for a missing record.
             allocate: Returns the vector to fill, given a block and its length.
             folder: Where deltas and ciphertexts wait until they are used. With None they stay in memory.
-            journal: Keeps the records, and supplies those of an earlier attempt.
+            journal: Keeps what arrives, and supplies that of an earlier attempt. Only with files as targets.
         """
         self._topics, self._manifest, self._patience, self._folder = topics, manifest, patience, folder
         self._allocate: Callable[[int, int], Target] = allocate
@@ -83,18 +84,18 @@ class Download(Generic[Target]):
         # A newer snapshot would repeat every unchanged tensor, so its deltas are tried first.
         shortcuts = {block: each for block, each in older.items() if block not in start}
         for block, vector in self.replayed(held, shortcuts, {}, optional=True):
-            if content_digest(vector, self._segments[block]) == blocks[block]["digest"]:
+            if self._digest_on_arrival(block) == blocks[block]["digest"]:
                 del blocks[block]
                 yield block, vector
         whole = {block: each["snapshot"] or each for block, each in blocks.items() if block not in start}
         snapshots: dict[int, Target] = {}
         for block, vector in self.whole(whole):
             if whole[block]["version"] < blocks[block]["version"]:
-                start[block], snapshots[block] = {**whole[block], "vector": vector}, vector
-            elif self._digest_on_arrival(block) == blocks[block]["digest"]:
-                yield block, vector
+                start[block] = {**whole[block], "vector": vector}
+                if not isinstance(vector, ResumedDraft):  # the next attempt would need it unchanged
+                    snapshots[block] = vector
             else:
-                raise other_digest(block, blocks[block])
+                yield block, self._verified(blocks[block], vector)
         for block, vector in self.replayed(start, {block: blocks[block] for block in start}, snapshots):
             yield block, self._verified(blocks[block], vector)
 
@@ -108,18 +109,58 @@ class Download(Generic[Target]):
                 group, since)
 
     def _plain(self, wanted: Mapping[int, Fields], since: int) -> Iterator[tuple[int, Target]]:
-        vectors = {block: self._new(block) for block in wanted}
-        for segment, values, is_last in self._model_segments(wanted, since):
-            block = segment["block"]
-            if len(values) != FLOAT_BYTES * segment["length"]:
-                raise other_digest(block, wanted[block])
-            vectors[block][place(segment)] = np.frombuffer(values, "<f4")
-            self._arrived.setdefault(block, {})[segment["index"]] = hashlib.sha256(values).digest()
-            if is_last:
-                yield block, vectors[block]
+        journal = self._journal if self._journal and self._journal.keeps_offsets(since) else None
+        vectors: dict[int, Any] = {block: journal.draft(block, since, length_of(self._segments[block]))
+                                   if journal else self._new(block) for block in wanted}
+        missing = self._segments_of(wanted)
+        if journal:
+            offsets = journal.resume(since, functools.partial(self._take_stored, missing, vectors))
+            records, self._is_kept = self._topics.resume("model", since, self._patience, offsets), False
+        else:
+            records = self._read("model", since, self._patience)
+        left = collections.Counter(segment["block"] for segment in missing.values())
+        yield from ((block, vectors[block]) for block in wanted if not left[block])
+        if not missing:
+            return
+        for record, content in self._contents(records):
+            key, digest = (content["segment"], content["version"]), b""
+            if segment := missing.pop(key, None):
+                block = segment["block"]
+                if len(content["values"]) != FLOAT_BYTES * segment["length"]:
+                    raise other_digest(block, wanted[block])
+                digest = self._put(vectors[block], segment, np.frombuffer(content["values"], "<f4"))
+            if journal:
+                journal.note(since, record, *key, digest)
+            if segment:
+                self._count(len(content["values"]), segment["length"])
+                left[block] -= 1
+                if not left[block]:
+                    yield block, vectors[block]
+                if not missing:
+                    return
+        if journal:
+            journal.forget(since)
+        raise Away(NOT_AVAILABLE)
+
+    def _take_stored(self, missing: dict[tuple[int, int], Fields], vectors: Mapping[int, Target],
+                     index: int, version: int, digest: bytes) -> bool:
+        """Takes a segment that an earlier attempt has read. Returns False if it has to be read again."""
+        if segment := missing.get((index, version)):
+            if segment_digest(vectors[segment["block"]][place(segment)]) != digest:
+                return False
+            del missing[index, version]
+            self._arrived.setdefault(segment["block"], {})[index] = digest
+            self._wanted -= segment["length"]
+        return True
+
+    def _put(self, vector: Target, segment: Fields, values: Floats) -> bytes:
+        """Writes a segment's values, and returns their digest."""
+        vector[place(segment)] = values
+        digest = self._arrived.setdefault(segment["block"], {})[segment["index"]] = segment_digest(values)
+        return digest
 
     def _digest_on_arrival(self, block: int) -> bytes:
-        """The digest of a block that was read in full, without reading its file again."""
+        """The digest of a block whose segments have all been written, without reading its file again."""
         digests = self._arrived.pop(block)
         return hashlib.sha256(b"".join(digests[each["index"]] for each in self._segments[block])).digest()
 
@@ -127,7 +168,7 @@ class Download(Generic[Target]):
         # The digest comes first: a wrong ciphertext is fetched again, but failing to decrypt is fatal.
         with Spool[bytes](self._folder) as ciphertexts:
             positions = {segment["index"]: ciphertexts.append(values)
-                         for segment, values, _ in self._model_segments(wanted, since)}
+                         for segment, values in self._model_segments(wanted, since)}
             for block, each in wanted.items():
                 if (vector := self._decrypt(block, each, {}, ciphertexts, positions)) is None:
                     raise other_digest(block, each)
@@ -183,22 +224,25 @@ class Download(Generic[Target]):
                 if not missing:
                     return
 
-    def _model_segments(self, wanted: Mapping[int, Fields], since: int
-                        ) -> Iterator[tuple[Fields, bytes, bool]]:
-        """Yields each segment once, with its values and whether it completes its block."""
-        missing = {(segment["index"], each["version"]): segment
-                   for block, each in wanted.items() for segment in self._segments[block]}
-        left = collections.Counter(segment["block"] for segment in missing.values())
-        for record in self._read("model", since, self._patience):
-            if record.key != b"manifest" and Records.is_marked(record.value):
-                content = self._topics.records.decode(record.value or b"")
-                if segment := missing.pop((content["segment"], content["version"]), None):
-                    left[segment["block"]] -= 1
-                    self._count(len(content["values"]), segment["length"])
-                    yield segment, content["values"], not left[segment["block"]]
+    def _model_segments(self, wanted: Mapping[int, Fields], since: int) -> Iterator[tuple[Fields, bytes]]:
+        """Yields each segment once, with its values."""
+        missing = self._segments_of(wanted)
+        for _, content in self._contents(self._read("model", since, self._patience)):
+            if segment := missing.pop((content["segment"], content["version"]), None):
+                self._count(len(content["values"]), segment["length"])
+                yield segment, content["values"]
             if not missing:
                 return
-        raise Away("the announced model version is not available yet")
+        raise Away(NOT_AVAILABLE)
+
+    def _segments_of(self, wanted: Mapping[int, Fields]) -> dict[tuple[int, int], Fields]:
+        """The segments of these versions, by index and version."""
+        return {(segment["index"], each["version"]): segment
+                for block, each in wanted.items() for segment in self._segments[block]}
+
+    def _contents(self, records: Iterable[Record]) -> Iterator[tuple[Record, Fields]]:
+        return ((record, self._topics.records.decode(record.value or b"")) for record in records
+                if record.key != b"manifest" and Records.is_marked(record.value))
 
     def replayed(self, held: Mapping[int, Fields], wanted: Mapping[int, Fields],
                  targets: Mapping[int, Target], optional: bool = False) -> Iterator[tuple[int, Target]]:
@@ -233,10 +277,11 @@ class Download(Generic[Target]):
                 if optional and (allowance[block] < 0 or changes is None and delta["version"] == last):
                     del missing[block]
                 elif changes is not None:
-                    where = place(missing[block].pop(change["segment"]))
+                    segment = missing[block].pop(change["segment"])
                     if block not in vectors:
                         vectors[block] = self._new(block)
-                    vectors[block][where] = functools.reduce(changed, changes, held[block]["vector"][where])
+                    before = held[block]["vector"][place(segment)]
+                    self._put(vectors[block], segment, functools.reduce(changed, changes, before))
                     if not missing[block]:
                         del missing[block]
                         yield block, vectors[block]
@@ -276,7 +321,7 @@ class Download(Generic[Target]):
         return self._allocate(block, length_of(self._segments[block]))
 
     def _verified(self, announced: Fields, vector: Target) -> Target:
-        if content_digest(vector, self._segments[announced["block"]]) != announced["digest"]:
+        if self._digest_on_arrival(announced["block"]) != announced["digest"]:
             raise other_digest(announced["block"], announced)
         return vector
 
@@ -321,7 +366,12 @@ def length_of(segments: Iterable[Fields]) -> int:
 
 def content_digest(vector: Sliced, segments: Iterable[Fields]) -> bytes:
     """Returns the digest of a block's values. For an unencrypted model it is the announced digest."""
-    return combined_digest(vector[place(segment)].tobytes() for segment in segments)
+    return hashlib.sha256(b"".join(segment_digest(vector[place(segment)]) for segment in segments)).digest()
+
+
+def segment_digest(values: Floats) -> bytes:
+    """Returns the SHA-256 of a segment's values."""
+    return hashlib.sha256(np.ascontiguousarray(values).data).digest()
 
 
 def combined_digest(parts: Iterable[bytes]) -> bytes:
