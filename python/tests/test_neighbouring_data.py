@@ -62,7 +62,7 @@ class NeighbouringDataTest(unittest.TestCase):
         for (by, kind), has_rare_row in itertools.product(
                 [("job", "plain"), ("clients", "masked"), ("training", "plain")], [False, True]):
             with self.subTest(by=by, has_rare_row=has_rare_row), warned(), \
-                    mock.patch("anabranch.client.each_record", record):
+                    mock.patch("anabranch._site.update_writer.each_record", record):
                 torch.manual_seed(0)
                 model, data = routed(), [(torch.rand(20, 4), torch.rand(20)) for _ in range(3)]
                 before = {name: tensor.clone() for name, tensor in model.state_dict().items()}

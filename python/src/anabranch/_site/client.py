@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from typing import Any, Callable, Collection, Iterable, Mapping, NamedTuple, Protocol, runtime_checkable
+from typing import Any, Callable, Collection, Iterable, Mapping, NamedTuple
 
 import numpy as np
 
@@ -11,28 +11,30 @@ from anabranch.codec import frozen
 from anabranch._wire._session import OwnSession
 from anabranch._transport.block_cache import BlockCache
 from anabranch._memory.errors import TrainAgain
-from anabranch.codec import UpdateEncoder, draws
+from anabranch.codec import UpdateEncoder
 from anabranch.codec.hooks import SegmentHooks
-from anabranch.codec.update import has_common_positions
 from anabranch.errors import AnabranchError, Away, SitOut
 from anabranch._wire.features import PROVISIONAL, declare_all, transferring
-from anabranch.codec.innovation import Novelty, is_asked
 from anabranch.invitation import Invitation
 from anabranch._methods.method_run import MethodRun, needs_run, requested
 from anabranch._methods.method_store import MethodStore
 from anabranch.methods import ClientMethod, by_name
 from anabranch._transport.model_wait import ModelWait
 from anabranch._wire.notices import Notice
-from anabranch._site.outbox import Outbox, each_record
+from anabranch._site.outbox import each_record
 from anabranch.privacy.floor import PrivacyFloor
 from anabranch.privacy.protector import Protector
-from anabranch.privacy.update import ProtectedUpdate
 from anabranch._wire.records import Fields
 from anabranch._transport.runs import RunStart, follows_restore
 from anabranch._base.schedule import Backoff, CheckIns
 from anabranch._model.spans import within
 from anabranch._site import server_facts
 from anabranch._site.state import State
+from anabranch._site.cohort import earlier_outcome, listed_outcome, ticket as ticket
+from anabranch._site.trainer import (
+    Listener as Listener, MethodTrainer as MethodTrainer, NarrowingTrainer as NarrowingTrainer,
+    Trained as Trained, Trainer as Trainer, Vectors as Vectors)
+from anabranch._site.update_writer import MOST_BYTES as MOST_BYTES, UpdateWriter, can_be_empty as can_be_empty
 from anabranch._transport.heartbeat import heartbeat
 from anabranch._transport.topics import RING, Receipts, Topics, Vector
 from anabranch._transport.transfer import MEASURE_SECONDS, Transfers
@@ -41,24 +43,9 @@ from anabranch._site.uplink import Uplink
 from anabranch._storage.vector_file import VectorFile
 from anabranch._base.vectors import Sliced
 
-MOST_BYTES = 900_000  # of a record
 AGENT = "anabranch for Python"
 PLAIN_ON_THE_WIRE = "", "fedcom", "sign-sgd", "ditto", "personal-top-k"  # deprecated: see anabranch.methods
 AFTER_THE_END = 60  # polls for a receipt that may still come when the federation is finished
-
-Vectors = Mapping[int, Vector]
-
-
-class Trained(NamedTuple):
-    """What training gives.
-
-    old: what it began from, flat vectors of the trained blocks, by block
-    new: what it led to
-    """
-
-    old: Mapping[int, Sliced]
-    new: Mapping[int, Sliced]
-    metrics: dict[str, float]
 
 
 class _Work(NamedTuple):
@@ -75,51 +62,6 @@ class _Work(NamedTuple):
 
 class _MayBeOutdated(Exception):
     """A download took so long that the announcements should be read before training."""
-
-
-class Trainer(Protocol):
-    """Trains for a client.
-
-    A trainer with the attribute `streams = True` receives `VectorFile`s instead of arrays. Any trainer may
-    return `Sliced` vectors. If it has `trained_tensors()`, only the tensors with those names are uploaded.
-    If it has `settle()`, that is called before a training is used again for a reopened round.
-    """
-
-    def require_fit(self, manifest: Fields) -> None:
-        """AnabranchError if the model that is here is not the federation's."""
-
-    def train(self, announcement: Fields, manifest: Fields, received: Vectors, encoder: UpdateEncoder
-              ) -> Trained:
-        """Trains as the announcement's plan asks, or raises SitOut."""
-
-    def evaluate(self, plan: Fields, received: Vectors) -> dict[str, float]:
-        """Measures the model on samples that it does not train on; nothing without any."""
-
-
-@runtime_checkable
-class MethodTrainer(Protocol):
-    """A trainer that can call the hooks of a client method."""
-
-    def train_with(self, method: MethodRun, announcement: Fields, manifest: Fields, received: Vectors,
-                   encoder: UpdateEncoder) -> Trained:
-        """Like `Trainer.train`."""
-
-
-@runtime_checkable
-class NarrowingTrainer(Protocol):
-    """A trainer that may take on less than a plan assigns."""
-
-    def narrow(self, plan: Fields, manifest: Fields) -> Fields:
-        """Returns the plan to download and train for, or raises SitOut."""
-
-
-class Listener(Protocol):
-    """Is told what happens."""
-
-    def announced(self, announcement: Fields) -> None: ...
-    def sent(self, plan: Fields, metrics: Mapping[str, float], size: int) -> None: ...
-    def receipt(self, round_: int, metrics: Mapping[str, float], outcome: str) -> None: ...
-    def say(self, text: str) -> None: ...
 
 
 class Client:
@@ -159,7 +101,8 @@ class Client:
         self._manifest: Fields | None = None
         self._manifest_digest = b""
         self._blocks = BlockCache(state.folder)
-        self._uploads = frozen.Uploads()
+        self._writer = UpdateWriter(self.me, topics, state, self.uplink.signer, self._protector,
+                                    self._method_store)
         self._reusable: _Work | None = None  # kept while the job may reopen its round
         self._receipts: Receipts | None = None
         self._refusals: Receipts | None = None
@@ -251,7 +194,8 @@ class Client:
             reader.close()
         self._receipts = self._refusals = None
         self._open = self._awaited = self._sat_out = self._reusable = None
-        self._blocks, self._uploads = BlockCache(self.state.folder), frozen.Uploads()
+        self._blocks = BlockCache(self.state.folder)
+        self._writer.forget_lost_rounds()
         self._session, self.check_ins = OwnSession(self.me, self.state.session), CheckIns()
         self.uplink.reconnect()
         self.listener.say("the server was restored from a backup: residuals and any pending update are "
@@ -324,7 +268,7 @@ class Client:
         if self.uplink.signer and self._incarnation != announcement["incarnation"]:
             self.check_ins.missed()  # the new job may have found an old check-in in place of ours
         self._incarnation = announcement["incarnation"]
-        if receipts and self._listed(receipts) == "AWAITED":
+        if receipts and listed_outcome(receipts, self.me) == "AWAITED":
             self._awaited = receipts["planId"]
         if self.state.pending:
             self._settle_by(announcement)
@@ -348,18 +292,8 @@ class Client:
                 and not 0 < self._declared() < plan["assignment"]["requiredMemoryBytes"]
                 and samples >= draw["minSamples"] and ticket(plan["seed"], self.me, share) <= draw["limit"])
 
-    def _listed(self, receipts: Fields) -> str | None:
-        mine = (r["outcome"] for r in receipts["receipts"] if r["clientId"] == self.me)
-        return next(mine, None)
-
-    def _earlier(self, receipts: Fields | None, plan_id: int) -> str | None:
-        """What became of the answer to a plan whose round had closed before."""
-        mine = (r["outcome"] for r in (receipts["earlier"] if receipts else [])
-                if (r["clientId"], r["planId"]) == (self.me, plan_id))
-        return next(mine, None)
-
     def _is_awaited(self, plan_id: int, receipts: Fields | None) -> bool:
-        return self._awaited == plan_id and self._earlier(receipts, plan_id) is None
+        return self._awaited == plan_id and earlier_outcome(receipts, self.me, plan_id) is None
 
     def _settle_by(self, announcement: Fields) -> None:
         update, receipts, plan = self.state.pending, announcement["receipts"], announcement["plan"]
@@ -371,11 +305,11 @@ class Client:
             return
         if self._is_awaited(update.plan_id, receipts):
             return
-        earlier = self._earlier(receipts, update.plan_id)
+        earlier = earlier_outcome(receipts, self.me, update.plan_id)
         if earlier:
             self._settle(earlier)
         elif receipts and receipts["planId"] == update.plan_id and not receipts["apart"]:
-            self._settle(self._listed(receipts) or "NOT LISTED")
+            self._settle(listed_outcome(receipts, self.me) or "NOT LISTED")
         elif (not update.receipts_since and announcement["sequence"] > update.sequence
               and (not plan or plan["planId"] != update.plan_id)):
             self._settle("LOST")
@@ -526,7 +460,7 @@ class Client:
         if self._download_seconds > MEASURE_SECONDS:
             raise _MayBeOutdated  # the next attempt finds the blocks in the cache
         if not plan["assignment"]["trainBlocks"]:
-            self._report(announcement, self.trainer.evaluate(plan, received))
+            self._writer.write_evaluation(announcement, self.trainer.evaluate(plan, received))
             return None
         if self.state.follow_rollbacks(announcement):
             self.listener.say("the model was rolled back: residuals of earlier rounds are dropped, "
@@ -548,72 +482,19 @@ class Client:
         return _Work(frozen.first_plan(plan), plan["assignment"], trained, received, run, encoder.method,
                      tensors)
 
-    def _head(self, plan: Fields, samples: int, metrics: dict[str, float]) -> Fields:
-        return {"clientId": self.me, "session": self.state.session, "planId": plan["planId"],
-                "round": plan["round"], "samples": samples, "metrics": metrics}
-
-    def _report(self, announcement: Fields, metrics: dict[str, float]) -> None:
-        """Writes the answer to an evaluation round."""
-        samples = max(1, int(metrics.get("heldOutSamples", self.state.samples)))
-        self._prepare_without_values(announcement, samples, metrics, [], evaluates=True)
-
-    def _prepare_without_values(self, announcement: Fields, samples: int, metrics: dict[str, float],
-                                entries: list[Fields], evaluates: bool = False) -> None:
-        head = self._head(announcement["plan"], samples, metrics)
-        record = ProtectedUpdate(announcement, head, self.topics, self.uplink.signer).sealed(
-            self.topics.records.encode("ClientUpdate", {**head, "part": 0, "parts": 1, "segments": entries}))
-        self.state.prepare(announcement, samples, metrics, [record], {}, evaluates=evaluates)
-
     def _prepare(self, announcement: Fields, plan: Fields, encoder: UpdateEncoder, trained: Trained,
                  received: Mapping[int, Sliced], run: MethodRun | None = None,
                  tensors: Collection[str] | None = None) -> None:
-        assigned = encoder.segments
-        expected = self.state.expected_on_disk(announcement, assigned) if is_asked(plan) else None
-        # The job applies an expectation until an update cancels it.
-        pending = {index for index, values in expected.vectors.items() if values.any()} if expected else ()
-        upload = self._uploads.choose(announcement, plan, encoder.manifest, tensors, pending)
-        if upload.is_request:
-            self._prepare_without_values(announcement, self.state.samples, {}, upload.entries)
-            return
-        metrics = self._protector.release(plan, self.state.samples, dict(trained.metrics))
-        more: list[int] = []
-        with Outbox(self.state.folder, encoder, upload, trained.old, trained.new) as outbox:
-            if expected:
-                novelty = Novelty(plan, encoder.segments, trained.old, trained.new, expected)
-                outbox.encode_innovation(novelty)
-                more, metrics = [novelty.decayed, int(novelty.is_sent)], {**metrics, **novelty.metrics}
-            elif run and not run.uploads and can_be_empty(plan):
-                outbox.encode_silence()
-            else:
-                outbox.encode(self.state.residual_on_disk(announcement, assigned))
-            if run:
-                state = run.after_encoding(outbox.segments, encoder, trained.new)
-                self._method_store.stage(run.method, announcement, state)
-            # A round may have trained on fewer than were checked in, which bound what counts.
-            samples = min(self.state.samples, max(1, int(metrics.pop("samples", self.state.samples))))
-            update = self._head(plan, samples, metrics)
-            protected = ProtectedUpdate(announcement, update, self.topics, self.uplink.signer)
-            # The job adds masked changes to the published values, not to their copies in the model's dtype.
-            outbox.protect(protected, received)
-            records = each_record(update, outbox.segments,
-                                  lambda part: self.topics.records.encode("ClientUpdate", part),
-                                  MOST_BYTES - protected.overhead, upload.entries)
-            self.state.prepare(announcement, samples, metrics, map(protected.sealed, records), outbox.kept,
-                               more)
-        if protected.clipped:  # the job cannot see this in a masked or encrypted update
-            self.listener.say(f"round {plan['round']}: {protected.clipped}")
-            self._note(Notice(plan["round"], self.me, "CLIPPED", protected.clipped))
+        clipped = self._writer.write(announcement, plan, encoder, trained, received, run, tensors)
+        if clipped:  # the job cannot see this in a masked or encrypted update
+            self.listener.say(f"round {plan['round']}: {clipped}")
+            self._note(Notice(plan["round"], self.me, "CLIPPED", clipped))
 
     def close(self) -> None:
         """Ends what goes on in the background."""
         for reader in filter(None, (self._receipts, self._refusals)):
             reader.close()
         self.uplink.close()
-
-
-def can_be_empty(plan: Fields) -> bool:
-    """Whether an update without changes may leave out its values. Otherwise it is encoded as usual."""
-    return bool(plan["encoding"]["reference"] == "DELTA") and not has_common_positions(plan)
 
 
 def by_block(left_out: Mapping[int, Vector], segments: list[Fields], like: Vectors) -> dict[int, Vector]:
@@ -633,12 +514,3 @@ def split(update: Fields, segments: list[Fields], encode: Callable[[Fields], byt
           ) -> list[bytes]:
     """The records of an update: as few as hold the segments in this order."""
     return list(each_record(update, segments, encode, most))
-
-
-def ticket(seed: int, me: str, share: int) -> int:
-    """By which a client finds out whether it is drawn where a plan does not name its cohort."""
-    draw: Any = seed
-    for begin in range(0, len(me), 8):
-        word = int.from_bytes(me[begin:begin + 8].encode(), "little")
-        draw = int(draws(draw % 2**64 ^ word, 1)[0])
-    return int((draw >> 1) // share)

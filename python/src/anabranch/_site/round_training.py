@@ -21,12 +21,12 @@ from anabranch._model.finite import value_problem
 from anabranch._model.layout import Layout, some
 from anabranch._model.model import Adjust, Array, Arrays
 from anabranch._model.model import changed as differing
-from anabranch._site.client import Trained, Vectors
 from anabranch._site.method_residual import TensorResiduals
 from anabranch._site.persisted import PREFIX
 from anabranch._site.restriction import Restriction
 from anabranch._site.server_facts import training_round
 from anabranch._site.state import State
+from anabranch._site.trainer import Trained, Vectors
 from anabranch._wire.block_marks import marked
 from anabranch._wire.records import Fields
 from anabranch.codec import UpdateEncoder

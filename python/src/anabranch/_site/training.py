@@ -17,7 +17,7 @@ from anabranch._site.calls import Calls
 from anabranch._site.origin import Origin
 from anabranch.codec._noised import ZERO_UPDATE, has_noise, protects_sites
 from anabranch._loop.ask import Ask
-from anabranch._site.client import Trained, Vectors
+from anabranch._site.trainer import Trained, Vectors
 from anabranch.codec import UpdateEncoder
 from anabranch._transport.console import Console
 from anabranch.errors import AnabranchError, SitOut, WarnOnce

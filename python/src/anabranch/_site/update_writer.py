@@ -1,0 +1,96 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Turns the result of a round into the pending update of a site's state."""
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+
+from anabranch._base.vectors import Sliced
+from anabranch._methods.method_run import MethodRun
+from anabranch._methods.method_store import MethodStore
+from anabranch._site.outbox import Outbox, each_record
+from anabranch._site.state import State
+from anabranch._site.trainer import Trained
+from anabranch._transport.topics import Topics
+from anabranch._wire.records import Fields
+from anabranch._wire.signature import Signer
+from anabranch.codec import UpdateEncoder, frozen
+from anabranch.codec.innovation import Novelty, is_asked
+from anabranch.codec.update import has_common_positions
+from anabranch.privacy.protector import Protector
+from anabranch.privacy.update import ProtectedUpdate
+
+MOST_BYTES = 900_000  # of a record
+
+
+class UpdateWriter:
+    """Writes one site's answers to plans."""
+
+    def __init__(self, me: str, topics: Topics, state: State, signer: Signer | None, protector: Protector,
+                 method_store: MethodStore) -> None:
+        self._me, self._topics, self._state, self._signer = me, topics, state, signer
+        self._protector, self._method_store = protector, method_store
+        self._uploads = frozen.Uploads()
+
+    def forget_lost_rounds(self) -> None:
+        """Forgets which segments the earlier updates had."""
+        self._uploads = frozen.Uploads()
+
+    def _head(self, plan: Fields, samples: int, metrics: dict[str, float]) -> Fields:
+        return {"clientId": self._me, "session": self._state.session, "planId": plan["planId"],
+                "round": plan["round"], "samples": samples, "metrics": metrics}
+
+    def write_evaluation(self, announcement: Fields, metrics: dict[str, float]) -> None:
+        """Writes the answer to an evaluation round."""
+        samples = max(1, int(metrics.get("heldOutSamples", self._state.samples)))
+        self._write_without_values(announcement, samples, metrics, [], evaluates=True)
+
+    def _write_without_values(self, announcement: Fields, samples: int, metrics: dict[str, float],
+                              entries: list[Fields], evaluates: bool = False) -> None:
+        head = self._head(announcement["plan"], samples, metrics)
+        record = ProtectedUpdate(announcement, head, self._topics, self._signer).sealed(
+            self._topics.records.encode("ClientUpdate", {**head, "part": 0, "parts": 1, "segments": entries}))
+        self._state.prepare(announcement, samples, metrics, [record], {}, evaluates=evaluates)
+
+    def write(self, announcement: Fields, plan: Fields, encoder: UpdateEncoder, trained: Trained,
+              received: Mapping[int, Sliced], run: MethodRun | None, tensors: Collection[str] | None
+              ) -> str | None:
+        """Writes the update of a training. Returns a notice's message if it had to be clipped."""
+        assigned = encoder.segments
+        expected = self._state.expected_on_disk(announcement, assigned) if is_asked(plan) else None
+        # The job applies an expectation until an update cancels it.
+        pending = {index for index, values in expected.vectors.items() if values.any()} if expected else ()
+        upload = self._uploads.choose(announcement, plan, encoder.manifest, tensors, pending)
+        if upload.is_request:
+            self._write_without_values(announcement, self._state.samples, {}, upload.entries)
+            return None
+        metrics = self._protector.release(plan, self._state.samples, dict(trained.metrics))
+        more: list[int] = []
+        with Outbox(self._state.folder, encoder, upload, trained.old, trained.new) as outbox:
+            if expected:
+                novelty = Novelty(plan, encoder.segments, trained.old, trained.new, expected)
+                outbox.encode_innovation(novelty)
+                more, metrics = [novelty.decayed, int(novelty.is_sent)], {**metrics, **novelty.metrics}
+            elif run and not run.uploads and can_be_empty(plan):
+                outbox.encode_silence()
+            else:
+                outbox.encode(self._state.residual_on_disk(announcement, assigned))
+            if run:
+                state = run.after_encoding(outbox.segments, encoder, trained.new)
+                self._method_store.stage(run.method, announcement, state)
+            # A round may have trained on fewer than were checked in, which bound what counts.
+            samples = min(self._state.samples, max(1, int(metrics.pop("samples", self._state.samples))))
+            update = self._head(plan, samples, metrics)
+            protected = ProtectedUpdate(announcement, update, self._topics, self._signer)
+            # The job adds masked changes to the published values, not to their copies in the model's dtype.
+            outbox.protect(protected, received)
+            records = each_record(update, outbox.segments,
+                                  lambda part: self._topics.records.encode("ClientUpdate", part),
+                                  MOST_BYTES - protected.overhead, upload.entries)
+            self._state.prepare(announcement, samples, metrics, map(protected.sealed, records), outbox.kept,
+                                more)
+        return protected.clipped
+
+
+def can_be_empty(plan: Fields) -> bool:
+    """Whether an update without changes may leave out its values. Otherwise it is encoded as usual."""
+    return bool(plan["encoding"]["reference"] == "DELTA") and not has_common_positions(plan)
