@@ -148,17 +148,9 @@ def read_rice(stream: npt.NDArray[np.uint8], bits: int, count: int, n: int) -> P
     """stream: a number for each bit."""
     require(0 <= bits <= 30, "PARAMETER", f"rice: {bits} low bits, expected 0 to 30")
     length = len(stream)
-    # For each bit the next zero, which ends a run of ones; one lies behind the end.
-    zeros = np.append(np.flatnonzero(stream == 0), length).astype(np.int32)
-    zero_from = np.repeat(zeros, np.diff(zeros, prepend=-1))
-    # Where a codeword begins follows from the one before: only here is there a step for each.
-    begins: list[int] = []
-    begin, following = 0, zero_from.data
-    while len(begins) < count and begin <= length:
-        begins.append(begin)
-        begin = following[begin] + 1 + bits
-    starts = np.array(begins, np.intp)
-    ends = zero_from[starts].astype(np.intp)
+    ends = unary_ends(stream, bits, count)
+    begins = np.append(0, ends + 1 + bits)
+    starts, begin = begins[:-1], int(begins[-1])
     gaps = ends - starts << bits
     stream = np.append(stream, np.uint8(0))
     for bit in range(bits):
@@ -171,8 +163,24 @@ def read_rice(stream: npt.NDArray[np.uint8], bits: int, count: int, n: int) -> P
         "TRUNCATED": ends + 1 + bits > length, "RANGE": elements >= n})
     spare = length - begin
     require(spare < 8, "TRAILING", f"rice: {spare} bits follow the last gap")
-    require(not spare or zero_from[begin] == length, "PADDING", "rice: padding bits are not all ones")
+    require(bool(stream[begin:length].all()), "PADDING", "rice: padding bits are not all ones")
     return elements
+
+
+def unary_ends(stream: npt.NDArray[np.uint8], bits: int, count: int) -> Positions:
+    """The position of the zero that ends each codeword's run of ones, or the stream's length if none does.
+
+    Low bits may be zeros too, so each end follows from the previous one. Pointer doubling follows that
+    chain in log2(count) steps.
+    """
+    is_zero = np.append(stream == 0, True)
+    zeros = np.flatnonzero(is_zero)
+    # For each zero, the number of the zero that would end the next codeword.
+    jump = np.minimum(np.cumsum(is_zero).take(zeros + bits, mode="clip"), len(zeros) - 1)
+    chain = np.zeros(1, np.intp)
+    while len(chain) < count:
+        chain, jump = np.append(chain, jump.take(chain)), jump.take(jump)
+    return zeros[chain[:count]]
 
 
 def refuse_first(code: str, faults: dict[str, npt.NDArray[np.bool_]]) -> None:
