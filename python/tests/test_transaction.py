@@ -57,6 +57,13 @@ class TransactionTest(SimulatedClock):
         self.publish(200)
         self.assertEqual(self.asked, [240, 60])
 
+    def test_the_manifest_travels_alone_and_a_partition_has_five_records_under_way(self) -> None:
+        transaction, under_way = Transaction(Cluster(INVITATION), "id", 100, UNDER_WAY), []
+        for key in b"manifest", *[b"segment"] * 7:
+            transaction.send("f.model", b"small", key, 0, 0)
+            under_way.append(len(self.waiting))
+        self.assertEqual(under_way, [0, 1, 2, 3, 4, 5, 5, 5])
+
     def test_the_brokers_limit_is_named(self) -> None:
         self.max_minutes = 1
         self.assertRaisesRegex(AnabranchError, "1 min .* transaction.max.timeout.ms", self.publish, 10)

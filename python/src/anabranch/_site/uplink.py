@@ -10,7 +10,7 @@ from typing import Any
 
 from confluent_kafka import KafkaError, KafkaException
 
-from anabranch._transport.cluster import Cluster, is_refusal
+from anabranch._transport.cluster import MAX_UNACKNOWLEDGED, PIPELINED as PIPELINED, Cluster, is_refusal
 from anabranch.errors import AnabranchError, Away
 from anabranch.invitation import Invitation
 from anabranch._transport.local_login import local_login
@@ -19,12 +19,10 @@ from anabranch._wire.signature import HEADER, Signer
 from anabranch._site.state import State
 from anabranch._transport.transfer import Observer
 
-UNDER_WAY = 8  # records of up to 900 kB that the producer has at a time
+UNDER_WAY = MAX_UNACKNOWLEDGED  # records of up to 900 kB that the producer has at a time
 PATIENCE = 20.0  # seconds without an acknowledgement after which a failed connection is reported
 QUICK = 2.0  # seconds per record below which the producer is given several at a time
 STALLED = 60.0  # seconds without an acknowledgement after which a connection is first replaced
-# The most that idempotence allows. On a slow link the window hands over one record at a time anyway.
-PIPELINED = {"max.in.flight.requests.per.connection": 5}
 
 
 class Sent:
@@ -181,7 +179,7 @@ class Uplink:
         end = time.monotonic() + 1
         while missing := state.missing():
             for part in missing:
-                if part not in self._under_way and len(self._under_way) < self._window:
+                if part not in self._under_way and self._has_room():
                     self._under_way[part] = self._hand_over("updates", state.record(part))
             self._poll(0.1)
             self._take_answers(state)
@@ -189,6 +187,10 @@ class Uplink:
                 self._require_progress()
                 return False
         return True
+
+    def _has_room(self) -> bool:
+        """The producer may still hold the records of an earlier update."""
+        return len(self._under_way) < self._window and len(self._unanswered) < UNDER_WAY
 
     def _take_answers(self, state: State) -> None:
         self._cluster.require_access()

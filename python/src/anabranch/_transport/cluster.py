@@ -35,6 +35,9 @@ SMALL_QUEUE = {"queued.max.messages.kbytes": 4096, "fetch.queue.backoff.ms": 5}
 # Fetches one record batch at a time, however large it is, so that a cut connection costs one at most.
 SMALL_FETCH = dict.fromkeys(("fetch.max.bytes", "max.partition.fetch.bytes", "message.max.bytes"), 128 << 10)
 SLOW_SECONDS = 600  # for which downloads keep to small fetches after a large one took too long
+# Of one partition. An idempotent producer sends no more, and its thread spins while another one waits.
+MAX_UNACKNOWLEDGED = 5
+PIPELINED = {"max.in.flight.requests.per.connection": MAX_UNACKNOWLEDGED}
 A_DAY = 86_400_000  # in ms, the most that may lie between two polls: training may take long
 REFUSED = {KafkaError._AUTHENTICATION, KafkaError.SASL_AUTHENTICATION_FAILED,
            KafkaError.TOPIC_AUTHORIZATION_FAILED, KafkaError.CLUSTER_AUTHORIZATION_FAILED,

@@ -2,12 +2,13 @@
 """The transaction that writes a federation's first records, over a link of any speed."""
 from __future__ import annotations
 
+import collections
 import functools
 import time
 
 from confluent_kafka import KafkaError, KafkaException
 
-from anabranch._transport.cluster import MAX_TRANSFER_SECONDS, Cluster
+from anabranch._transport.cluster import MAX_TRANSFER_SECONDS, MAX_UNACKNOWLEDGED, PIPELINED, Cluster
 from anabranch.errors import AnabranchError
 
 # In minutes. They are tried in this order, since only an administrator can read the brokers' maximum.
@@ -16,6 +17,8 @@ BROKER_DEFAULT = 15  # minutes
 SLOWEST = 8000  # bytes per second
 REQUEST_SECONDS = 60  # for a request without records, which may have to log in twice
 PATIENCE = 120  # seconds for which an upload outlasts an outage
+
+Partition = tuple[str, int]
 
 
 class Transaction:
@@ -34,7 +37,7 @@ class Transaction:
         needed = max(BROKER_DEFAULT, size / SLOWEST / 60)
         first = min((each for each in TIMEOUTS if each >= needed), default=TIMEOUTS[0])
         for minutes in TIMEOUTS[TIMEOUTS.index(first):]:
-            self._producer = cluster.producer(**{
+            self._producer = cluster.producer(**PIPELINED, **{
                 "transactional.id": transactional_id, "transaction.timeout.ms": 60_000 * minutes,
                 "socket.timeout.ms": 1000 * min(MAX_TRANSFER_SECONDS, 60 * minutes)})
             try:
@@ -48,15 +51,19 @@ class Transaction:
         self._minutes, self._under_way = minutes, 0
         self._began = self._heard = time.monotonic()
         self._error: KafkaError | None = None
+        self._records: collections.Counter[Partition] = collections.Counter()  # that are under way
 
     def send(self, topic: str, value: bytes, key: bytes, partition: int, timestamp: int) -> None:
         """Waits for room, and hands a record to the producer."""
-        self._await(max(0, self._window - len(value)))
+        self._await(max(0, self._window - len(value)), (topic, partition))
         if not self._under_way:
             self._heard = time.monotonic()
         self._under_way += len(value)
+        self._records[topic, partition] += 1
         self._producer.produce(topic, value, key, partition=partition, timestamp=timestamp,
-                               on_delivery=functools.partial(self._answered, len(value)))
+                               on_delivery=functools.partial(self._answered, (topic, partition), len(value)))
+        if key == b"manifest":  # readers fetch whole batches, and may need none of the segments
+            self._await(0)
 
     def commit(self) -> None:
         """Waits for the remaining acknowledgements, and commits."""
@@ -72,14 +79,15 @@ class Transaction:
                 f"the model was not published within the {self._minutes} min that the brokers allow a "
                 "transaction: publish it over a faster link, or raise their transaction.max.timeout.ms")
 
-    def _answered(self, size: int, error: KafkaError | None, message: object) -> None:
+    def _answered(self, partition: Partition, size: int, error: KafkaError | None, message: object) -> None:
         self._under_way -= size
+        self._records[partition] -= 1
         self._heard, self._error = time.monotonic(), self._error or error
 
-    def _await(self, most: int) -> None:
-        """Returns when at most so many bytes are under way."""
+    def _await(self, most: int, partition: Partition = ("", 0)) -> None:
+        """Returns when at most so many bytes are under way, and the partition can take a record."""
         failing_since = None
-        while self._under_way > most and not self._error:
+        while (self._under_way > most or self._records[partition] >= MAX_UNACKNOWLEDGED) and not self._error:
             self._producer.poll(0.1)
             self._cluster.require_access()
             # A dead connection fails with the socket timeout. The producer then continues on a new one.

@@ -10,9 +10,9 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from anabranch._site.uplink import PIPELINED
-from anabranch._transport.cluster import Reader, Record
+from anabranch._transport.cluster import PIPELINED, Reader, Record
 from anabranch._transport.idle_readers import IdleReaders
+from anabranch._transport.send_window import SendWindow
 from anabranch._transport.topics import Announcements, Topics
 from anabranch._wire.records import Records
 from anabranch.errors import Away
@@ -35,6 +35,7 @@ class Transport:
         self.topics, self.sites = Topics(invitation, model_key), sites
         self.scheduler, self.feed = Scheduler(model_bytes), Feed()
         self.caveats: set[str] = set()  # that a site has logged
+        self._window = SendWindow(self.scheduler.require_running)
         self._lock = threading.Lock()
         self._manifests: dict[bytes, Record] = {}
         self._failure: Exception | None = None
@@ -81,9 +82,11 @@ class Transport:
         """Follows the announcements and the notices of all sites."""
         return Subscription(self.feed, None, time.sleep)
 
-    def produce(self, *record: Any, **options: Any) -> None:
+    def produce(self, topic: str, value: bytes, key: bytes, on_delivery: Callable[[Any, Any], None],
+                **options: Any) -> None:
         """Calls the producer. Sites hold no reference to it, so it is freed as soon as the run ends."""
-        self._producer.produce(*record, **options)
+        with self._window.place(len(value), on_delivery) as delivered:
+            self._producer.produce(topic, value, key, on_delivery=delivered, **options)
 
     def manifest_record(self, digest: bytes) -> Record:
         """Returns the manifest's record, which is read once."""
