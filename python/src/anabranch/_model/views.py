@@ -57,6 +57,17 @@ class ArrayView:
             return self._array.reshape(-1)[part].copy()
         return self._array.flat[part]
 
+    def borrow(self, part: slice) -> Array:
+        """These elements, read-only. They may change with the array."""
+        values = self._array.reshape(-1)[part] if self._array.flags.c_contiguous else self[part]
+        values.flags.writeable = False
+        return values
+
+    def adopt(self, values: Array) -> None:
+        """Replaces the array by flat values that nothing else refers to."""
+        self._arrays[self._name] = self._array = values.reshape(self.shape)
+        self._replaced = True
+
     def write(self, begin: int, values: Array) -> None:
         if not self._replaced:  # the user may share the old array with other models or keep it as a record
             self._arrays[self._name] = self._array = np.array(self._array, order="C")
@@ -124,6 +135,11 @@ class TorchView:
 
     def _from_numpy(self, values: Array) -> Any:
         return self._torch.from_numpy(np.require(values, requirements=["C", "W"]))
+
+
+def borrowed(view: TensorView, part: slice) -> Array:
+    """Elements that the caller neither modifies nor keeps. Those of PyTorch are copied; see `as_array`."""
+    return view.borrow(part) if isinstance(view, ArrayView) else view[part]
 
 
 def as_array(tensor: Any) -> Array:

@@ -12,7 +12,8 @@ from anabranch._base.vectors import Sliced, chunks
 from anabranch._model.finite import value_problem
 from anabranch._model.layout import Layout
 from anabranch._model.model import Array, Arrays, Model
-from anabranch._model.views import ArrayView, TensorView
+from anabranch._model.views import ArrayView, TensorView, borrowed
+from anabranch._storage.vector_file import VectorFile
 from anabranch._transport.topics import Vector
 from anabranch.errors import AnabranchError
 
@@ -44,6 +45,10 @@ class Version:
         frozen = model.frozen()
         for name in self.names:
             view = self._views[name]
+            if (isinstance(view, ArrayView) and view.dtype == np.float32 and len(view)
+                    and isinstance(self._vectors[layout.block[name]], VectorFile)):  # reads into a new array
+                view.adopt(self._received(name, slice(0, len(view))))
+                continue
             for part in chunks(len(view)):
                 values = self._received(name, part)
                 if name in layout.buffers and view.dtype == np.float64:
@@ -67,7 +72,7 @@ class Version:
         def differs(name: str) -> bool:
             view = views[name]
             return len(view) != len(self._views[name]) or not all(
-                np.array_equal(as_floats(view[part]).view(np.uint32),
+                np.array_equal(as_floats(borrowed(view, part)).view(np.uint32),
                                as_floats(self.read(name, part)).view(np.uint32))
                 for part in chunks(len(view)))
 
@@ -82,7 +87,7 @@ class Version:
         """What is wrong with a trained tensor. A buffer may keep the infinities that it was given."""
         for part in chunks(len(view)):
             before = self._received(name, part) if name in self._layout.buffers else None
-            if problem := value_problem(name, view[part], before):
+            if problem := value_problem(name, borrowed(view, part), before):
                 return problem
         return None
 
@@ -96,7 +101,8 @@ class Version:
         They read the model itself, so they are valid only until it changes.
         """
         views = {**self._model.views(), **views_of(replaced)}
-        return {block: BlockVector(self._layout.places[block], views, lambda name, part: views[name][part])
+        return {block: BlockVector(self._layout.places[block], views,
+                                   lambda name, part: borrowed(views[name], part))
                 for block in blocks}
 
     def _received(self, name: str, part: slice) -> Array:
@@ -107,7 +113,10 @@ class Version:
 
 
 class BlockVector:
-    """The flat vector of a block, assembled from its tensors when a range is read."""
+    """The flat vector of a block, assembled from its tensors when a range is read.
+
+    A range within one tensor may share its memory, whereas `[:]` is always a copy.
+    """
 
     def __init__(self, places: Mapping[str, slice], views: Mapping[str, TensorView], read: Read) -> None:
         self._places = sorted(places.items(), key=lambda item: item[1].start)
@@ -119,7 +128,7 @@ class BlockVector:
 
     def __getitem__(self, part: slice, /) -> Vector:
         begin, end, _ = part.indices(len(self))
-        values = np.zeros(end - begin, np.float32)
+        values = None
         for index in range(bisect.bisect_right(self._ends, begin), len(self._places)):
             name, place = self._places[index]
             if place.start >= end:
@@ -128,9 +137,14 @@ class BlockVector:
             width = (place.stop - place.start) // len(self._views[name])  # 2 for complex numbers
             elements = self._read(name, slice(first // width, -(-last // width)))
             floats = as_floats(elements.astype(np.complex64) if width == 2 else elements)
+            floats = floats[first % width:first % width + last - first]
+            if len(floats) == end - begin and part != slice(None):
+                return floats
+            if values is None:
+                values = np.zeros(end - begin, np.float32)
             at = place.start + first - begin
-            values[at:at + last - first] = floats[first % width:first % width + last - first]
-        return values
+            values[at:at + last - first] = floats
+        return np.zeros(end - begin, np.float32) if values is None else values
 
 
 def views_of(arrays: Arrays) -> dict[str, TensorView]:

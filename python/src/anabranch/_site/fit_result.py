@@ -6,6 +6,7 @@ Format 1 is the file `returned` with all tensors in one pickle.
 """
 from __future__ import annotations
 
+import math
 import pathlib
 from collections.abc import Collection
 from typing import Any, NamedTuple
@@ -18,6 +19,8 @@ from anabranch._site.local import own_names, renamed
 from anabranch.errors import AnabranchError
 
 INDEX, TENSORS, FORMAT_1 = "returned.2", "returned.tensors", "returned"
+SMALL = 1 << 18  # elements that are always stored, and that each second of training justifies
+LONG_SECONDS = 60
 
 
 class FitResult(NamedTuple):
@@ -25,6 +28,12 @@ class FitResult(NamedTuple):
 
     metrics: dict[str, Any]
     stepped: set[str]
+
+
+def is_worth_storing(model: Model, names: Collection[str], seconds: float) -> bool:
+    """The update is written a moment later, so a large copy pays only after a long training."""
+    elements = sum(math.prod(shape) for name, shape in model.shapes().items() if name in names)
+    return seconds >= LONG_SECONDS or elements <= SMALL * max(1, seconds)
 
 
 def store(folder: pathlib.Path, model: Model, names: Collection[str], result: FitResult) -> None:

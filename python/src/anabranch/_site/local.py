@@ -71,7 +71,7 @@ class LocalTensors:
     def stage(self, plan_id: int, trained: Mapping[str, Array], undo: Callable[[], None]) -> None:
         """undo: restores the model if the plan turns out not to be answered."""
         self._undo = undo
-        write(self._file, (plan_id, {**self._unused, **trained}), durable=True)
+        write(self._file, (plan_id, {**self._unused, **trained}), durable=bool(trained))
 
     def settle(self) -> None:
         """Stores or discards what is staged. Call it before the model is used again."""

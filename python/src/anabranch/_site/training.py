@@ -242,7 +242,7 @@ class Training:
             stored: Callable[[], Collection[str]] | None = None) -> dict[str, float]:
         """Calls the user's loop once; returns what it measured.
 
-        If it has returned already in this round, before the process was killed, it is not called again.
+        If its result was stored in this round, before the process was killed, it is not called again.
 
         stored: returns the names of the tensors that are stored for that case; by default all
         """
@@ -271,8 +271,9 @@ class Training:
             self.warn(f"round {round_} reports no metric '{STEPS}', because fit resumed from its own "
                       f"checkpoint. Return '{STEPS}' from fit, or use ask.each_epoch or ask.keep")
         if round_:
-            fit_result.store(folder, self.model, stored() if stored else self.model.types().keys() - self.model.external,
-                             fit_result.FitResult(metrics, self.stepped))
+            names = stored() if stored else self.model.types().keys() - self.model.external
+            if fit_result.is_worth_storing(self.model, names, time.perf_counter() - start):
+                fit_result.store(folder, self.model, names, fit_result.FitResult(metrics, self.stepped))
         return metrics
 
     def _call_fit(self, ask: Ask) -> dict[str, float]:
