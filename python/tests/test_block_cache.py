@@ -107,6 +107,19 @@ class BlockCacheTest(CacheTest):
             self.fetch(self.topics.named(0, version, snapshot=version))
             self.assertEqual({topic for topic, _, _ in self.topics.delivered}, topics, version)
 
+    def test_own_weights_replace_a_download_only_with_the_announced_digest(self) -> None:
+        topics = self.topics
+        own = {block: topics.vector(block, 1).copy() for block in (0, 1)}
+        own[1].view(np.uint32)[-1] ^= 1
+        self.cache.fetch(topics, topics.model, [topics.named(0), topics.named(1, 2)], lambda: own)
+        self.assertEqual(topics.delivered, [("model", 1, 2)] * 2)
+        own[0][:] = 0
+        self.restart()
+        self.fetch(topics.named(0, 2, snapshot=1))
+        self.assertEqual({topic for topic, _, _ in topics.delivered}, {"deltas"})
+        found = BlockCache(temporary_folder(self)).fetch(topics, topics.model, [topics.named(1)], lambda: own)
+        self.assertEqual(found[1][:].tobytes(), topics.vector(1, 1).tobytes())
+
     def test_a_renumbered_block_is_not_downloaded(self) -> None:
         self.fetch(self.topics.named(0))
         self.restart()

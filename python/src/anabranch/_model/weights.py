@@ -147,6 +147,15 @@ class BlockVector:
         return np.zeros(end - begin, np.float32) if values is None else values
 
 
+def own_vectors(model: Model, layout: Layout) -> dict[int, Sliced]:
+    """The flat vectors of the blocks whose tensors all have values. They read the model itself."""
+    views = model.views()
+    return {block: BlockVector(places, views, lambda name, part: borrowed(views[name], part))
+            for block, places in layout.places.items()
+            if all(name in views and views[name].allocated and views[name].shape == layout.shape(name)
+                   for name in places)}
+
+
 def views_of(arrays: Arrays) -> dict[str, TensorView]:
     """Read access to arrays by name."""
     entries = dict(arrays)

@@ -411,9 +411,10 @@ class Client:
         A vector is readable until another version of its block is downloaded.
         """
         manifest = self.manifest(announcement)
+        named = [announcement["blocks"][block] for block in blocks]
+        own = getattr(type(self.trainer), "own_vectors", lambda _: {})
         with self._transfers.downloading(manifest) as transfer:
-            vectors = self._blocks.fetch(self.topics, manifest,
-                                         [announcement["blocks"][block] for block in blocks])
+            vectors = self._blocks.fetch(self.topics, manifest, named, lambda: own(self.trainer))
         self._download_seconds = transfer.elapsed if transfer.done else 0
         return vectors
 

@@ -31,6 +31,7 @@ class Trainer(Protocol):
     A trainer with the attribute `streams = True` receives `VectorFile`s instead of arrays. Any trainer may
     return `Sliced` vectors. If it has `trained_tensors()`, only the tensors with those names are uploaded.
     If it has `settle()`, that is called before a training is used again for a reopened round.
+    If its class has `own_vectors()`, those that have the announced digests are not downloaded.
     """
 
     def require_fit(self, manifest: Fields) -> None:

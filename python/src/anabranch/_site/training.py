@@ -40,7 +40,7 @@ from anabranch._site.server_facts import explicit_settings
 from anabranch._site.state import State
 from anabranch._loop.stepped import recording_steps
 from anabranch._loop.steps import METRIC as STEPS, StepCounter
-from anabranch._model.weights import Version, require_shape
+from anabranch._model.weights import Version, own_vectors, require_shape
 
 Fit = Callable[..., Any]  # (model, ask), and what a user gives beside these
 INNOVATION_METRICS = 3  # that the client adds where a plan asks for innovations
@@ -135,6 +135,11 @@ class Training:
         """The manifest's names of the tensors that an optimizer stepped or that changed in the last round."""
         assert self._layout
         return {self._layout.published[name] for name in self._changed}
+
+    def own_vectors(self) -> dict[int, Sliced]:
+        """The model's weights by block."""
+        assert self._layout
+        return own_vectors(self.model, self._layout)
 
     def narrow(self, plan: Fields, manifest: Fields) -> Fields:
         """The plan as this site will follow it."""

@@ -9,6 +9,7 @@ import pathlib
 import re
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 
+from anabranch._base.vectors import Sliced, chunks
 from anabranch._storage.vector_file import FLOAT_BYTES, Draft, VectorFile, writing_to
 from anabranch._transport.download import Download, WrongVersion, content_digest, length_of, segments_by_block
 from anabranch._transport.download_journal import DownloadJournal
@@ -38,13 +39,15 @@ class BlockCache:
         self._folder = folder
         self._cached: dict[int, Cached] | None = None
 
-    def fetch(self, topics: Topics, manifest: Fields, named: Iterable[Fields]) -> dict[int, VectorFile]:
+    def fetch(self, topics: Topics, manifest: Fields, named: Iterable[Fields],
+              own: Callable[[], Mapping[int, Sliced]] = dict) -> dict[int, VectorFile]:
         """Returns announced versions by block. The files of the versions that they replace are deleted.
 
         Args:
             topics: The federation's topics.
             manifest: The federation's manifest.
             named: The blocks as an announcement lists them.
+            own: Returns the weights that the site has, by block. They are tried for blocks without a file.
 
         Raises:
             Away: If a version cannot be fetched now. The next call continues where this one stopped.
@@ -63,10 +66,26 @@ class BlockCache:
                                        each["digest"])
             else:
                 missing[block] = each
+        # The digest of an encrypted block covers its ciphertext.
+        if (new := missing.keys() - cached.keys()) and not topics.model_key.secret:
+            for block, vector in own().items():
+                if block in new and content_digest(vector, segments[block]) == missing[block]["digest"]:
+                    cached[block] = self._copy(missing.pop(block), vector)
+            if not missing:
+                DownloadJournal(self._folder).retain()
         if missing:
             self._download(cached, topics, manifest, missing)
             release_buffers()
         return {block: cached[block].vector for block in wanted}
+
+    def _copy(self, announced: Fields, vector: Sliced) -> Cached:
+        draft = Draft(self._folder, file_name(announced), len(vector))
+        try:
+            for part in chunks(len(vector)):
+                draft[part] = vector[part]
+            return self._keep(announced, draft, announced["digest"])
+        finally:
+            draft.discard()
 
     def _scan(self) -> dict[int, Cached]:
         found: dict[int, Cached] = {}

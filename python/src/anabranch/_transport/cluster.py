@@ -34,6 +34,8 @@ BATCH_BYTES = 1 << 20  # of records that Reader.there takes from the consumer at
 SMALL_QUEUE = {"queued.max.messages.kbytes": 4096, "fetch.queue.backoff.ms": 5}
 # Fetches one record batch at a time, however large it is, so that a cut connection costs one at most.
 SMALL_FETCH = dict.fromkeys(("fetch.max.bytes", "max.partition.fetch.bytes", "message.max.bytes"), 128 << 10)
+# Fetches one record batch, and pauses if it has not been taken by the time the next fetch could start.
+ONE_BATCH = {**dict.fromkeys(SMALL_FETCH, 1000), "queued.min.messages": 1, "fetch.queue.backoff.ms": 100}
 SLOW_SECONDS = 600  # for which downloads keep to small fetches after a large one took too long
 # Of one partition. An idempotent producer sends no more, and its thread spins while another one waits.
 MAX_UNACKNOWLEDGED = 5
@@ -155,22 +157,25 @@ class Cluster:
             self._trouble = error.str()
         return self.away()
 
-    def reader(self, topic: str, follows: bool = False, download: Resumable | None = None) -> Reader:
+    def reader(self, topic: str, follows: bool = False, download: Resumable | None = None,
+               sparing: bool = False) -> Reader:
         """Returns a reader without a position; call `begin` or `begin_at`.
 
         Args:
             topic: The topic's full name.
             follows: Whether it waits for new records, instead of reading only the existing ones.
             download: Given for a read of many records, which may continue that of an earlier reader.
+            sparing: Whether to avoid prefetching, at the cost of a pause after each record batch.
         """
         # A broker reports the end of a partition after so many ms without a new record.
         settings = {**self._settings, "fetch.wait.max.ms": 500 if follows else 20}
         if follows:
             return Reader(self, topic, settings)
         small = download is None or time.monotonic() < self.slow_until
+        fetch = ONE_BATCH if sparing else SMALL_FETCH if small else {}
         return Reader(self, topic, {**settings, "socket.timeout.ms": 1000 * MAX_TRANSFER_SECONDS},
                       # A follower has no statistics, since they would pile up while the site trains.
-                      {**SMALL_QUEUE, **(SMALL_FETCH if small else {}), "statistics.interval.ms": 1000},
+                      {**SMALL_QUEUE, **fetch, "statistics.interval.ms": 1000},
                       download)
 
     def producer(self, **more: Any) -> Producer:
@@ -214,6 +219,7 @@ class Reader:
         self._cluster, self.topic = cluster, topic
         self._download = download
         self.can_fetch_less = "fetch.max.bytes" not in (queue or {})
+        self._is_sparing = "queued.min.messages" in (queue or {})
         self._partitions: int | None = None
         # The callback must not refer to this reader, or the consumer's buffers would wait for the collector.
         self._activity = Activity()
@@ -364,7 +370,9 @@ class Reader:
         """
         heard = time.monotonic()
         while not self.is_at_end or time.monotonic() < heard + patience:
-            records = self.poll(0.2, BATCH_BYTES)
+            if self._is_sparing:  # a waiting poll would empty the queue at once, which starts the next fetch
+                time.sleep(0.01)
+            records = self.poll(0 if self._is_sparing else 0.2, BATCH_BYTES)
             if records:
                 for record in records:
                     if self._download:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
+import itertools
 from typing import Any, Iterable, Iterator, Mapping
 
 import numpy as np
@@ -98,13 +99,14 @@ class Topics:
         return RunStart.of(self._manifest_record(announcement["manifest"]), announcement)
 
     def _manifest_record(self, digest: bytes) -> Record:
-        with self.cluster.reader(self.name("model")) as reader:
-            reader.begin(partitions=[0])
-            for record in reader.there():
-                if record.key == b"manifest" and record.value:
-                    if hashlib.sha256(record.value).digest() == digest:
-                        self._manifests[digest] = record.value
-                        return record
+        for limit in 1, None:  # it is the first record, unless it was restored or a publish was repeated
+            with self.cluster.reader(self.name("model"), sparing=bool(limit)) as reader:
+                reader.begin(partitions=[0])
+                for record in itertools.islice(reader.there(), limit):
+                    if record.key == b"manifest" and record.value:
+                        if hashlib.sha256(record.value).digest() == digest:
+                            self._manifests[digest] = record.value
+                            return record
         raise Away("the announced manifest is not on the model topic")
 
     def blocks(self, named: Iterable[Fields], manifest: Fields, held: Mapping[int, Fields]
