@@ -39,7 +39,7 @@ class MemoryCluster:
     def confirm_topics(self):
         pass
 
-    def reader(self, topic, follows=False, download=None, sparing=False):
+    def reader(self, topic, follows=False, download=None, **fetching):
         return MemoryReader(self, topic, download.offsets if download else {})
 
     def producer(self, **settings):

@@ -198,6 +198,7 @@ class Client:
         self._writer.forget_lost_rounds()
         self._session, self.check_ins = OwnSession(self.me, self.state.session), CheckIns()
         self.uplink.reconnect()
+        self.topics._expect_deltas([])
         self.listener.say("the server was restored from a backup: residuals and any pending update are "
                           "dropped; local tensors, personal models and the spent privacy budget are kept")
 
@@ -272,6 +273,8 @@ class Client:
             self._awaited = receipts["planId"]
         if self.state.pending:
             self._settle_by(announcement)
+        if plan and not self.is_drawn(plan):
+            self.topics._expect_deltas([])
         if plan and self.is_drawn(plan):
             self._open = None if self._is_done(plan) or announcement["opening"] else announcement
         elif self._open and not self._is_awaited(self._open["plan"]["planId"], receipts):
@@ -460,6 +463,7 @@ class Client:
         received: Any = (self.download if streams else self.bring_up_to_date)(announcement, needed)
         if self._download_seconds > MEASURE_SECONDS:
             raise _MayBeOutdated  # the next attempt finds the blocks in the cache
+        self.topics._expect_deltas(announcement["blocks"])
         if not plan["assignment"]["trainBlocks"]:
             self._writer.write_evaluation(announcement, self.trainer.evaluate(plan, received))
             return None

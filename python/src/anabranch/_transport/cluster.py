@@ -36,6 +36,8 @@ SMALL_QUEUE = {"queued.max.messages.kbytes": 4096, "fetch.queue.backoff.ms": 5}
 SMALL_FETCH = dict.fromkeys(("fetch.max.bytes", "max.partition.fetch.bytes", "message.max.bytes"), 128 << 10)
 # Fetches one record batch, and pauses if it has not been taken by the time the next fetch could start.
 ONE_BATCH = {**dict.fromkeys(SMALL_FETCH, 1000), "queued.min.messages": 1, "fetch.queue.backoff.ms": 100}
+PARKED_SECONDS = 5  # for which a broker holds a follower's fetch; it answers at once when a record comes
+QUIET_SECONDS = 1.5  # plus a request's time, without a byte, after which no response is on its way
 SLOW_SECONDS = 600  # for which downloads keep to small fetches after a large one took too long
 # Of one partition. An idempotent producer sends no more, and its thread spins while another one waits.
 MAX_UNACKNOWLEDGED = 5
@@ -158,7 +160,7 @@ class Cluster:
         return self.away()
 
     def reader(self, topic: str, follows: bool = False, download: Resumable | None = None,
-               sparing: bool = False) -> Reader:
+               sparing: bool = False, parks: bool = False) -> Reader:
         """Returns a reader without a position; call `begin` or `begin_at`.
 
         Args:
@@ -166,10 +168,12 @@ class Cluster:
             follows: Whether it waits for new records, instead of reading only the existing ones.
             download: Given for a read of many records, which may continue that of an earlier reader.
             sparing: Whether to avoid prefetching, at the cost of a pause after each record batch.
+            parks: Whether a follower saves traffic by long fetches, which delay its other requests.
         """
         # A broker reports the end of a partition after so many ms without a new record.
-        settings = {**self._settings, "fetch.wait.max.ms": 500 if follows else 20}
-        if follows:
+        wait = 1000 * PARKED_SECONDS if parks else 500 if follows else 20
+        settings = {**self._settings, "fetch.wait.max.ms": wait}
+        if follows and not download:
             return Reader(self, topic, settings)
         small = download is None or time.monotonic() < self.slow_until
         fetch = ONE_BATCH if sparing else SMALL_FETCH if small else {}
@@ -380,6 +384,20 @@ class Reader:
                     yield record
                 heard = time.monotonic()  # the caller's time with the records is not the broker's silence
             elif not self.is_at_end:
+                self._require_progress(heard)
+
+    def arriving(self, download: Resumable) -> Iterator[Record]:
+        """Yields a follower's records while bytes keep arriving. A later call continues with the next one."""
+        self._download, heard = download, time.monotonic()
+        # An empty response must not count as progress for ever.
+        quiet = min(QUIET_SECONDS + self._cluster.request_seconds, PARKED_SECONDS - 1)
+        while True:
+            if records := self.poll(0.2, 1):
+                yield from records
+                heard = time.monotonic()
+            elif time.monotonic() > max(heard, self._activity.received_at) + quiet:
+                return
+            else:
                 self._require_progress(heard)
 
     def _require_progress(self, record_at: float) -> None:

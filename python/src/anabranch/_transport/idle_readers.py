@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from anabranch._transport.cluster import Cluster, Reader, Resumable
+from anabranch._transport.parked_fetch import ParkedFetch
 
 # A longer round gains little. Meanwhile statistics pile up, and firewalls forget idle connections.
 IDLE_SECONDS = 60.0
@@ -31,6 +32,13 @@ class IdleReaders:
         self._cluster = cluster
         self._idle: dict[str, _Idle] = {}
         self._is_closed = False
+        self.parked: ParkedFetch | None = None
+
+    def park(self, topic: str, since: int) -> None:
+        """See `ParkedFetch.park`."""
+        if not self._is_closed:
+            self.parked = self.parked or ParkedFetch(self._cluster, topic, _places, IDLE_SECONDS)
+            self.parked.park(since)
 
     @contextlib.contextmanager
     def reader(self, topic: str, download: Resumable) -> Iterator[Reader]:
@@ -50,6 +58,8 @@ class IdleReaders:
     def close(self) -> None:
         """Closes the idle readers, and the others when they are returned."""
         self._is_closed = True
+        if self.parked:
+            self.parked.close()
         for topic in list(self._idle):
             self._discard(topic)
 

@@ -57,6 +57,9 @@ class Topics:
                ) -> Iterator[Record]:
         """Like `read`, but continues at these offsets in the partitions that have one."""
         download = Resumable(dict(offsets), self.observer.receiving)
+        parked = self.idle_readers.parked if self.idle_readers else None
+        if parked and parked.topic == self.name(topic) and since is not None:
+            yield from parked.read(since, download)
         while True:
             before = dict(download.offsets)
             try:
@@ -79,6 +82,16 @@ class Topics:
                 reader.stop()
             reader.begin(since)
             yield from reader.there(patience)
+
+    def _expect_deltas(self, blocks: list[Fields]) -> None:
+        """Parks a fetch for the deltas that may follow these versions. Without any, it is cancelled."""
+        if not self.idle_readers:
+            return
+        # Version 0 does not show yet whether the job publishes deltas.
+        if blocks and (any(each["snapshot"] for each in blocks) or not any(each["version"] for each in blocks)):
+            self.idle_readers.park(self.name("deltas"), max(each["publishedAt"] for each in blocks) + 1)
+        elif self.idle_readers.parked:
+            self.idle_readers.parked.cancel()
 
     def announcements(self, newest: int = 1) -> Announcements:
         """What comes on the plans topic, beginning with so many of the newest that are there."""
@@ -161,7 +174,7 @@ class Announcements:
                 back *= 8
         if found:
             with contextlib.ExitStack() as stack:  # a reader without a position would stay silent for ever
-                reader = self._topics.cluster.reader(self._topics.name("plans"), follows=True)
+                reader = self._topics.cluster.reader(self._topics.name("plans"), follows=True, parks=True)
                 stack.enter_context(reader).begin_at({0: end})
                 stack.pop_all()
             self._reader = reader
