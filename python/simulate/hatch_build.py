@@ -31,7 +31,8 @@ class Jars(BuildHookInterface):  # type: ignore[type-arg]
         job, cli = output(root, "job", "-cluster"), output(root, "tools/cli")
         assert job and cli
         files = {root / "tools/local/target/launcher/jvm.options": "jvm.options",
-                 launcher / "jvm.options": "cli.options", job: "job/anabranch-job.jar"}
+                 launcher / "jvm.options": "cli.options", launcher / "jvm-serve.options": "jvm-serve.options",
+                 job: "job/anabranch-job.jar"}
         self._notices = tempfile.TemporaryDirectory()
         # The job jar is on the class path too, so the jars that it contains are left out.
         in_job = contents(job)

@@ -23,7 +23,7 @@ def main() -> NoReturn:
     """Runs the command in `sys.argv` and exits with its status."""
     name = typed_name(pathlib.Path(sys.argv[0]))
     try:
-        command = [*java_command(name), *sys.argv[1:]]
+        command = [*java_command(name, sys.argv[1:2] == ["serve"]), *sys.argv[1:]]
     except AnabranchError as problem:
         if sys.argv[1:] in (["--version"], ["-V"]):  # a site has no jars to ask
             for installed in importlib.metadata.distributions(name="anabranch"):
@@ -55,10 +55,12 @@ def _shortest(program: str) -> str:
     return name if shutil.which(name) == program else program.replace(os.sep, "/")
 
 
-def java_command(name: str) -> list[str]:
+def java_command(name: str, serves: bool = False) -> list[str]:
     """The command line up to the user's arguments."""
     build, location = _find_jars()
-    return [jvm.find_java(), f"@{build.options}", location, f"-Danabranch.command={name}",
+    of_serve = build.options.with_name("jvm-serve.options")  # the jars of earlier releases have none
+    files = [build.options, of_serve] if serves and of_serve.is_file() else [build.options]
+    return [jvm.find_java(), *(f"@{file}" for file in files), location, f"-Danabranch.command={name}",
             *jvm.java_arguments(build), MAIN]
 
 

@@ -20,8 +20,15 @@ from anabranch.privacy.floor import PrivacyFloor
 RELEASES = 17, 21
 MAIN = "anabranch.local.LocalFederationMain"
 SECONDS = 20  # for an orderly end
-# The optimizing compiler costs at least 15 CPU seconds, and saves about 16 on each GB that the job hashes.
-LARGE_RUN_BYTES = 2_000_000_000
+# The optimizing compiler for the hottest code only, as in jvm-serve.options.
+OPTIMIZING = ["-XX:TieredStopAtLevel=4", "-XX:Tier4InvocationThreshold=500000",
+              "-XX:Tier4CompileThreshold=1500000", "-XX:Tier4BackEdgeThreshold=4000000",
+              "-XX:CompileCommand=quiet",
+              "-XX:CompileCommand=CompileThresholdScaling,com.sun.crypto.provider.*::*,0.002",
+              "-XX:CompileCommand=CompileThresholdScaling,sun.security.provider.*::*,0.002"]
+# It costs about 6 CPU seconds, and saves about 16 on each GB that the job hashes.
+LARGE_RUN_BYTES = 500_000_000
+CIPHER_COST = 20  # of a byte of a protected update, in hashed bytes
 JOB_JAR = "job/anabranch-job.jar"  # in the wheel
 INSTALL_JARS = ("run 'pip install ./python/simulate' in a clone of the repository, or install the "
                 "anabranch_simulate wheel built from it")
@@ -65,7 +72,8 @@ class Jvm:
         if sites is not None and {"protection.kind", "privacy.preset"} & set(settings):
             options.append(f"--sites={sites}")
         build = find_build()
-        launch = Launch.here([f"@{build.options}", *compiler_flags(run_bytes)], java_arguments(build))
+        flags = compiler_flags(_work_bytes(run_bytes, settings, sites or 1))
+        launch = Launch.here([f"@{build.options}", *flags], java_arguments(build))
         kept = KEPT.take(launch) if self._keep_seconds else None
         if kept:
             settings = {**settings, "federation": f"{settings['federation']}-{kept.federations + 1}"}
@@ -117,9 +125,15 @@ class Jvm:
             self._process.close(SECONDS)
 
 
+def _work_bytes(run_bytes: int, settings: Mapping[str, object], sites: int) -> int:
+    """The job hashes each version once, but decrypts or unmasks the update of every site."""
+    kind = str(settings.get("protection.kind", settings.get("privacy.preset", "plain"))).lower()
+    return run_bytes if kind in ("plain", "none") else run_bytes * sites * CIPHER_COST
+
+
 def compiler_flags(run_bytes: int) -> list[str]:
     """Turns the optimizing compiler on for a large run. Without it, SHA-256 is 13 times slower."""
-    return ["-XX:TieredStopAtLevel=4"] if run_bytes >= LARGE_RUN_BYTES else []
+    return list(OPTIMIZING) if run_bytes >= LARGE_RUN_BYTES else []
 
 
 def find_java() -> str:

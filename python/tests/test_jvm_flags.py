@@ -1,0 +1,45 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The JVM's flags follow its workload."""
+import pathlib
+import re
+import subprocess
+from unittest import mock
+
+import pytest
+from test_simulate import built
+
+from anabranch import launcher
+from anabranch._server import jvm
+
+OPTIONS = pathlib.Path(__file__).parents[2] / "tools/cli/src/main/launcher/jvm.options"
+SERVE = OPTIONS.with_name("jvm-serve.options")
+
+
+@pytest.mark.parametrize(("kind", "size", "optimizes"), [
+    ("plain", 26e6, False), ("plain", 3e9, True), ("masked", 26e6, True), ("masked", 1e5, False)])
+def test_a_protected_simulation_is_optimized_sooner(kind, size, optimizes):
+    process = mock.Mock(side_effect=InterruptedError)
+    build = jvm.Build("", OPTIONS)
+    with mock.patch.multiple(jvm, JvmProcess=process, find_java=str, find_build=lambda: build):
+        pytest.raises(InterruptedError, jvm.Jvm, {"protection.kind": kind}, sites=3, run_bytes=size)
+    assert ("-XX:TieredStopAtLevel=4" in process.call_args.args[1].flags) == optimizes
+
+
+@pytest.mark.parametrize("command", ["serve", "status"])
+def test_only_serve_gets_its_flags(monkeypatch, command):
+    monkeypatch.setattr(launcher, "_find_jars", lambda: (jvm.Build("", OPTIONS), ""))
+    monkeypatch.setattr(jvm, "find_java", str)
+    monkeypatch.setattr("sys.argv", ["anabranch", command])
+    with mock.patch("os.execve", side_effect=InterruptedError) as started:
+        pytest.raises(InterruptedError, launcher.main)
+    assert (f"@{SERVE}" in started.call_args.args[1]) == (command == "serve")
+
+
+@pytest.mark.skipif(bool(built()), reason="needs Java")
+@pytest.mark.parametrize(("own", "collector"), [([], "UseSerialGC"), (["-XX:+UseG1GC"], "UseG1GC")])
+def test_serve_keeps_both_compilers_and_accepts_another_collector(own, collector):
+    said = subprocess.check_output([jvm.find_java(), f"@{SERVE}", *own, "-XX:+PrintFlagsFinal", "--version"],
+                                   text=True)
+    assert re.search(f"{collector} += true", said)
+    assert "emulated-client" not in said
+    assert set(jvm.OPTIMIZING[1:]) < set(SERVE.read_text().split())
