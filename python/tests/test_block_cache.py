@@ -157,6 +157,15 @@ class BlockCacheTest(CacheTest):
         self.fetch(self.topics.named(0, 4, snapshot=1))
         self.assertEqual(self.topics.delivered, [("deltas", 0, 4)] * 3)
 
+    def test_announcements_show_when_the_cached_versions_own_deltas_can_be_left_out(self) -> None:
+        for sequence, time, first in (8, 1004, 4), (8, 1003, 3), (9, 1004, 3):
+            self.setUp()
+            self.fetch(held := self.topics.named(0, 3, snapshot=1))
+            self.cache.follow({"sequence": 7, "manifest": b"m", "blocks": [held]},
+                              {"sequence": sequence, "manifest": b"m", "blocks": [{"publishedAt": time}]})
+            self.fetch(self.topics.named(0, 5, snapshot=1))
+            self.assertEqual(self.topics.delivered[0], ("deltas", 0, first))
+
     def test_deltas_of_a_discarded_history_are_ignored(self) -> None:
         """Versions 2 and 3 were rolled back, and version 4 follows version 1."""
         self.fetch(self.topics.named(0))

@@ -264,6 +264,8 @@ class Client:
 
         superseded: a later announcement is already there, so an end in this one is not reported
         """
+        if self.newest:
+            self._blocks.follow(self.newest, announcement)
         self.newest = announcement = self._session.take(announcement)
         receipts, plan = announcement["receipts"], announcement["plan"]
         if self.uplink.signer and self._incarnation != announcement["incarnation"]:

@@ -30,6 +30,7 @@ class Cached:
     vector: VectorFile
     digest: bytes | None = None  # as announced; None until the file has been verified
     takes_deltas: bool = True
+    is_last_of_its_time: bool = False  # whether the next version is known to have a later timestamp
 
 
 class BlockCache:
@@ -77,6 +78,26 @@ class BlockCache:
             self._download(cached, topics, manifest, missing)
             release_buffers()
         return {block: cached[block].vector for block in wanted}
+
+    def follow(self, previous: Fields, announcement: Fields) -> None:
+        """Learns from two announcements where the deltas after the cached versions begin.
+
+        Version numbers do not show that: the job skips some, and a clock that is behind repeats timestamps.
+        """
+        if (announcement["sequence"], announcement["manifest"]) != (
+                previous["sequence"] + 1, previous["manifest"]):
+            return
+        for before, after in zip(previous["blocks"], announcement["blocks"], strict=False):
+            entry = (self._cached or {}).get(before["block"])
+            if entry and entry.version == before["version"] and after["publishedAt"] > entry.published_at:
+                entry.is_last_of_its_time = True
+
+    def _deltas_since(self, entry: Cached) -> int:
+        """Leaves out the version's own deltas if that is safe. An interrupted download keeps its start."""
+        for since in entry.published_at, entry.published_at + 1:
+            if (self._folder / f"download-deltas-{since}.partial").exists():
+                return since
+        return entry.published_at + entry.is_last_of_its_time
 
     def _copy(self, announced: Fields, vector: Sliced) -> Cached:
         draft = Draft(self._folder, file_name(announced), len(vector))
@@ -133,7 +154,7 @@ class BlockCache:
 
     def _download(self, cached: dict[int, Cached], topics: Topics, manifest: Fields,
                   missing: dict[int, Fields]) -> None:
-        held = {block: {"block": block, "version": entry.version, "publishedAt": entry.published_at,
+        held = {block: {"block": block, "version": entry.version, "publishedAt": self._deltas_since(entry),
                         "digest": entry.digest, "vector": entry.vector,
                         "segmentDigests": self._segment_digests(block, entry)}
                 for block, entry in cached.items() if block in missing and entry.takes_deltas}
