@@ -13,7 +13,7 @@ from confluent_kafka import OFFSET_END, Consumer, KafkaError, TopicPartition
 from test_simulate import built
 
 from anabranch import Invitation, idle_readers, join, publish
-from anabranch.cluster import Cluster
+from anabranch.cluster import Cluster, Reader
 from anabranch.errors import Away
 from anabranch.idle_readers import IdleReaders
 from anabranch.jvm import Jvm
@@ -97,6 +97,13 @@ class IdleReadersTest(unittest.TestCase):
         self.assertEqual(self.download(20, 1), [(0, 1)])
         self.assertEqual((consumer.requests, self.open_consumers()), (["offsets"], [True]))
 
+    def test_the_first_download_uses_a_consumer_that_was_connected_ahead(self):
+        with mock.patch.object(FakeConsumer, "get_watermark_offsets", create=True,
+                               return_value=(0, 2)) as end:
+            self.topics.idle_readers.connect("f.model")
+            self.assertEqual(self.download(20, 1), [(0, 1)])
+        self.assertEqual((end.call_count, self.open_consumers()), (1, [True]))
+
     def test_records_that_become_visible_late_are_read_and_none_twice(self):
         self.download(10, 1)
         self.consumers[0].on_unassign = lambda: [log.append(20) for log in self.logs]
@@ -140,6 +147,30 @@ class IdleReadersTest(unittest.TestCase):
 
 
 class LiveTest(unittest.TestCase):
+    def test_a_site_with_the_published_weights_reads_only_deltas_and_each_once(self):
+        if missing := built():
+            self.skipTest(missing)
+        first, take, read = np.arange(300_000, dtype=np.float32), Reader._take, []
+
+        def fit(model, ask):
+            model["w"][::100] += 1
+
+        def noting(reader, message, records):
+            if not message.error() and message.key() != b"manifest":
+                read.append((reader.topic.rpartition(".")[2], message.offset()))
+            take(reader, message, records)
+
+        settings = {"federation": "f", "auth": "open", "cohort.size": 1, "round.limit": 6,
+                    "downlink.preset": "top-k(0.1, f16)"}
+        with Jvm(settings, reuse=True) as jvm, tempfile.TemporaryDirectory() as state:
+            publish({"w": first}, Invitation(jvm.federation, [jvm.brokers]))
+            jvm.submit()
+            with mock.patch.object(Reader, "_take", noting):
+                result = join(Invitation(jvm.federation, [jvm.brokers], "anna"), {"w": first.copy()}, fit,
+                              samples=1, state=state, quiet=True)
+        np.testing.assert_array_equal(result.model["w"][::100], first[::100] + 6)
+        self.assertEqual([topic for topic, _ in read if topic in ("model", "deltas")], ["deltas"] * 6 * 3)
+
     def test_a_site_opens_no_consumer_after_its_first_rounds(self):
         if missing := built():
             self.skipTest(missing)

@@ -8,8 +8,11 @@ import time
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from confluent_kafka import KafkaException
+
 from anabranch._transport.cluster import Cluster, Reader, Resumable
 from anabranch._transport.parked_fetch import ParkedFetch
+from anabranch.errors import AnabranchError, Away
 
 # A longer round gains little. Meanwhile statistics pile up, and firewalls forget idle connections.
 IDLE_SECONDS = 60.0
@@ -33,6 +36,18 @@ class IdleReaders:
         self._idle: dict[str, _Idle] = {}
         self._is_closed = False
         self.parked: ParkedFetch | None = None
+        self._connecting: dict[str, threading.Thread] = {}
+
+    def connect(self, topic: str) -> None:
+        """Prepares a reader in the background, once, which takes about six round trips."""
+        def prepare() -> None:
+            with contextlib.suppress(Away, AnabranchError, KafkaException), \
+                    self._lend(topic, Resumable({}, lambda: None)) as reader:
+                reader.end(0)
+
+        if topic not in self._connecting:
+            self._connecting[topic] = threading.Thread(target=prepare, name="anabranch-connect", daemon=True)
+            self._connecting[topic].start()
 
     def park(self, topic: str, since: int) -> None:
         """See `ParkedFetch.park`."""
@@ -40,9 +55,14 @@ class IdleReaders:
             self.parked = self.parked or ParkedFetch(self._cluster, topic, _places, IDLE_SECONDS)
             self.parked.park(since)
 
-    @contextlib.contextmanager
-    def reader(self, topic: str, download: Resumable) -> Iterator[Reader]:
+    def reader(self, topic: str, download: Resumable) -> contextlib.AbstractContextManager[Reader]:
         """Lends a reader without a position."""
+        if topic in self._connecting:
+            self._connecting[topic].join()
+        return self._lend(topic, download)
+
+    @contextlib.contextmanager
+    def _lend(self, topic: str, download: Resumable) -> Iterator[Reader]:
         reader = self._reusable(topic, download) or self._cluster.reader(topic, download=download)
         is_healthy = False
         try:
@@ -60,6 +80,8 @@ class IdleReaders:
         self._is_closed = True
         if self.parked:
             self.parked.close()
+        for thread in self._connecting.values():
+            thread.join(1)
         for topic in list(self._idle):
             self._discard(topic)
 

@@ -109,6 +109,8 @@ class Topics:
 
     def run_start(self, announcement: Fields) -> RunStart:
         """Reads what identifies the run of the federation that is on the topics now."""
+        if self.idle_readers:  # a site's first download follows
+            self.idle_readers.connect(self.name("model"))
         return RunStart.of(self._manifest_record(announcement["manifest"]), announcement)
 
     def _manifest_record(self, digest: bytes) -> Record:
