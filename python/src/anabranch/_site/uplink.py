@@ -177,12 +177,15 @@ class Uplink:
             self._sending, self._under_way = state.pending.file, {}
             self._part_at = self._heard = time.monotonic()
         end = time.monotonic() + 1
-        while missing := state.missing():
+        missing = {part: state.pending.lengths[part] for part in state.missing()}
+        while missing:
             for part in missing:
-                if part not in self._under_way and self._has_room():
+                if not self._has_room():
+                    break
+                if part not in self._under_way:
                     self._under_way[part] = self._hand_over("updates", state.record(part))
             self._poll(0.1)
-            self._take_answers(state)
+            self._take_answers(state, missing)
             if time.monotonic() > end:
                 self._require_progress()
                 return False
@@ -192,7 +195,7 @@ class Uplink:
         """The producer may still hold the records of an earlier update."""
         return len(self._under_way) < self._window and len(self._unanswered) < UNDER_WAY
 
-    def _take_answers(self, state: State) -> None:
+    def _take_answers(self, state: State, missing: dict[int, int]) -> None:
         self._cluster.require_access()
         for part, sent in list(self._under_way.items()):
             if sent.answered:
@@ -201,9 +204,7 @@ class Uplink:
                     raise self._cluster.problem(sent.error, f"{self._federation}.updates")
                 state.acknowledge(part)
                 self._adapt()
-                assert state.pending
-                lengths = state.pending.lengths
-                self.observer.advanced(lengths[part], sum(lengths[each] for each in state.missing()))
+                self.observer.advanced(missing.pop(part, 0), sum(missing.values()))
 
     def _adapt(self) -> None:
         """Fits the window and the stall timeout to the time that the last part took."""
