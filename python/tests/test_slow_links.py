@@ -127,9 +127,15 @@ class ReadTest(SimulatedClock):
         return poll
 
     def test_a_slow_fetch_is_made_smaller_and_then_awaited(self) -> None:
-        self.assertEqual(self.read(["bytes"] * 20, ["bytes"] * 200 + [0, "end"]), [0])
+        self.assertEqual(self.read(["bytes"] * 30, ["bytes"] * 200 + [0, "end"]), [0])
         large, small = (settings["fetch.max.bytes"] for settings, _ in self.consumers)
         self.assertTrue(small <= SEGMENT_BYTES < large)
+
+    def test_a_large_fetch_at_two_megabits_is_not_thrown_away(self) -> None:
+        self.assertEqual(self.read(["bytes"] * 18 + [0] + ["bytes"] * 18 + [1, "end"]), [0, 1])
+
+    def test_an_interrupted_download_turns_to_small_fetches_sooner(self) -> None:
+        self.assertEqual(self.read([0] + ["silence"] * 20, ["bytes"] * 12, [1, "end"]), [0, 1])
 
     def test_a_read_continues_after_the_last_record(self) -> None:
         self.assertEqual(self.read([0, 1] + ["silence"] * 20, [2, "end"]), [0, 1, 2])

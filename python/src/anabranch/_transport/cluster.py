@@ -38,6 +38,8 @@ SMALL_FETCH = dict.fromkeys(("fetch.max.bytes", "max.partition.fetch.bytes", "me
 ONE_BATCH = {**dict.fromkeys(SMALL_FETCH, 1000), "queued.min.messages": 1, "fetch.queue.backoff.ms": 100}
 PARKED_SECONDS = 5  # for which a broker holds a follower's fetch; it answers at once when a record comes
 QUIET_SECONDS = 1.5  # plus a request's time, without a byte, after which no response is on its way
+# Giving a large fetch up discards what has arrived. This much lets it complete at 1.5 Mbit/s.
+LARGE_FETCH_SECONDS = 25
 SLOW_SECONDS = 600  # for which downloads keep to small fetches after a large one took too long
 # Of one partition. An idempotent producer sends no more, and its thread spins while another one waits.
 MAX_UNACKNOWLEDGED = 5
@@ -224,6 +226,7 @@ class Reader:
         self._download = download
         self.can_fetch_less = "fetch.max.bytes" not in (queue or {})
         self._is_sparing = "queued.min.messages" in (queue or {})
+        self._is_resumed = False
         self._partitions: int | None = None
         # The callback must not refer to this reader, or the consumer's buffers would wait for the collector.
         self._activity = Activity()
@@ -231,7 +234,8 @@ class Reader:
             **settings, "group.id": "none", "isolation.level": "read_committed",
             "enable.auto.commit": False, "auto.offset.reset": "earliest",
             "allow.auto.create.topics": False, "enable.partition.eof": True,
-            "max.partition.fetch.bytes": ABOUT_TWO_SEGMENTS,
+            # The broker cuts a batch off at each partition's limit, and that batch is then fetched again.
+            "max.partition.fetch.bytes": (4 if download else 1) * ABOUT_TWO_SEGMENTS,
             "fetch.max.bytes": 4 * ABOUT_TWO_SEGMENTS, "max.poll.interval.ms": A_DAY,
             "queued.max.messages.kbytes": 16_384, "stats_cb": self._activity, **(queue or {})}, logger=LOG)
         self._read: set[int] = set()  # partitions that are read to their end
@@ -333,6 +337,7 @@ class Reader:
     def begin_at(self, offsets: dict[int, int]) -> None:
         """Begins with an offset in each of these partitions."""
         self.partitions()  # who does not know the leaders yet waits for half a second
+        self._is_resumed = bool(self._download and self._download.offsets)
         offsets = {**offsets, **(self._download.offsets if self._download else {})}
         self._read, self._assigned = set(), set(offsets)
         self._consumer.assign([TopicPartition(self.topic, *place) for place in offsets.items()])
@@ -408,7 +413,8 @@ class Reader:
             raise self._cluster.away()
         if self._download and now < received_at + 3:  # statistics come once a second
             self._download.receiving()
-            if self.can_fetch_less and now > record_at + SECONDS:
+            is_doubtful = self._is_resumed or self._cluster.slow_until > -math.inf
+            if self.can_fetch_less and now > record_at + (SECONDS if is_doubtful else LARGE_FETCH_SECONDS):
                 self._cluster.slow_until = now + SLOW_SECONDS
                 raise SlowFetch("the link is slow")
 
