@@ -41,11 +41,13 @@ class BestVersion(NamedTuple):
         version: Its number.
         metric: By which it was chosen, or "stop.metric" if that setting names it.
         download: Returns the vectors of some blocks, like `Client.download`.
+        announcement: Names its blocks, unless it is the job's copy for `stop.metric`.
     """
 
     version: int
     metric: str
     download: Callable[[list[int]], dict[int, VectorFile]]
+    announcement: Fields | None = None
 
 
 def training_round(announcement: Fields) -> int:
@@ -90,7 +92,8 @@ def best_version(client: Downloader, newest: Fields) -> BestVersion | None:
         copied = shared(topics, "copied", sequence, lambda: best_copy.newest_version(topics))
         # If stop.metric was set or removed during the run, the later choice holds.
         if kept and (copied is None or kept[0]["modelVersion"] > copied):
-            return BestVersion(kept[0]["modelVersion"], kept[1], functools.partial(client.download, kept[0]))
+            return BestVersion(kept[0]["modelVersion"], kept[1], functools.partial(client.download, kept[0]),
+                               kept[0])
         if copied is None:
             return None
         version = copied
