@@ -9,6 +9,7 @@ import unittest
 from unittest import mock
 
 import numpy as np
+import pytest
 from confluent_kafka import OFFSET_END, Consumer, KafkaError, TopicPartition
 from test_simulate import built
 
@@ -147,6 +148,7 @@ class IdleReadersTest(unittest.TestCase):
 
 
 class LiveTest(unittest.TestCase):
+    @pytest.mark.full
     def test_a_site_with_the_published_weights_reads_only_deltas_and_each_once(self):
         if missing := built():
             self.skipTest(missing)
