@@ -77,6 +77,17 @@ class KeptVersionsITCase {
     assertKeptVersionsAreUsable();
   }
 
+  @Test
+  @Tag("full")
+  void exportOfTheBestVersionNamesAMisspelledMetric() throws Exception {
+    runAndWaitForCompaction("stop.metric: heldOutAUC");
+
+    assertThat(
+            serve.refusal(
+                "model", "export", "--version=best", "--output=" + folder.resolve("best.npz")))
+        .contains("no site reported 'heldOutAUC'");
+  }
+
   private void assertKeptVersionsAreUsable() throws IOException {
     assertThat(exported("0")).isZero();
     assertThat(exported("best")).isEqualTo(5);

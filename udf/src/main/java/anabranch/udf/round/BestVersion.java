@@ -2,6 +2,7 @@
 package anabranch.udf.round;
 
 import anabranch.protocol.message.Plan;
+import anabranch.protocol.message.SiteNotice;
 import anabranch.protocol.model.FrozenBlocks;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.udf.round.lifecycle.OpenRound;
@@ -70,7 +71,7 @@ record BestVersion(ModelManifest manifest, FederationPolicy policy, CoordinatorS
     // Clients choose the names, so only plain ones reach the operator's terminal.
     String known =
         contributions.metrics().keySet().stream()
-            .filter(name -> name.matches("[\\w./-]+"))
+            .filter(name -> name.matches("[\\w./-]+") && !name.equals(SiteNotice.UNTRAINED_METRIC))
             .sorted()
             .limit(MAX_NAMES)
             .collect(Collectors.joining(", "));

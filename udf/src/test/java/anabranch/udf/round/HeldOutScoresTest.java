@@ -119,6 +119,10 @@ class HeldOutScoresTest {
     round(Map.of("a", 0.8, "b", 0.8));
 
     assertThat(plane.lastReport().note()).startsWith("stop.metric:").contains("'heldOutAUC'", AUC);
+
+    plane.send(UpdateBuilder.answer("a", plane.plan()).metrics(Map.of("anabranch.untrained", 1.0)));
+    plane.send(UpdateBuilder.answer("b", plane.plan()).metrics(Map.of(AUC, 0.8)));
+    assertThat(plane.lastReport().note()).endsWith("Sites reported " + AUC);
   }
 
   @Test

@@ -11,6 +11,7 @@ import anabranch.client.topic.GlobalModelReader;
 import anabranch.client.topic.KafkaConnection;
 import anabranch.client.topic.ModelCache;
 import anabranch.client.topic.ModelIncompleteException;
+import anabranch.client.topic.RoundReportReader;
 import anabranch.protocol.Bytes;
 import anabranch.protocol.Internal;
 import anabranch.protocol.Topic;
@@ -217,10 +218,20 @@ public final class StoredVersions {
             Stream.ofNullable(keptBest).map(KeptVersion::version))
         .max(Long::compare)
         .orElseThrow(
-            () ->
-                new IllegalStateException(
-                    "no version is kept as the best: that requires clients that report a score or a"
-                        + " loss, and either serve, or stop.metric and a model that is not encrypted"));
+            () -> new IllegalStateException("no version is kept as the best: " + whyNoBest()));
+  }
+
+  /** Either training rounds or evaluations judge, so the newest report may not have the warning. */
+  private String whyNoBest() {
+    try (RoundReportReader reports = new RoundReportReader(connection, topics)) {
+      return reports.newest(Announcement.RING).stream()
+          .flatMap(report -> Stream.of(report.note().split("; ")))
+          .filter(part -> part.startsWith("stop.metric:"))
+          .reduce((older, newer) -> newer)
+          .orElse(
+              "that requires clients that report a score or a loss, and either serve, or a"
+                  + " stop.metric that they report and a model that is not encrypted");
+    }
   }
 
   private Optional<GlobalModel> rebuild(long number, List<Integer> blocks, ModelKey key) {
