@@ -209,6 +209,7 @@ final class Admission {
    */
   private void judge(RecordHeader.Update update, ClientCheckIn client, OpenRound round) {
     Submission submission = round.submissions().get(update.clientId());
+    Optional<String> mismatch = state.features.schemaMismatch(update.clientId());
     if (!round.inCohort(update.clientId())) {
       tellNotDrawn(update, round);
       refusals.reject(
@@ -278,6 +279,8 @@ final class Admission {
           "%d payload bytes, at most %d",
           bytesWith(submission, update),
           round.maxUpdateBytes());
+    } else if (mismatch.isPresent()) {
+      refusals.reject(update, Rejection.SCHEMA_MISMATCH, "%s", mismatch.get());
     } else {
       take(update, client, round);
     }

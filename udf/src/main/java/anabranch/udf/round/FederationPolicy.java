@@ -112,7 +112,8 @@ public record FederationPolicy(
         aggregation.weighting(),
         cohort.sampling(),
         round.work(),
-        average);
+        average,
+        round.quorum());
   }
 
   @Override

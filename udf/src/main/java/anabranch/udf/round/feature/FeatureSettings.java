@@ -28,4 +28,5 @@ public record FeatureSettings(
     WeightingPolicy weighting,
     ClientSampling sampling,
     LocalWork work,
-    AveragePolicy average) {}
+    AveragePolicy average,
+    int quorum) {}

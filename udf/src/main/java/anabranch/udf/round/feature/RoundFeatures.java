@@ -22,6 +22,7 @@ public final class RoundFeatures implements RoundFeature {
   private final CommonSegments uploads;
   private final DeadlineExtension deadline;
   private final SchemaDigests schemas;
+  private final SchemaConflicts conflicts;
   private final List<DeferringFeature> deferring;
   private final List<RoundFeature> all;
 
@@ -35,12 +36,14 @@ public final class RoundFeatures implements RoundFeature {
     uploads = sections.add(new CommonSegments(context));
     deadline = sections.add(new DeadlineExtension(context.registry()));
     schemas = sections.add(new SchemaDigests(context.notices()));
+    conflicts = new SchemaConflicts(schemas, context);
     deferring = List.of(selection, masking);
     // A weighting needs the selected weights, and an epoch may advance only if nothing fails later.
     all =
         List.of(
             masking,
             selection,
+            conflicts,
             new Weighting(context.notices()),
             sections.add(new Innovations(context)),
             sections.add(new MethodEpoch()),
@@ -56,6 +59,12 @@ public final class RoundFeatures implements RoundFeature {
   @Internal
   public void onCheckIn(ClientCheckIn checkIn) {
     schemas.take(checkIn);
+  }
+
+  /** Why a site's updates must not count, if its columns or adapters differ from the others'. */
+  @Internal
+  public Optional<String> schemaMismatch(String clientId) {
+    return conflicts.objection(clientId);
   }
 
   public SecureAggregation masking() {

@@ -14,8 +14,10 @@ import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.TreeMap;
+import java.util.function.Predicate;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.IntStream;
@@ -27,7 +29,7 @@ import java.util.stream.IntStream;
 final class SchemaDigests implements RoundFeature, StateSection {
   private static final Pattern WORD = Pattern.compile(" digests=([0-9a-f.]+)(?: |$)");
 
-  /** What each position of the word covers. Further positions are ignored. */
+  /** What the first positions of the word cover. */
   private static final List<String> SUBJECTS =
       List.of(
           "column names",
@@ -38,6 +40,19 @@ final class SchemaDigests implements RoundFeature, StateSection {
           "label2id",
           "PEFT configuration");
 
+  private static final int NAMES = 0;
+  private static final int ORDER = 1;
+  private static final int ADAPTERS = 6;
+
+  // The columns that were seen to reach the model. Further positions are ignored.
+  private static final int INPUT_NAMES = 7;
+  private static final int INPUT_ORDER = 8;
+  private static final List<String> NONE = parse("");
+
+  // The bits of a site's stored flags.
+  private static final int REPORTED = 1;
+  private static final int FAILED_ROUND = 2;
+
   /** Every checkpoint holds the digests, so a large fleet is compared with its latest sites. */
   private static final int MAX_SITES = 1_000;
 
@@ -47,6 +62,10 @@ final class SchemaDigests implements RoundFeature, StateSection {
   private final Map<String, List<String>> digests = new LinkedHashMap<>();
 
   private final Set<String> reported = new HashSet<>();
+  private final Set<String> failedRound = new HashSet<>();
+
+  /** The cached result of {@link #differ}, which every update needs; null after a change. */
+  private Boolean differ;
 
   SchemaDigests(SiteNotices notices) {
     this.notices = notices;
@@ -54,30 +73,83 @@ final class SchemaDigests implements RoundFeature, StateSection {
 
   void take(ClientCheckIn checkIn) {
     Matcher word = WORD.matcher(checkIn.agent());
-    List<String> now = word.find() ? parse(word.group(1)) : List.of();
-    if (!now.equals(digests.remove(checkIn.clientId()))) {
+    List<String> now = word.find() ? parse(word.group(1)) : NONE;
+    if (!now.equals(Objects.requireNonNullElse(digests.remove(checkIn.clientId()), NONE))) {
+      differ = null;
       reported.remove(checkIn.clientId());
     }
-    if (!now.isEmpty()) {
+    if (!now.equals(NONE) || hasFailedRound(checkIn.clientId())) {
       digests.put(checkIn.clientId(), now);
     }
     if (digests.size() > MAX_SITES) {
       String oldest = digests.keySet().iterator().next();
       digests.remove(oldest);
       reported.remove(oldest);
+      failedRound.remove(oldest);
     }
   }
 
   private static List<String> parse(String word) {
     String[] parts = word.split("\\.");
-    return IntStream.range(0, SUBJECTS.size())
+    return IntStream.rangeClosed(0, INPUT_ORDER)
         .mapToObj(at -> at < parts.length ? parts[at] : "")
         .toList();
   }
 
+  boolean differ() {
+    if (differ == null) {
+      differ = digests.values().stream().distinct().count() > 1;
+    }
+    return differ;
+  }
+
+  boolean hasFailedRound(String site) {
+    return failedRound.contains(site);
+  }
+
+  void failedRound(String site) {
+    failedRound.add(site);
+  }
+
+  /** Two or more groups, the largest first, whose difference is known to reach the model. */
+  record Conflict(String subject, List<Group> groups) {
+    int largest() {
+      return groups.get(0).sites().size();
+    }
+
+    boolean isTie() {
+      return groups.get(1).sites().size() == largest();
+    }
+
+    boolean outvotes(String site) {
+      return !isTie() && !groups.get(0).sites().contains(site);
+    }
+
+    String of(String site) {
+      Group other = groups.get(groups.get(0).sites().contains(site) ? 1 : 0);
+      return "differs in its %s from %s".formatted(subject, other.describe());
+    }
+  }
+
+  /** Orders are compared only under equal names, because other names may mean the same. */
+  List<Conflict> conflicts(String site, Predicate<String> votes) {
+    List<String> own = digests.getOrDefault(site, NONE);
+    List<Conflict> found = new ArrayList<>();
+    if (!own.get(INPUT_ORDER).isEmpty() && differ()) {
+      Predicate<String> hasNames =
+          other -> digests.get(other).get(INPUT_NAMES).equals(own.get(INPUT_NAMES));
+      found.add(new Conflict(SUBJECTS.get(ORDER), ranked(INPUT_ORDER, hasNames.and(votes))));
+    }
+    if (!own.get(ADAPTERS).isEmpty() && differ()) {
+      found.add(new Conflict(SUBJECTS.get(ADAPTERS), ranked(ADAPTERS, votes)));
+    }
+    found.removeIf(conflict -> conflict.groups().size() < 2);
+    return found;
+  }
+
   @Override
   public void onCommit(Commit commit) {
-    if (digests.values().stream().distinct().count() < 2) {
+    if (!differ()) {
       return;
     }
     List<List<Group>> groups = IntStream.range(0, SUBJECTS.size()).mapToObj(this::groups).toList();
@@ -96,7 +168,7 @@ final class SchemaDigests implements RoundFeature, StateSection {
   }
 
   /** The sites that have one digest. */
-  private record Group(String digest, List<String> sites) {
+  record Group(List<String> sites) {
     String describe() {
       return sites.get(0) + (sites.size() > 1 ? " and " + (sites.size() - 1) + " more" : "");
     }
@@ -104,35 +176,48 @@ final class SchemaDigests implements RoundFeature, StateSection {
 
   /** The largest group, or two in a tie, so that every site differs from one of them. */
   private List<Group> groups(int subject) {
-    Map<String, List<String>> sites = new TreeMap<>();
-    digests.forEach(
-        (site, own) -> sites.computeIfAbsent(own.get(subject), key -> new ArrayList<>()).add(site));
-    sites.remove("");
-    List<Group> ranked =
-        sites.entrySet().stream()
-            .map(entry -> new Group(entry.getKey(), entry.getValue().stream().sorted().toList()))
-            .sorted(Comparator.comparingInt(group -> -group.sites().size()))
-            .limit(2)
-            .toList();
+    List<Group> ranked = ranked(subject, site -> true);
     return ranked.stream()
+        .limit(2)
         .filter(group -> group.sites().size() == ranked.get(0).sites().size())
         .toList();
   }
 
-  private static String differences(List<String> own, List<List<Group>> groups) {
+  private List<Group> ranked(int position, Predicate<String> votes) {
+    Map<String, List<String>> sites = new TreeMap<>();
+    digests.forEach(
+        (site, own) -> {
+          if (!own.get(position).isEmpty() && votes.test(site)) {
+            sites.computeIfAbsent(own.get(position), key -> new ArrayList<>()).add(site);
+          }
+        });
+    return sites.values().stream()
+        .map(group -> new Group(group.stream().sorted().toList()))
+        .sorted(Comparator.comparingInt(group -> -group.sites().size()))
+        .toList();
+  }
+
+  private String differences(List<String> own, List<List<Group>> groups) {
     Map<Integer, String> found = new TreeMap<>();
     for (int subject = 0; subject < SUBJECTS.size(); subject++) {
       for (Group group : groups.get(subject)) {
-        if (!own.get(subject).isEmpty() && !own.get(subject).equals(group.digest())) {
+        if (differs(own, digests.get(group.sites().get(0)), subject)) {
           found.putIfAbsent(
               subject, "in its %s from %s".formatted(SUBJECTS.get(subject), group.describe()));
         }
       }
     }
-    if (found.containsKey(0)) {
-      found.remove(1); // other names also change the digest of the order
+    if (found.containsKey(NAMES)) {
+      found.remove(ORDER); // other names also change the digest of the order
     }
     return String.join(", and ", found.values());
+  }
+
+  /** What reaches the model counts more than the columns that the data has. */
+  private static boolean differs(List<String> own, List<String> other, int subject) {
+    boolean areSeen = !own.get(INPUT_ORDER).isEmpty() && !other.get(INPUT_ORDER).isEmpty();
+    int at = subject <= ORDER && areSeen ? INPUT_NAMES + subject : subject;
+    return !own.get(at).isEmpty() && !own.get(at).equals(other.get(at));
   }
 
   @Override
@@ -146,7 +231,9 @@ final class SchemaDigests implements RoundFeature, StateSection {
     for (Map.Entry<String, List<String>> site : digests.entrySet()) {
       out.writeUTF(site.getKey());
       out.writeUTF(String.join(".", site.getValue()));
-      out.writeBoolean(reported.contains(site.getKey()));
+      out.writeByte(
+          (reported.contains(site.getKey()) ? REPORTED : 0)
+              | (hasFailedRound(site.getKey()) ? FAILED_ROUND : 0));
     }
   }
 
@@ -155,7 +242,11 @@ final class SchemaDigests implements RoundFeature, StateSection {
     for (int left = in.readInt(); left > 0; left--) {
       String site = in.readUTF();
       digests.put(site, parse(in.readUTF()));
-      if (in.readBoolean()) {
+      int flags = in.readByte();
+      if ((flags & FAILED_ROUND) != 0) {
+        failedRound.add(site);
+      }
+      if ((flags & REPORTED) != 0) {
         reported.add(site);
       }
     }

@@ -34,5 +34,7 @@ public enum Rejection {
   /** More payload bytes than the plan's encoding can take. */
   OVERSIZE,
   /** It was admitted, and is gone from the log before all its values were folded. */
-  GONE
+  GONE,
+  /** Its site's column order or PEFT configuration differs from the majority's. */
+  SCHEMA_MISMATCH
 }

@@ -25,7 +25,7 @@ class SchemaDigestsTest {
   private final ControlPlane plane =
       ControlPlane.running(PolicyBuilder.policy().cohort(3).build(), "a", "b", "c");
 
-  private static ClientCheckIn checkIn(String site, String digests) {
+  static ClientCheckIn checkIn(String site, String digests) {
     return new ClientCheckIn(
         site,
         UpdateBuilder.session(site),
@@ -66,19 +66,19 @@ class SchemaDigestsTest {
 
   @Test
   void bothSidesOfATieAreReported() {
-    declare("a", "...11...33");
-    declare("b", "...22...44");
+    declare("a", "...11..33");
+    declare("b", "...22..44");
 
     assertThat(noteOfRound())
-        .contains("a: differs in its class indices from b, and in its PEFT configuration from b")
+        .contains("a: differs in its class indices from b, and in its label2id from b")
         .contains("b: differs in its class indices from a")
         .doesNotContain("c: differs");
   }
 
   @Test
   void absentUnknownAndMalformedDigestsAreNoDifference() {
-    declare("a", "11.22..33....aa");
-    declare("b", "11.22......bb");
+    declare("a", "11.22..33......aa");
+    declare("b", "11.22........bb");
     declare("c", "%s");
 
     assertThat(noteOfRound()).doesNotContain("differs");
@@ -92,6 +92,18 @@ class SchemaDigestsTest {
     section.take(checkIn("a", "1.2"));
 
     assertThat(section.name()).isEqualTo("schema-digests");
+    assertThat(HexFormat.of().formatHex(bytesOf(section)))
+        .isEqualTo("00000001" + "000161" + "000a312e322e2e2e2e2e2e2e" + "01");
+  }
+
+  @Test
+  void sectionWithInputColumnsAndFailedRoundsOpens() throws IOException {
+    byte[] stored =
+        HexFormat.of().parseHex("00000001" + "000161" + "000a2e2e2e2e2e2e2e312e32" + "03");
+    SchemaDigests section = new SchemaDigests(new SiteNotices());
+    section.read(new DataInputStream(new ByteArrayInputStream(stored)));
+    section.take(checkIn("a", ".......1.2"));
+
     assertThat(bytesOf(section)).isEqualTo(stored);
   }
 
@@ -102,7 +114,7 @@ class SchemaDigestsTest {
       section.take(checkIn("s" + site, "1.2"));
     }
 
-    assertThat(bytesOf(section).length).isLessThan(20_000);
+    assertThat(bytesOf(section).length).isLessThan(22_000);
   }
 
   private static byte[] bytesOf(SchemaDigests section) throws IOException {

@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.udf.round.feature;
+
+import anabranch.protocol.message.RoundOutcome;
+import anabranch.protocol.message.SiteNotice;
+import anabranch.udf.round.feature.SchemaDigests.Conflict;
+import anabranch.udf.round.ledger.Rejection;
+import anabranch.udf.round.ledger.SiteNotices;
+import anabranch.udf.round.lifecycle.RoundView;
+import anabranch.udf.round.registry.ClientRegistry;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+
+/**
+ * Keeps updates out of the model whose sites provably mean something else by the same weights.
+ *
+ * <p>An update can be folded before the other sites' digests arrive, and only failing the round
+ * undoes that. A single site can cause this once, unless the quorum depends on it anyway.
+ */
+final class SchemaConflicts implements RoundFeature {
+  private static final String ADVICE = "see docs/consistent-data.md";
+
+  private final SchemaDigests digests;
+  private final ClientRegistry registry;
+  private final SiteNotices notices;
+  private int quorum;
+
+  SchemaConflicts(SchemaDigests digests, FeatureContext context) {
+    this.digests = digests;
+    this.registry = context.registry();
+    this.notices = context.notices();
+  }
+
+  @Override
+  public void connect(FeatureSettings settings) {
+    quorum = settings.quorum();
+  }
+
+  /** Until a round has closed, the largest group may only be the fastest one. */
+  Optional<String> objection(String site) {
+    return conflicts(site).stream()
+        .filter(conflict -> conflict.outvotes(site))
+        .filter(each -> digests.hasFailedRound(site) || 2 * each.largest() > registry.size())
+        .findFirst()
+        .map(conflict -> "%s. Correct it and join again: %s".formatted(conflict.of(site), ADVICE));
+  }
+
+  /** Sites that have left have no vote, or those that were turned away would add up. */
+  private List<Conflict> conflicts(String site) {
+    return digests.conflicts(site, other -> other.equals(site) || registry.get(other) != null);
+  }
+
+  @Override
+  public Optional<Failure> beforeClose(RoundView round, boolean succeeding) {
+    if (!succeeding || !digests.differ()) {
+      return Optional.empty();
+    }
+    Set<String> counted = round.completeByClient().keySet();
+    boolean fails = false;
+    for (String site : counted) {
+      for (Conflict conflict : conflicts(site)) {
+        if (failsRound(site, conflict, counted)) {
+          fails = true;
+          digests.failedRound(site);
+          notices.add(
+              new SiteNotice(
+                  round.plan().round(), site, SiteNotice.Kind.REJECTED, message(site, conflict)));
+        }
+      }
+    }
+    return fails
+        ? Optional.of(
+            new Failure(
+                RoundOutcome.ALL_REJECTED, "all updates were discarded, because sites disagree"))
+        : Optional.empty();
+  }
+
+  private boolean failsRound(String site, Conflict conflict, Set<String> counted) {
+    if (!conflict.isTie()) {
+      return conflict.outvotes(site) && !digests.hasFailedRound(site);
+    }
+    long sides =
+        conflict.groups().stream()
+            .filter(group -> group.sites().stream().anyMatch(counted::contains))
+            .count();
+    boolean isUpToOneSite = conflict.largest() == 1 && counted.size() - (sides - 1) >= quorum;
+    return sides > 1 && !(isUpToOneSite && digests.hasFailedRound(site));
+  }
+
+  private String message(String site, Conflict conflict) {
+    return objection(site)
+        .map(text -> "update rejected (%s): %s".formatted(Rejection.SCHEMA_MISMATCH, text))
+        .orElse(
+            "update rejected (SCHEMA_TIE): %s, and neither side has a majority. Correct one side and restart it: %s"
+                .formatted(conflict.of(site), ADVICE));
+  }
+}

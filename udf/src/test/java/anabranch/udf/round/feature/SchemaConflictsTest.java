@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.udf.round.feature;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import anabranch.protocol.Topic;
+import anabranch.protocol.message.Outcome;
+import anabranch.protocol.message.Receipt;
+import anabranch.udf.message.RecordHeader;
+import anabranch.udf.message.RecordId;
+import anabranch.udf.testkit.ControlPlane;
+import anabranch.udf.testkit.PolicyBuilder;
+import java.time.Duration;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+class SchemaConflictsTest {
+  private static final String USUAL = "1.2......1.2";
+  private static final String OTHER = "1.3......1.3";
+  private ControlPlane plane;
+
+  private void start(String... sites) {
+    plane =
+        ControlPlane.running(
+            PolicyBuilder.policy()
+                .cohort(sites.length)
+                .quorum(2)
+                .minAvailable(sites.length)
+                .build(),
+            sites);
+  }
+
+  private void declare(String site, String digests) {
+    plane.receive(
+        new RecordHeader.CheckIn(
+            new RecordId(Topic.CLIENTS, 0, 99, 0), SchemaDigestsTest.checkIn(site, digests)));
+  }
+
+  private void answer(String site, String digests) {
+    while (plane.announcement().plan() == null) {
+      plane.pass(Duration.ofSeconds(1));
+    }
+    declare(site, digests);
+    plane.answer(site);
+  }
+
+  /** Sites a, b and so on answer in this order. Returns those that counted. */
+  private List<String> round(String... digests) {
+    int reports = plane.reports().size();
+    for (int at = 0; at < digests.length; at++) {
+      answer(Character.toString('a' + at), digests[at]);
+    }
+    plane.visible();
+    while (plane.reports().size() == reports) {
+      plane.pass(Duration.ofSeconds(1));
+    }
+    return counted();
+  }
+
+  private List<String> counted() {
+    return plane.announcement().receipts().receipts().stream()
+        .filter(receipt -> receipt.outcome() == Outcome.FOLDED)
+        .map(Receipt::clientId)
+        .toList();
+  }
+
+  @ParameterizedTest
+  @CsvSource({USUAL + "," + OTHER + ",column order", "......1,......2,PEFT configuration"})
+  void siteThatDiffersFromAKnownMajorityIsRejected(String usual, String other, String subject) {
+    start("a", "b", "c");
+
+    assertThat(round(usual, usual, other)).containsExactly("a", "b");
+    assertThat(plane.lastReport().note())
+        .contains("c: update rejected (SCHEMA_MISMATCH): differs in its " + subject + " from a");
+    assertThat(round(usual, usual, usual)).contains("c");
+  }
+
+  @Test
+  void fastMinorityNeitherCountsNorShutsOutTheOthers() {
+    start("a", "b", "c", "d", "e");
+
+    assertThat(round(OTHER, OTHER, USUAL, USUAL, USUAL)).isEmpty();
+    assertThat(plane.lastReport().note()).contains("b: update rejected").doesNotContain("c: ");
+    assertThat(round(OTHER, OTHER, USUAL, USUAL, USUAL)).containsExactly("c", "d", "e");
+  }
+
+  @Test
+  void siteThatChangesItsDigestsAfterItsUpdateFailsOnlyOneRound() {
+    start("a", "b", "c");
+    assertThat(round(OTHER, USUAL, USUAL)).isEmpty();
+    answer("a", "");
+    plane.restart(Duration.ZERO);
+    declare("a", OTHER);
+    answer("b", USUAL);
+    answer("c", USUAL);
+
+    assertThat(counted()).contains("b", "c");
+    assertThat(plane.lastReport().note()).contains("a: differs in its column order");
+  }
+
+  @Test
+  void tieKeepsTheModelUntilOneSideIsCorrected() {
+    start("a", "b");
+
+    assertThat(round(USUAL, OTHER)).isEmpty();
+    assertThat(round(USUAL, OTHER)).isEmpty();
+    assertThat(plane.lastReport().note())
+        .contains("a: update rejected (SCHEMA_TIE)", "b: update rejected (SCHEMA_TIE)");
+    assertThat(round(OTHER, OTHER)).containsExactly("a", "b");
+  }
+
+  @Test
+  void oneSiteCannotHoldUpAQuorumByATie() {
+    start("a", "b", "c");
+
+    assertThat(round(USUAL, OTHER, "")).isEmpty();
+    assertThat(round(USUAL, OTHER, "")).hasSize(3);
+    assertThat(plane.lastReport().note()).contains("b: differs in its column order");
+  }
+
+  @ParameterizedTest
+  @CsvSource({"1.3,true", "4.5......4.5,true", "1.3......1.2,false", "4.5......1.2,false"})
+  void differenceThatMayNotReachTheModelIsAtMostANotice(String digests, boolean reported) {
+    start("a", "b", "c");
+
+    assertThat(round(USUAL, USUAL, digests)).hasSize(3);
+    assertThat(plane.lastReport().note().contains("c: differs")).isEqualTo(reported);
+  }
+}
