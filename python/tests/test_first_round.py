@@ -19,12 +19,12 @@ class Killed(BaseException):
 
 @needs("torch")
 class CountingTest(unittest.TestCase):
-    def counts(self, fit, warning="", calls=2, data=None, **settings):
+    def counts(self, fit, warning="", data=None, **settings):
         federation, purposes = OfflineFederation(self, network(), 2, **settings), []
         with warned() as texts:
             federation.join(network(), lambda model, ask, *data: purposes.append(ask.purpose)
                             or fit(model, ask, *data), data)
-        self.assertEqual(purposes, ["train"] * calls)
+        self.assertEqual(purposes, ["train"] * 2)
         self.assertRegex("".join(texts), warning or "^$")
         return {samples for samples, _ in federation.updates}
 
@@ -60,18 +60,39 @@ class CountingTest(unittest.TestCase):
 
         self.assertEqual(self.counts(fit, data=[list(each.split(8)) for each in rows(40, 1)], epochs=2), {40})
 
-    def test_a_loop_that_runs_for_steps_gets_a_warning_unless_it_reports_its_rows(self):
-        steps = []
+    def test_a_loop_that_needs_the_count_trains_each_round_once_and_with_the_right_steps(self):
+        for steps in lambda ask: ask.steps, lambda ask: ask.samples // 8:
+            federation, trained = OfflineFederation(self, network(), 2, batchSize=8), []
 
+            def fit(model, ask, steps=steps, trained=trained):
+                for _ in range(steps(ask)):
+                    one_pass(model, 8)
+                trained.append(steps(ask) if ask.purpose == "train" else ask.purpose)
+                return {"samples": 40}
+
+            federation.join(network(), fit)
+            self.assertEqual((trained, federation.updates[0][0]), (["count", 5, 5], 40))
+
+    def test_a_schedule_over_the_steps_gives_the_model_of_a_declared_count(self):
         def fit(model, ask):
-            steps.append(ask.steps)
+            optimizer = torch.optim.SGD(model.parameters(), 0.1)
+            schedule = torch.optim.lr_scheduler.CosineAnnealingLR(optimizer, ask.steps)
+            for seed in range(5):
+                epoch(model, optimizer, *rows(8, seed))
+                schedule.step()
+
+        counted, declared = (OfflineFederation(self, network(), 1, batchSize=8) for _ in range(2))
+        counted.join(network(), fit)
+        declared.join(network(), fit, samples=40)
+        np.testing.assert_array_equal(counted.version[0], declared.version[0])
+
+    def test_a_loop_that_runs_for_steps_and_reports_no_rows_gets_a_warning(self):
+        def fit(model, ask):
             for _ in range(ask.steps):
                 one_pass(model, ask.batch_size)
 
-        reported = self.counts(lambda *given: fit(*given) or {"samples": 40}, calls=3, batchSize=8)
-        self.assertEqual(reported, {40})
-        self.assertEqual(steps, [1, 5, 5])
-        self.counts(fit, "trains for ask.steps.*samples=", batchSize=8)
+        with self.assertWarnsRegex(UserWarning, "trains for ask.steps.*samples="):
+            OfflineFederation(self, network(), 1).join(network(), fit)
 
     def test_an_interrupted_first_round_counts_all_rows(self):
         def by_epoch(model, ask):

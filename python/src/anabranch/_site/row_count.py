@@ -8,8 +8,8 @@ from collections.abc import Callable
 
 from anabranch._data.readings import Readings
 from anabranch._loop.ask import Ask
+from anabranch._loop.extension import SiteExtension
 from anabranch._memory.errors import TrainAgain
-from anabranch._model.model import TorchModel
 from anabranch._site.calls import Call
 from anabranch._site.early_manifest import downloaded_base
 from anabranch._site.state import State
@@ -18,7 +18,11 @@ from anabranch._site.trial import ADVICE, Trial, count_of_epoch, count_of_steps,
 from anabranch._wire.records import Fields
 
 
-class RowCount:
+class _CountNeeded(BaseException):
+    """Leaves `fit`, past the loop's own handlers for a bad batch."""
+
+
+class RowCount(SiteExtension):
     """Counts once in each call of `join`, because the data may have changed in between.
 
     manifest: the federation's, if it has a large frozen base that a trial need not copy
@@ -29,6 +33,7 @@ class RowCount:
                  manifest: Fields | None) -> None:
         self._training, self._state, self._readings, self._manifest = training, state, readings, manifest
         self._earlier, self._is_counted = state.samples, False
+        self._needed_by = ""
         self.on_change: Callable[[], None] = lambda: None
 
     def by_trial(self, reason: str) -> int:
@@ -44,11 +49,18 @@ class RowCount:
     def in_first_round(self) -> None:
         """Leaves the count open until `fit` has run. An interrupted round keeps the one it began with."""
         self._training.calls.watch = self._watch
+        self._training.extensions.insert(0, self)
         state = self._state
         if not state.pending and not has_checkpoint(state.folder / "training" / "files"):
             state.samples = 0
         elif setting := _rules_out_counting(state.asked):
             state.samples = self.by_trial(setting)
+
+    def narrow(self, plan: Fields, manifest: Fields) -> Fields:
+        if self._needed_by and not self._is_counted:
+            self._state.samples = self.by_trial(self._needed_by)
+            self._state.save()
+        return plan
 
     def _watch(self, fit: Call, ask: Ask) -> dict[str, float]:
         if self._is_counted or ask.purpose != "train":
@@ -57,20 +69,25 @@ class RowCount:
             return self._confirm(fit, ask)
         training, trial, resumed = self._training, Trial(), has_checkpoint(ask.folder)
         before = training.calls.record()
-        metrics = watch(training.model.module, trial, fit, ask)
+
+        def on_read(name: str) -> None:
+            # A loop that has already run for more steps only reports the value.
+            if name in ("steps", "samples") and len(trial.batches) <= ask.steps:
+                self._needed_by = f"ask.{name}"
+                raise _CountNeeded
+
+        try:
+            metrics = watch(training.model.module, trial, fit, ask, on_read)
+        except _CountNeeded:
+            before.restore()
+            raise TrainAgain(f"fit is stopped where it reads {self._needed_by}, and called again once the "
+                             "rows are counted") from None
         if resumed and not trial.epoch and not trial.reported:
             before.restore()
             raise TrainAgain(f"training starts again, because a resumed call cannot count rows. {ADVICE}")
         count, self._is_counted = self._count(trial, ask), True
         self._state.recount(count)
         training.say(f"counted {count} rows, which are this site's weight")
-        was_cut_short = trial.read_steps and trial.calls <= ask.steps and count > ask.batch_size
-        if (was_cut_short and sum(trial.batches) < count
-                or "samples" in trial.read and not trial.calls and not training.stepped
-                and isinstance(training.model, TorchModel)):
-            before.restore()
-            raise TrainAgain("training starts again, because fit used ask.steps or ask.samples before its "
-                             f"rows were known. {ADVICE}")
         return metrics
 
     def _confirm(self, fit: Call, ask: Ask) -> dict[str, float]:

@@ -142,13 +142,15 @@ def _run(training: Training, initial: Arrays, settings: Fields, steps: int) -> T
     return trial
 
 
-def watch(module: Any, trial: Trial, fit: Call, ask: Ask) -> dict[str, float]:
-    """Calls `fit`, and records in `trial` what it does."""
+def watch(module: Any, trial: Trial, fit: Call, ask: Ask,
+          on_read: Callable[[str], None] = lambda name: None) -> dict[str, float]:
+    """Calls `fit`, and records in `trial` what it does. on_read: precedes each use of a field of `ask`"""
 
     class Watched(Ask):
         def __getattribute__(self, name: str) -> Any:
             caller = sys._getframe(1)  # printing or copying an ask reads all of it
             if caller.f_code.co_name != "__repr__" and caller.f_globals.get("__name__") != "dataclasses":
+                on_read(name)
                 trial.read.add(name)
             return super().__getattribute__(name)
 
