@@ -2,6 +2,7 @@
 """What `join` returns."""
 from __future__ import annotations
 
+import copy
 import dataclasses
 import math
 import os
@@ -12,7 +13,7 @@ from anabranch._loop.score import Score, verdict
 from anabranch._model import adapter
 from anabranch._model.model import Arrays, model_of
 from anabranch._wire.notices import Notice
-from anabranch.errors import AnabranchError
+from anabranch.errors import AnabranchError, WarnOnce
 
 
 class OnRequest(NamedTuple):
@@ -22,6 +23,12 @@ class OnRequest(NamedTuple):
 
     def __repr__(self) -> str:
         return "<not trained yet>"
+
+
+def _not_pickled() -> None:
+    """Pickled results refer to this name."""
+    WarnOnce()("this result was pickled before its local-only baseline was trained: read result.alone "
+               "first, or pass alone=True to join")
 
 
 class _Baseline:
@@ -41,7 +48,7 @@ class _Baseline:
 
 @dataclasses.dataclass(frozen=True, repr=False)
 class Result:
-    """The outcome of `join`. Printing it shows the scores, and never trains the baseline.
+    """The outcome of `join`. Printing, copying or pickling it never trains the baseline.
 
     model: the model that was passed in, with the federation's latest weights
     counted: the number of rounds in which this client's update was aggregated
@@ -92,8 +99,14 @@ class Result:
         adapter.save_adapter(self.model, folder, self.base)
 
     def __getstate__(self) -> dict[str, Any]:
-        # A copy has no loop with which to train the baseline later.
-        return {**vars(self), "alone": self.alone}
+        is_pending = isinstance(vars(self)["alone"], OnRequest)  # a pickle has no loop to train it with
+        return {**vars(self), "alone": OnRequest(_not_pickled)} if is_pending else vars(self)
+
+    def __copy__(self) -> Result:
+        return dataclasses.replace(self, **vars(self))
+
+    def __deepcopy__(self, memo: dict[int, Any]) -> Result:
+        return dataclasses.replace(self, **copy.deepcopy(vars(self), memo))
 
     def __repr__(self) -> str:
         shown = (f"{each.name}={vars(self).get(each.name)!r}"
