@@ -9,16 +9,17 @@ from typing import Any
 
 import numpy as np
 
+from anabranch._agreement.input_columns import MAX_COLUMNS, column_of, traced_columns
 from anabranch._data.inputs import to_numpy
 from anabranch._model.model import Array, Model, TorchModel
 from anabranch._model.wrappers import unwrap
-from anabranch.errors import AnabranchError
 
 ROWS = 8
+TRACED_ROWS = 512  # enough to tell most rare flags apart
 
 
 class FirstBatch:
-    """A forward hook that keeps a few input rows. Unlike a closure, it lets `fit` pickle the model."""
+    """Keeps the first input rows. Its hook is global, so that a model that `fit` saves has none of them."""
 
     def __init__(self) -> None:
         self._rows: Array | None = None
@@ -26,18 +27,31 @@ class FirstBatch:
 
     @contextlib.contextmanager
     def watching(self, model: Model) -> Iterator[None]:
-        """Records the first call of the model. Compiled modules are left alone."""
+        """Records the first calls of the model. Compiled modules are left alone."""
         if (isinstance(model, TorchModel) and not hasattr(model.module, "_orig_mod")
                 and not isinstance(unwrap(model.module), sys.modules["torch"].jit.ScriptModule)):
-            self._handle = unwrap(model.module).register_forward_pre_hook(self)
+            self._module, self._torch = unwrap(model.module), sys.modules["torch"]
+            self._is_compiling = getattr(getattr(self._torch, "compiler", None), "is_compiling", bool)
+            self._handle = self._torch.nn.modules.module.register_module_forward_pre_hook(self._record)
         with self._handle or contextlib.nullcontext():
             yield
 
-    def __call__(self, module: Any, args: tuple[Any, ...]) -> None:
+    def _record(self, module: Any, args: tuple[Any, ...]) -> None:
+        # Without gradients, the rows may be validation data.
+        if self._is_compiling() or module is not self._module or not self._torch.is_grad_enabled():
+            return
+        if len(args) == 1 and isinstance(args[0], self._torch.Tensor) and args[0].ndim == 2:
+            wanted = TRACED_ROWS if args[0].shape[1] <= MAX_COLUMNS else ROWS
+            with contextlib.suppress(RuntimeError, TypeError, ValueError):  # sparse, in vmap, another width
+                rows = to_numpy(args[0].detach()[:wanted], "the inputs").astype(np.float32)
+                self._rows = rows if self._rows is None else np.concatenate([self._rows, rows])
+                if len(self._rows) < wanted:
+                    return
         self._handle.remove()
-        if len(args) == 1 and isinstance(args[0], sys.modules["torch"].Tensor) and args[0].ndim == 2:
-            with contextlib.suppress(RuntimeError, TypeError):  # sparse, or inside vmap
-                self._rows = to_numpy(args[0].detach()[:ROWS], "the inputs").astype(np.float32)
+
+    def traced(self, frame: Any) -> list[str] | None:
+        """The columns that the model got, if no others yield the recorded rows."""
+        return None if self._rows is None else traced_columns(frame, self._rows)
 
     def order(self, frame: Any, others: Iterable[Sequence[str]]) -> list[str] | None:
         """The frame's own order or one of the others, if exactly one yields the recorded rows."""
@@ -49,16 +63,14 @@ class FirstBatch:
             common = positions.keys() & set(other)
             orders |= {tuple(name for name in each if name in common) for each in (positions, other)}
         matching = [order for order in orders if len(order) == self._rows.shape[1]
-                    and _has_rows(frame, [positions[name] for name in order], self._rows)]
+                    and _has_rows(frame, [positions[name] for name in order], self._rows[:ROWS])]
         return list(matching[0]) if len(matching) == 1 else None
 
 
 def _has_rows(frame: Any, positions: list[int], rows: Array) -> bool:
     matches = np.ones((len(rows), len(frame)), bool)
     for position, values in zip(positions, rows.T[:, :, None], strict=True):
-        try:
-            column = to_numpy(frame.iloc[:, position], "a column").astype(np.float32)
-        except AnabranchError:
+        if (column := column_of(frame, position)) is None:
             return False
         matches &= (column == values) | np.isnan(column) & np.isnan(values)
         if not matches.any(axis=1).all():
