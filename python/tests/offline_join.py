@@ -12,6 +12,7 @@ from anabranch._join.options import SiteOptions
 from anabranch._join.site import Backend, Site
 from anabranch._memory.errors import TrainAgain
 from anabranch._methods.method_run import MethodRun, requested
+from anabranch._site.client import Client
 from anabranch._site.state import State
 from anabranch._site.trial import TRIAL
 from anabranch.errors import SitOut
@@ -24,6 +25,7 @@ class OfflineFederation:
     """Each update becomes the next version.
 
     updates: the sample count and the metrics of each
+    notices: what the job tells the site after each round
     """
 
     def __init__(self, case, module, rounds, local=(), **settings):
@@ -32,6 +34,7 @@ class OfflineFederation:
         self.folder = pathlib.Path(temporary.name, "state")
         self.manifest, self.version = published(module, local)
         self.rounds, self.settings, self.updates, self.skips = rounds, {**TRIAL, **settings}, [], []
+        self.notices = []
 
     def join(self, model, fit, data=None, rounds=None, **options):
         site = Site(anabranch.Invitation("f", client="anna"), model, fit, data,
@@ -44,10 +47,12 @@ class OfflineFederation:
 
     def _take_part(self, client, training, console, rounds):
         training.require_fit(self.manifest)
+        client.configure_mock(me="anna", listener=console, _note=client.on_notice)
         last = len(self.updates) + rounds if rounds else self.rounds
         while len(self.updates) < last:
             try:
                 self._train(training)
+                Client._take_notices(client, self.notices)
             except TrainAgain:
                 continue
             except SitOut as reason:

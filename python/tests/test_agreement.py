@@ -6,6 +6,7 @@ import io
 import json
 import pathlib
 import re
+import time
 import types
 import unittest
 import warnings
@@ -18,6 +19,7 @@ from offline_site import warned
 
 import anabranch
 from anabranch._agreement.digests import SchemaDigests
+from anabranch._agreement.input_columns import traced_columns
 from anabranch._agreement.peers import Peers
 from anabranch._agreement.published import SETTING, with_schema
 from anabranch._data.schema import CLASSES, Schema, schema_of
@@ -25,6 +27,7 @@ from anabranch._model.model import model_of
 from anabranch._server.jvm import Jvm
 from anabranch._site.client import AGENT
 from anabranch._wire.features import PROVISIONAL, declare_all, transferring
+from anabranch._wire.notices import Notice
 from anabranch.errors import AnabranchError
 from anabranch.publish import describe
 
@@ -65,6 +68,7 @@ def table(order=COLUMNS, seed=0):
 
 def by_position(model, ask, x, y=None):
     optimizer = torch.optim.SGD(model.parameters(), 0.1)
+    optimizer.zero_grad()
     model(torch.tensor(x.to_numpy(np.float32)[::-1].copy())).square().mean().backward()
     optimizer.step()
 
@@ -100,13 +104,65 @@ class Wrapper(utils.Dataset):
         raise NotImplementedError
 
 
-@pytest.mark.parametrize("other", ["test data", "published example"])
-def test_columns_that_reach_the_model_in_another_order_are_refused(federation, other):
-    run = federation(net(), table()[0] if "example" in other else None)
-    named = f"age, pulse, urea in the training data, but urea, pulse, age in the {other}"
+def rejection(reason, subject="column order", round_=1):
+    message = f"update rejected (SCHEMA_{reason}): differs in its {subject} from b"
+    return Notice(round_, "anna", "REJECTED", message)
+
+
+def test_columns_in_another_order_than_the_test_data_are_refused(federation):
+    run, named = federation(net()), "age, pulse, urea in the training data, but urea, pulse, age in the test"
     with pytest.raises(AnabranchError, match=named):
-        run.join(net(), by_position, table(SORTED), test=table() if "test" in other else None)
+        run.join(net(), by_position, table(SORTED), test=table())
     assert not run.updates
+
+
+def test_other_order_than_the_published_one_is_refused_only_if_sites_disagree(federation):
+    run = federation(net(), table()[0])
+    named = "age, pulse, urea in the training data, but urea, pulse, age in the published example"
+    [text] = warnings_of(run, net(), by_position, table(SORTED), rounds=1)
+    assert named in text
+    run.notices = [rejection("TIE", round_=2)]
+    with pytest.raises(AnabranchError, match=named):
+        warnings_of(run, net(), by_position, table(SORTED))
+
+
+def test_outvoted_site_gets_an_error_and_can_join_again(federation):
+    run = federation(net())
+    run.notices = [rejection("MISMATCH")]
+    with pytest.raises(AnabranchError, match=r"column order from b.*age, pulse, urea"):
+        run.join(net(), by_position, table(SORTED))
+    assert warnings_of(run, net(), by_position, table()) == []
+
+
+@pytest.mark.parametrize("notice, fit", [
+    (rejection("TIE"), step), (Notice(1, "anna", "MISMATCH", "differs in its label2id from b"), step),
+    (Notice(1, "anna", "UNTRAINED", "fit trained nothing"), lambda model, ask: None)])
+def test_notice_reaches_the_site_once(federation, capsys, notice, fit):
+    run = federation(net())
+    run.notices = [notice]
+    [text] = warnings_of(run, net(), fit, quiet=False)
+    assert notice.message[-15:] in text and notice.message not in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_inputs_are_traced_to_their_columns_or_not_at_all(seed):
+    random = np.random.default_rng(seed)
+    frame = pd.DataFrame({"id": "x", "age": random.integers(18, 90, 300), "never": 0, "nor": 0,
+                          "urea": np.where(random.random(300) < 0.2, np.nan, random.normal(size=300)),
+                          **{f"flag{number}": random.random(300) < 0.2 for number in range(6)}})
+    names = random.permutation(["age", "urea", *(f"flag{number}" for number in range(5))]).tolist()
+    batch = frame.sample(100, random_state=seed)
+    assert traced_columns(frame, batch[names].to_numpy(np.float32)) == names
+    assert traced_columns(frame, batch[names].to_numpy(np.float32) / 3) is None
+    assert traced_columns(frame, batch[[*names, "nor", "never"]].to_numpy(np.float32)) is None
+
+
+@pytest.mark.full
+def test_loop_may_compile_the_model_whose_inputs_are_traced(federation):
+    def fit(model, ask, x, y):
+        by_position(torch.compile(model, backend="eager", fullgraph=True), ask, x)
+
+    assert federation(net()).join(net(), fit, table()).counted == 2
 
 
 def test_loop_that_selects_by_name_gets_the_same_model_and_no_warning(federation):
@@ -241,9 +297,12 @@ def lora(**options):
 @pytest.mark.parametrize("options, named", [
     ({"lora_alpha": 32}, "lora_alpha is 32 here, but was published as 8"),
     ({"use_rslora": True}, "use_rslora is True"), ({"alpha_pattern": {"1": 2}}, "alpha_pattern")])
-def test_other_peft_configuration_is_refused(federation, options, named):
+def test_other_peft_configuration_is_refused_only_if_sites_disagree(federation, options, named):
+    run = federation(nn.Sequential(lora()))
+    assert named in warnings_of(run, nn.Sequential(lora(**options)), step, rounds=1)[0]
+    run.notices = [rejection("TIE", "PEFT configuration", 2)]
     with pytest.raises(AnabranchError, match=named):
-        federation(nn.Sequential(lora())).join(nn.Sequential(lora(**options)), step, samples=20)
+        warnings_of(run, nn.Sequential(lora(**options)), step)
 
 
 @pytest.mark.parametrize("options", [
@@ -263,7 +322,7 @@ def digests_of(run, *args, **options):
     with mock.patch("anabranch._join.site.SchemaDigests",
                     lambda *given: SchemaDigests(*given[:-1], sent.append)):
         warnings_of(run, *args, **options)
-    return sent
+    return sent[-1:]
 
 
 def test_sites_that_agree_send_equal_digests(federation):
@@ -273,6 +332,8 @@ def test_sites_that_agree_send_equal_digests(federation):
 
     plain, other = sent(by_position, table()), sent(by_position, table(SORTED))
     assert plain[0] == other[0] and plain[1] != other[1]
+    assert plain[7] == other[7] and plain[8] != other[8]
+    assert sent(by_name, table(SORTED)[0].assign(target=1))[7:] == plain[7:]
     assert sent(by_name, table(SORTED, seed=1), test=table()) == plain
     assert sent(by_name, table()[0].assign(target=1), test=table()) == plain
     assert sent(step, Folders("blue"), Folders(*COLORS)) == sent(step, Folders(*COLORS))
@@ -286,27 +347,39 @@ def test_sites_that_agree_send_equal_digests(federation):
 def test_only_digests_are_sent_and_with_noise_none_of_the_data(federation):
     data = table()[0].assign(ward=pd.Categorical(["icu"] * 20)), table()[0], Folders(*COLORS)
     [word] = digests_of(federation(described()), described(), step, data)
-    assert re.fullmatch(r"([0-9a-f]{8}\.){6}[0-9a-f]{8}", word)
+    assert re.fullmatch(r"([0-9a-f]{8}\.){8}[0-9a-f]{8}", word)
     assert len(declare_all(f"{transferring(AGENT, -2**63)} digests={word}") + f",{PROVISIONAL}") <= 256
     noisy = federation(described(), noise={"by": "JOB", "multiplier": 1, "clip": 1})
     for run, noise in (noisy, None), (federation(described()), "job"):
         assert digests_of(run, described(), step, data, floor=anabranch.PrivacyFloor(noise=noise)) == [
-            "." * 6 + word[-8:]]
+            "." * 6 + word.split(".")[6]]
 
 
 @pytest.mark.full
-def test_job_compares_remote_sites_without_an_example(tmp_path):
-    def join(name, order):
-        return anabranch.join(anabranch.Invitation(jvm.federation, [jvm.brokers], name), net(), by_position,
-                              data=table(order), state=tmp_path / name, quiet=True).notices
+@pytest.mark.parametrize("odd_one_is_first", [True, False])
+def test_job_keeps_a_site_with_another_order_out_of_the_model(tmp_path, odd_one_is_first):
+    def join(name, model, order):
+        def fit(model, ask, x, y):
+            time.sleep((name == "a") != odd_one_is_first)  # either order of arrival must give this result
+            by_position(model, ask, x)
 
-    with Jvm({"federation": "schemas", "cohort.size": 3, "round.limit": 3}, reuse=True) as jvm:
+        return anabranch.join(anabranch.Invitation(jvm.federation, [jvm.brokers], name), model, fit,
+                              data=table(order), state=tmp_path / name, quiet=True)
+
+    settings = {"cohort.size": 3, "round.quorum": 2, "cohort.min-available": 2, "round.limit": 4}
+    with Jvm({"federation": "schemas", **settings}, reuse=True) as jvm:
         anabranch.publish(net(), anabranch.Invitation(jvm.federation, [jvm.brokers]))
         jvm.submit()
-        with warned() as texts, concurrent.futures.ThreadPoolExecutor(3) as pool:
-            notices = list(pool.map(join, "abc", [SORTED, COLUMNS, COLUMNS]))
-    assert [[notice.kind for notice in each] for each in notices] == [["MISMATCH"], [], []]
-    assert any("a: this site differs in its column order from b" in text for text in texts)
+        with warned(), concurrent.futures.ThreadPoolExecutor(3) as pool:
+            odd, *others = (pool.submit(join, name, net(), SORTED if name == "a" else COLUMNS)
+                            for name in "abc")
+    with pytest.raises(AnabranchError, match="differs in its column order from b and 1 more"):
+        odd.result()
+    expected = net()
+    for _ in range(4):
+        step(expected, None)
+    for site in others:
+        torch.testing.assert_close(site.result().model.state_dict(), expected.state_dict())
 
 
 def scaled(mean, model=None):
@@ -372,5 +445,4 @@ def test_stored_setting_is_written_and_read(federation):
     run = federation(described())
     run.manifest["settings"][SETTING] = stored
     assert warnings_of(run, described(), by_position, table(), rounds=1) == []
-    with pytest.raises(AnabranchError, match="column order"):
-        run.join(described(), by_position, table(SORTED))
+    assert "column order" in warnings_of(run, described(), by_position, table(SORTED))[0]

@@ -2,12 +2,14 @@
 """Sites get the best version, and compare it with their best local round."""
 import pickle
 import unittest
+from unittest import mock
 
 import numpy as np
 from offline_site import warned
 from test_simulate import built
 
 import anabranch
+from anabranch._join.best import fetch_best
 from anabranch.simulate import table
 
 
@@ -46,3 +48,11 @@ class BestVersionTest(unittest.TestCase):
         with warned() as texts:
             self.simulate(3, {"stop.metric": "heldOutSCORE"})
         self.assertRegex(" ".join(texts), "stop.metric:.*heldOutSCORE")
+
+
+def test_a_site_is_told_why_it_has_no_best_version():
+    training = mock.Mock()
+    with mock.patch("anabranch._join.best.best_version", return_value=None):
+        fetch_best(mock.Mock(), training, None, [{"metrics": {"heldOutAuc": 0.7, "anabranch.untrained": 1}}])
+    [text] = training.say.call_args.args
+    assert "stop.metric" in text and text.endswith("reported heldOutAuc")

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Calls of `fit` besides a round's training happen on request, are named, and leave no trace."""
 import contextlib
+import copy
 import dataclasses
 import io
 import pickle
@@ -45,8 +46,25 @@ class ExtraCallsTest(unittest.TestCase):
         self.assertFalse(self.federation.folder.exists())
         self.assert_no_trace()
 
-    def test_a_pickled_result_has_its_baseline(self):
-        self.assertEqual(pickle.loads(pickle.dumps(self.join())).alone.value, self.best)
+    def test_copying_or_pickling_a_result_trains_nothing(self):
+        result = self.join()
+        shallow, deep, loaded = copy.copy(result), copy.deepcopy(result), pickle.loads(pickle.dumps(result))
+        self.assertEqual(self.script.purposes, ["train"] * ROUNDS)
+        self.assertEqual((shallow.model is result.model, deep.model is result.model), (True, False))
+        with self.assertWarnsRegex(UserWarning, "pickled before.*alone=True"):
+            self.assertIsNone(loaded.alone)
+        self.assertEqual({each.alone.value for each in (deep, shallow, result)}, {self.best})
+        self.assertEqual(self.script.purposes[ROUNDS:], ["baseline"] * ROUNDS)
+        self.assertEqual(pickle.loads(pickle.dumps(result)).alone.value, self.best)
+
+    def test_the_checkpoint_that_fit_saves_is_that_of_the_last_round(self):
+        def fit(model, ask):
+            model["w"] += ask.round
+            np.save(federation.folder.parent / "saved.npy", model["w"])
+
+        federation = OfflineFederation(self, {"w": np.zeros(1)}, 3)
+        federation.join({"w": np.zeros(1)}, fit, samples=1, test=lambda model: model["w"][0])
+        self.assertEqual(np.load(federation.folder.parent / "saved.npy"), 1 + 2 + 3)
 
     def test_every_extra_call_is_announced_named_and_undone(self):
         for purpose, options, settings in (

@@ -342,7 +342,8 @@ class Commentary:
             self._watchdog.announcement(announcement)
             self._end = announcement if announcement["state"] == "FINISHED" else None
         for notice in plans.notices.take():
-            if notice.kind != "OUTLIER" or notice.site not in self._outliers:
+            is_repeated = notice.kind == "OUTLIER" and notice.site in self._outliers
+            if notice.kind != "UNTRAINED" and not is_repeated:  # an untrained site has warned
                 self._console.say(str(notice))
             if notice.kind == "OUTLIER":  # a large site is one in every round
                 self._outliers.add(notice.site)

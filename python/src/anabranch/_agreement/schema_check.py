@@ -37,6 +37,9 @@ class SchemaCheck(SiteExtension):
     peers: the sites of the same simulation
     adapters, tables, index_digests: what remote sites compare. What agrees with the published schema takes
         its form, so that a further column or a lacking class is no difference between sites either
+    inputs: the columns that were seen to reach the model
+    deviations: by subject, how this site certainly differs from what was published. That is no error by
+        itself, because sites that agree with each other train correctly
     """
 
     def __init__(self, data: Any, test: Any, peers: Peers | None, warn: Callable[[str], None]) -> None:
@@ -49,11 +52,18 @@ class SchemaCheck(SiteExtension):
         self.adapters: dict[str, Fields] = {}
         self.tables: list[list[str]] = []
         self.index_digests: dict[str, str] = {}
+        self.inputs: list[str] = []
+        self.deviations: dict[str, str] = {}
+        self._traces = False
 
     def prepare(self, model: Model, manifest: Fields) -> None:
         self._model, published = model, published_schema(manifest)
         self.adapters = adapters_of(model, manifest)
-        _require_adapters(self.adapters, published["adapters"])
+        for text in _adapter_differences(self.adapters, published["adapters"]):
+            if self._peers:  # a simulation has published one site's model
+                raise AnabranchError(text)
+            self.deviations["PEFT configuration"] = text
+            self._warn(text)
         own = self._data.completed_by(self._test).completed_by(Schema(indices=labels_of(model)))
         for text in warnings_between(self._data, DATA, self._test, TEST):
             self._warn(text)
@@ -64,6 +74,7 @@ class SchemaCheck(SiteExtension):
         self._undecided = any(column_difference(names, "", other.names, "")
                               for names in self._data.columns[:1] for other in self._others())
         self.tables = list(common.columns)
+        self._traces = bool(self.tables) and not self._peers and hasattr(self._data.frame, "iloc")
         if self.tables:
             self.tables[0] = [] if self._undecided else self._inputs(self.tables[0])
 
@@ -73,15 +84,19 @@ class SchemaCheck(SiteExtension):
 
     @contextlib.contextmanager
     def around_fit(self, ask: Ask) -> Iterator[Ask]:
-        if not (ask.round and self._undecided):
+        if not (ask.round and (self._undecided or self._traces)):
             yield ask
             return
         batch = FirstBatch()
         # With noise, the rows must not decide whether the site answers.
         with contextlib.nullcontext() if self._has_noise else batch.watching(self._model):
             yield ask
-        self._undecided = False
-        self._compare_inputs(batch.order(self._data.frame, [other.names for other in self._others()]))
+        if self._traces:
+            self.inputs, self._traces = batch.traced(self._data.frame) or [], False
+        if self._undecided:
+            self._undecided = False
+            self._compare_inputs(self.inputs or batch.order(
+                self._data.frame, [other.names for other in self._others()]))
 
     def _others(self) -> list[Columns]:
         return self._references + (self._peers.inputs if self._peers else [])
@@ -102,7 +117,10 @@ class SchemaCheck(SiteExtension):
         for other in peers + self._references:
             sides = used or declared, here, other.names, other.owner
             if as_given and other.certain and (difference := order_difference(*sides)):
-                raise AnabranchError(f"{difference}. The model reads columns by position. {SAME_COLUMNS}")
+                text = f"{difference}. The model reads columns by position. {SAME_COLUMNS}"
+                if other.owner != EXAMPLE:
+                    raise AnabranchError(text)
+                self.deviations["column order"] = text
             if difference := column_difference(*sides):
                 self._warn(f"{difference}. {SAME_COLUMNS if used and other.certain else UNLESS_BY_NAME}")
 
@@ -142,13 +160,12 @@ class SchemaCheck(SiteExtension):
                     self._warn(f"the column names or their order differ between {here} and {EXAMPLE}. "
                                + UNLESS_BY_NAME)
             elif number == 0 and here == DATA:
-                # Simulated sites that agree with each other train correctly, whatever the example has.
                 self._references.append(Columns(theirs, EXAMPLE, self._peers is None))
             elif difference := column_difference(ours, here, theirs, EXAMPLE):
                 self._warn(f"{difference}. {SAME_COLUMNS}")
 
 
-def _require_adapters(adapters: dict[str, Fields], published: Fields) -> None:
+def _adapter_differences(adapters: dict[str, Fields], published: Fields) -> Iterator[str]:
     for name, ours in adapters.items():
         theirs = published.get(name, ours)  # a missing adapter shows in the tensors
         if isinstance(theirs, str):
@@ -156,5 +173,5 @@ def _require_adapters(adapters: dict[str, Fields], published: Fields) -> None:
         else:
             difference = adapter_difference(ours, theirs)
         if difference:
-            raise AnabranchError(f"the PEFT configuration of the adapter '{name}' differs: {difference}. "
-                                 "Build the model with the operator's configuration")
+            yield (f"the PEFT configuration of the adapter '{name}' differs: {difference}. "
+                   "Build the model with the operator's configuration")

@@ -2,7 +2,7 @@
 """Fetches the version that the server has judged best, when a run ends."""
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from anabranch._join.rounds import deployed_blocks
 from anabranch._loop.score import Score
@@ -22,17 +22,25 @@ class Best(NamedTuple):
     weights: Arrays | None = None
 
 
-def fetch_best(client: Client, training: Training, final: Score | None) -> Best:
+def fetch_best(client: Client, training: Training, final: Score | None, rounds: list[dict[str, Any]]
+               ) -> Best:
     """The model has the final weights, before and after.
 
     final: their score, if the site has test data
+    rounds: as in `Result`
     """
     try:
-        return _fetch(client, training, final)
+        best = _fetch(client, training, final)
     except (Away, AnabranchError, KeyboardInterrupt) as problem:
         training.warn(f"the best version was not downloaded ({str(problem) or 'interrupted'}). Call join "
                       "again to retry")
         return Best()
+    names = sorted({name for each in rounds for name in each["metrics"]
+                    if name not in ("seconds", "steps", "heldOutSamples", "anabranch.untrained")})
+    if best.version is None and set(names) - {"loss"}:
+        training.say("the server has kept no best version. That needs an unencrypted model and a stop.metric "
+                     f"that the sites report. This site reported {', '.join(names)}")
+    return best
 
 
 def _fetch(client: Client, training: Training, final: Score | None) -> Best:

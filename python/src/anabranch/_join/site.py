@@ -18,6 +18,7 @@ from anabranch._base.factory import is_factory
 from anabranch._data.batches import reusable
 from anabranch._data.inputs import count_rows, possible_rows
 from anabranch._join.best import Best, fetch_best
+from anabranch._join.console import SiteConsole
 from anabranch._join.options import SiteOptions
 from anabranch._join.result import OnRequest, Result
 from anabranch._join.rounds import take_part
@@ -39,7 +40,7 @@ from anabranch._transport.console import Console
 from anabranch._transport.topics import Topics
 from anabranch._wire.notices import Notice
 from anabranch.budget import build, site_budget
-from anabranch.errors import AnabranchError
+from anabranch.errors import AnabranchError, Away
 from anabranch.invitation import Invitation
 from anabranch.methods import BUILT_IN, by_name
 from anabranch.stages.extension import Stages
@@ -70,7 +71,7 @@ class Site:
         if not is_factory(model):
             model_of(model)
         self._invited, self._model, self._fit, self._options = invited, model, fit, options
-        self._console, self._memory = Console(options.quiet), bytes_of(options.memory)
+        self._console, self._memory = SiteConsole(options.quiet), bytes_of(options.memory)
         self._test, self._samples, self._readings = reusable(options.test), options.samples, None
         self._data = data
         self.peers: Peers | None = None  # set by a simulation
@@ -102,10 +103,10 @@ class Site:
             client = backend.client(self._invited, topics, self._state, training, console, self._memory,
                                     options.floor, self._methods)
             client.on_notice = self._on_notice
+            self._digests = SchemaDigests(self._schema, self._invited.federation, bool(options.floor.noise),
+                                          functools.partial(declare_digests, client))
             if not self.peers:
-                training.extensions.append(SchemaDigests(
-                    self._schema, self._invited.federation, bool(options.floor.noise),
-                    functools.partial(declare_digests, client)))
+                training.extensions.append(self._digests)
             client.count_samples = self._rows.by_trial
             self._rows.on_change = lambda: client.check_ins.missed()
             if self._budget:
@@ -118,10 +119,12 @@ class Site:
             return self._result(client, finished)
 
     def _on_notice(self, notice: Notice) -> None:
-        if notice.kind == "MISMATCH":  # a quiet site must see it too
-            self._training.warn(f"this site {notice.message}")
         if self._options.on_notice:
             self._options.on_notice(notice)
+        if warning := self._digests.warning_for(notice):
+            self._training.warn(warning)
+        if warning or notice.kind == "UNTRAINED":
+            self._console.warned = notice.message
 
     def _prepare(self, topics: Topics) -> None:
         training, options, test, base = self._training, self._options, self._test, ExternalBase()
@@ -160,11 +163,12 @@ class Site:
         together = score() if score else None
         personal = personal_model(training.model, by_name(self._methods), state.folder, training.asked, score,
                                   training.warn)
-        best = fetch_best(client, training, together) if finished else Best()
+        best = fetch_best(client, training, together, self._console.rounds) if finished else Best()
         baseline: Any = None
         if training.keeps_initial and finished and state.rounds and training.asked:
             self._persisted = list(state.folder.glob(f"{PREFIX}*.initial"))
-            baseline = self._baseline() if self._options.alone else OnRequest(self._baseline_later)
+            later = functools.cache(self._baseline_later)  # copies of the result share it
+            baseline = self._baseline() if self._options.alone else OnRequest(later)
         return Result(training.model.module, state.rounds, together, baseline, self._console.rounds, finished,
                       client.notices, training.base, budget.description if budget else None, *personal,
                       best.version, best.score, best.weights)
@@ -201,7 +205,10 @@ def declare_memory(client: Client, size: int) -> None:
 def declare_digests(client: Client, digests: str) -> None:
     """Gives the job the digests by which it compares this site with the others."""
     client.digests = digests
-    client.check_in()
+    try:
+        client.check_in()
+    except Away:  # which must not discard a finished training
+        client.check_ins.missed()
 
 
 def behind_ask(fit: Fit, given: Sequence[Any]) -> Fit:
