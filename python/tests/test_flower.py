@@ -96,6 +96,17 @@ class SiteTest(unittest.TestCase):
                 self.site(app).fit(dict(MODEL), ask)
         self.assertEqual(seen, [[0.1, 64, 7, 7, 2], [0.25, 64, 2, 2, 2]])
 
+    def test_numpy_client_keeps_its_defaults_unless_the_operator_set_others(self):
+        class Client(NumPyClient):
+            def fit(self, parameters, config):
+                return parameters, 9, {"lr": config.get("lr", 0.1), "epochs": config.get("local_epochs", 7)}
+
+        site = self.site(ClientApp(client_fn=lambda context: Client().to_client()))
+        for explicit, expected in ((), (0.1, 7)), (("learningRate",), (0.25, 7)):
+            ask = dataclasses.replace(self.ask(1, str(len(explicit))), _explicit=frozenset(explicit))
+            metrics = site.fit(dict(MODEL), ask)
+            self.assertEqual((metrics["lr"], metrics["epochs"]), expected)
+
     def test_settings_given_here_count_more(self):
         ask = self.ask(1, "1", {"batch-size": "8", "lr": "1e-3"})
         self.assertEqual(self.site(counting_app()).fit(dict(MODEL), ask)["batch-size"], 8)
