@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs a site's features on the device named by the first argument. test_devices.py starts it."""
 import copy
+import pathlib
 import sys
 import unittest
 
@@ -18,6 +19,7 @@ from torch import nn
 
 import anabranch
 from anabranch._base.randomness import global_random, set_global_random
+from anabranch._loop.ask import Ask
 
 DEVICE = sys.argv.pop(1)
 if DEVICE == "sim":
@@ -176,6 +178,15 @@ class DeviceTest(unittest.TestCase):
             return flat(model)
 
         self.assert_as_on_cpu(run)
+
+    def test_a_stored_checkpoint_restores_the_generator_if_its_device_is_there(self):
+        folder = pathlib.Path(__file__).with_name("fixtures") / "device-generators-1"
+        torch.manual_seed(5 if DEVICE == "sim" else 6)  # it was written on "sim" with the seed 5
+        expected = torch.empty(3, device=DEVICE).uniform_().tolist()
+        torch.manual_seed(6)
+        ask = Ask(1, 2, 8, 0.1, 0, 0, 2, frozenset(), 1, 0, 0, 1, {}, folder)
+        self.assertEqual(list(ask.each_epoch()), [1])
+        self.assertEqual(torch.empty(3, device=DEVICE).uniform_().tolist(), expected)
 
     def test_a_resumed_round_and_scoring_keep_the_random_numbers_of_the_device(self):
         def draw():
