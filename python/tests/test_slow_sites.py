@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A slow site counts in every round of `serve`, although another site and the server are killed."""
 
+import concurrent.futures
 import os
 import pathlib
 import re
@@ -9,9 +10,11 @@ import subprocess
 import sys
 import time
 
+import numpy as np
 import pytest
 
 import anabranch
+from anabranch._server.jvm import Jvm
 
 ROWS = {"a": 40, "b": 60, "large": 3900, "killed": 10}
 SITE = """
@@ -83,3 +86,26 @@ def test_slow_site_counts_in_every_round(tmp_path, request, seconds, deadlines, 
     assert re.search(r"\nlarge +2 +2 +97.5\n", printed)
     assert re.search(r"\nkilled +2 +0 +0.0\n", printed)
     assert f"round 1 waits up to {cap} (round.max-deadline) for large" in printed
+
+
+@pytest.mark.full
+def test_slow_site_counts_in_masked_rounds(tmp_path):
+    rows = {"a": 40, "b": 50, "c": 10, "slow": 100}
+
+    def join(name):
+        def fit(model, ask):
+            time.sleep(25 if name == "slow" else 0)
+            model["w"] += 0.25 if name == "slow" else -0.125
+
+        invitation = anabranch.Invitation(jvm.federation, [jvm.brokers], name)
+        return anabranch.join(invitation, {"w": np.zeros(3, np.float32)}, fit, samples=rows[name],
+                              state=tmp_path / name, floor=jvm.floor, quiet=True)
+
+    with Jvm({"federation": "slow", "protection.kind": "masked", "cohort.size": 4, "round.quorum": 3,
+              "round.limit": 2, "round.deadline": "15s", "round.max-deadline": "1h"}) as jvm:
+        anabranch.publish({"w": np.zeros(3, np.float32)}, anabranch.Invitation(jvm.federation, [jvm.brokers]))
+        jvm.submit()
+        with concurrent.futures.ThreadPoolExecutor(len(rows)) as pool:
+            results = list(pool.map(join, rows))
+    assert [result.counted for result in results] == [2] * 4
+    np.testing.assert_allclose(results[0].model["w"], 0.125, atol=1e-5)
