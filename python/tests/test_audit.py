@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Audits real federations in which sites train only some tensors. AuditorITCase covers every method."""
+"""Audits real federations in which sites train only some tensors. See also test_recorded_audits.py."""
 
 from __future__ import annotations
 

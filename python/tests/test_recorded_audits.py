@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Audits the runs that AuditorITCase has recorded in the folder $RECORDED_RUNS."""
+"""Audits a run of every built-in choice, which RunRecorder records with the Java code."""
 
 from __future__ import annotations
 
@@ -8,12 +8,15 @@ import collections
 import contextlib
 import io
 import json
-import os
 import pathlib
+import shutil
+import subprocess
 import unittest
 from collections.abc import Iterator
 from typing import Any
 from unittest import mock
+
+import pytest
 
 from anabranch import audit
 from anabranch.audit import Auditor, plan_id
@@ -21,11 +24,25 @@ from anabranch.cluster import Record
 from anabranch.privacy.envelope import ExchangeKey
 from anabranch.records import Fields, Records
 
-FOLDER = pathlib.Path(os.environ["RECORDED_RUNS"])
-RUNS = sorted(file.stem for file in FOLDER.glob("*.txt"))
-CHECKABLE = [name for name in RUNS if not name.startswith("unchecked")]
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+FOLDER = ROOT / "dev/experiments/target/recorded-runs"
 ADAM, MEDIAN, MEAN = "aggregation.optimizer-adam", "aggregation.rule-median", "aggregation.rule-weighted-mean"
 RECORDS = Records()
+
+
+@pytest.fixture(scope="module", autouse=True)
+def recordings() -> None:
+    if not (maven := shutil.which("mvn")):
+        pytest.skip("needs Maven")
+    shutil.rmtree(FOLDER, ignore_errors=True)
+    # This phase leaves alone the jars that other tests are running.
+    subprocess.run([maven, "-q", "-B", "-pl", "dev/experiments", "-am", "test", "-Dtest=RunRecorder",
+                    "-Dsurefire.failIfNoSpecifiedTests=false", "-Dspotless.check.skip", "-Dcheckstyle.skip"],
+                   cwd=ROOT, check=True)
+
+
+def checkable() -> list[str]:
+    return sorted(file.stem for file in FOLDER.glob("*.txt") if not file.stem.startswith("unchecked"))
 
 
 class RecordedTopics:
@@ -81,6 +98,7 @@ def exit_code(topics: RecordedTopics, *arguments: str) -> object:
     return None
 
 
+@pytest.mark.full
 class RecordedAuditsTest(unittest.TestCase):
     def assert_unchecked(self, auditor: Auditor, rounds: list[int], reason: str) -> None:
         self.assertEqual(verdicts(auditor), [True] * (len(auditor.reports) - len(rounds)))
@@ -88,8 +106,8 @@ class RecordedAuditsTest(unittest.TestCase):
         self.assertIn(reason, auditor.unchecked[rounds[-1]])
 
     def test_every_round_is_recomputed_and_a_tampered_one_is_caught(self) -> None:
-        self.assertGreater(len(CHECKABLE), 40)
-        for name in CHECKABLE:
+        self.assertGreater(len(checkable()), 40)
+        for name in checkable():
             with self.subTest(name):
                 auditor = load(name)
                 self.assertEqual(verdicts(auditor), [True] * 5, auditor.unchecked)
@@ -184,7 +202,7 @@ class RecordedAuditsTest(unittest.TestCase):
         auditor = earlier(ADAM, expected_rule="weighted-mean", expected_optimizer="adam")
         tamper(auditor, 5)
         self.assertEqual(verdicts(auditor), [True] * 4 + [False])
-        for name in CHECKABLE:
+        for name in checkable():
             self.assertNotIn(False, verdicts(earlier(name)), name)
 
     def test_a_record_that_the_job_has_not_rejected_yet_is_ignored(self) -> None:

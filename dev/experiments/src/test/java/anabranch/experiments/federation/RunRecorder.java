@@ -2,9 +2,7 @@
 package anabranch.experiments.federation;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.junit.jupiter.api.Assumptions.abort;
 
-import anabranch.bench.peers.PythonEnvironment;
 import anabranch.client.train.LocalTrainer;
 import anabranch.client.train.TrainingResult;
 import anabranch.client.train.TrainingTask;
@@ -28,9 +26,6 @@ import anabranch.udf.round.staleness.StalenessDiscount;
 import anabranch.udf.round.trigger.RoundTrigger;
 import anabranch.udf.round.weighting.UpdateWeighting;
 import anabranch.udf.round.work.LocalWork;
-import java.io.IOException;
-import java.io.OutputStream;
-import java.io.PrintStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -40,15 +35,13 @@ import java.util.Map;
 import java.util.SplittableRandom;
 import java.util.TreeMap;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.io.TempDir;
 
 /**
  * Records the topics of a federation for every built-in choice, written by the job's and the
- * clients' own code, and has {@code python/tests/recorded_audits.py} audit them.
+ * clients' own code. It runs only when it is named, which {@code
+ * python/tests/test_recorded_audits.py} does.
  */
-class AuditorITCase {
-
-  private static final Path PYTHON = Path.of("../../python").toAbsolutePath().normalize();
+class RunRecorder {
 
   /** Several blocks, with buffers. */
   private static final ModelDefinition MODEL =
@@ -128,11 +121,11 @@ class AuditorITCase {
               "round.max-samples=1000;model.max-exponent.parameters=2;aggregation.optimizer=momentum"),
           Map.entry("unchecked-noise", "noise.by=job"));
 
-  @TempDir private Path folder;
+  private final Path folder = Path.of("target", "recorded-runs").toAbsolutePath();
 
   @Test
-  void everyBuiltInChoiceIsRecomputedAndATamperedVersionIsCaught() throws Exception {
-    Path python = pythonOrSkip();
+  void everyBuiltInChoiceRuns() throws Exception {
+    Files.createDirectories(folder);
     Map<String, String> runs = new TreeMap<>(COMBINATIONS);
     for (Class<?> type : new BuiltInChoices().choices()) {
       String name = type.getAnnotation(Choice.class).name();
@@ -153,30 +146,7 @@ class AuditorITCase {
       }
     }
 
-    Path output = folder.resolve("audits.log");
-    ProcessBuilder audit =
-        new ProcessBuilder(python.toString(), "-B", "-m", "unittest", "tests/recorded_audits.py")
-            .directory(PYTHON.toFile())
-            .redirectErrorStream(true)
-            .redirectOutput(output.toFile());
-    audit.environment().put("PYTHONPATH", PYTHON.resolve("src").toString());
-    audit.environment().put("RECORDED_RUNS", folder.toString());
-    int status = audit.start().waitFor();
-
-    assertThat(status).as("%s%n%s", String.join("\n", failed), Files.readString(output)).isZero();
     assertThat(failed).isEmpty();
-  }
-
-  private static Path pythonOrSkip() throws InterruptedException {
-    try {
-      return PythonEnvironment.with(
-              "auditor",
-              List.of(PYTHON.toString()),
-              new PrintStream(OutputStream.nullOutputStream()))
-          .program("python");
-    } catch (IOException e) {
-      return abort("skipped: " + e.getMessage());
-    }
   }
 
   private void record(String name, String given) throws Exception {
