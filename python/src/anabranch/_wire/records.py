@@ -18,6 +18,8 @@ Fields = dict[str, Any]
 MARK = b"\xc3\x01"
 HEADER_BYTES = 10
 SCHEMAS = pathlib.Path(__file__).parents[1] / "schemas"
+if SCHEMAS.is_file():  # Git on Windows checks out a link as a file with its target
+    SCHEMAS = SCHEMAS.parent / SCHEMAS.read_text(encoding="utf-8")
 MAX_PROBLEM_LENGTH = 200  # names in a writer's schema can be very long
 # The fingerprints of Announcement, ModelManifest and ModelDelta in release 7e029bc.
 LEGACY = {"608db6f0c76509f8", "78ff3d5db3e289ac", "cb421fdb7cbfe9c9"}
