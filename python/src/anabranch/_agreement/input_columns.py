@@ -29,7 +29,7 @@ def traced_columns(frame: Any, rows: Array) -> list[str] | None:
     while len(found) < len(possible):
         for position in np.flatnonzero(possible.any(axis=0)).tolist():
             inputs, column = np.flatnonzero(possible[:, position]), column_of(frame, position)
-            possible[inputs, position] = column is not None and np.isin(
+            possible[inputs, position] = column is not None and _is_in(
                 _hashed(keys[:, None], rows[:, inputs]), _hashed(frame_keys, column[kept])).all(axis=0)
         certain = {int(possible[at].argmax()): int(at) for at in np.flatnonzero(possible.sum(axis=1) == 1)}
         if not certain:
@@ -38,11 +38,11 @@ def traced_columns(frame: Any, rows: Array) -> list[str] | None:
             column = column_of(frame, position)
             assert column is not None
             keys, frame_keys = _hashed(keys, rows[:, at]), _hashed(frame_keys, column[kept])
-            matches = np.isin(frame_keys, keys)
+            matches = _is_in(frame_keys, keys)
             kept, frame_keys = kept[matches], frame_keys[matches]
             found[at], possible[:, position] = position, False
     names = [str(frame.columns[found[at]]) for at in sorted(found)]
-    return names if np.isin(keys, frame_keys).all() else None
+    return names if _is_in(keys, frame_keys).all() else None
 
 
 def column_of(frame: Any, position: int) -> Array | None:
@@ -58,3 +58,12 @@ def _hashed(keys: Array, values: Array) -> Array:
     mixed: Array = (keys + bits + np.uint64(1)) * np.uint64(0x9E3779B97F4A7C15)
     mixed ^= mixed >> np.uint64(29)
     return mixed
+
+
+def _is_in(keys: Array, known: Array) -> Array:
+    """Like `np.isin`, which is several times slower."""
+    if not len(known):
+        return np.zeros(keys.shape, bool)
+    known = np.sort(known)
+    found: Array = known.take(known.searchsorted(keys), mode="clip") == keys
+    return found
