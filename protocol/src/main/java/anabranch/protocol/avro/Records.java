@@ -3,6 +3,7 @@ package anabranch.protocol.avro;
 
 import anabranch.protocol.codec.MalformedUpdateException;
 import anabranch.protocol.codec.MalformedUpdateException.Reason;
+import anabranch.protocol.codec.PackedValues;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.ClientReceipt;
@@ -99,7 +100,14 @@ public final class Records {
    * @throws IllegalArgumentException if the record is larger than {@link #MAX_BYTES}
    */
   public static byte[] encode(ModelDelta record) {
-    return DELTA.encode(record);
+    return DELTA.encode(withBlockInvertedIfPacked(record));
+  }
+
+  /** Older readers skip a delta of an unknown block, and then fetch the full version. */
+  private static ModelDelta withBlockInvertedIfPacked(ModelDelta delta) {
+    return PackedValues.isPacked(delta.change())
+        ? new ModelDelta(~delta.block(), delta.version(), delta.fromVersion(), delta.change())
+        : delta;
   }
 
   /**
@@ -273,7 +281,7 @@ public final class Records {
    * @throws UnreadableRecordException if the bytes are no delta
    */
   public static ModelDelta decodeModelDelta(byte[] bytes) {
-    return DELTA.decode(bytes);
+    return withBlockInvertedIfPacked(DELTA.decode(bytes));
   }
 
   /**

@@ -14,6 +14,7 @@ public final class DecodedSegment {
   private final float[] values = new float[Segment.MAX_LENGTH];
   private int count;
   private boolean dense;
+  private int bitDifferences;
 
   /** Number of values, 0 to the segment's length. Beyond it the arrays hold leftovers. */
   public int count() {
@@ -44,6 +45,10 @@ public final class DecodedSegment {
    * @param offset of the segment's first element in it
    */
   public void applyTo(Reference reference, float[] vector, int offset) {
+    for (int i = 0; i < bitDifferences; i++) {
+      vector[offset + i] =
+          Float.intBitsToFloat(Float.floatToRawIntBits(vector[offset + i]) + indices[i]);
+    }
     boolean add = reference == Reference.DELTA;
     for (int i = 0; i < count; i++) {
       int at = offset + (dense ? i : indices[i]);
@@ -88,5 +93,12 @@ public final class DecodedSegment {
   void hold(int count, boolean dense) {
     this.count = count;
     this.dense = dense;
+    bitDifferences = 0;
+  }
+
+  /** A lossless delta has no values of its own. {@link #indices} holds what it adds to the bits. */
+  void holdBitDifferences(int length) {
+    hold(0, false);
+    bitDifferences = length;
   }
 }

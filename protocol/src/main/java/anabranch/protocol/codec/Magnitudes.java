@@ -20,6 +20,16 @@ final class Magnitudes {
 
   private Magnitudes() {}
 
+  /** Refuses decoded values that are NaN or beyond the bound. */
+  static void require(float[] values, int count, int maxExponent) throws MalformedUpdateException {
+    float bound = bound(maxExponent);
+    for (int i = 0; i < count; i++) {
+      if (!(Math.abs(values[i]) <= bound)) {
+        throw beyond(i, values[i], maxExponent);
+      }
+    }
+  }
+
   /** Whether all of a run of binary32 are at most {@code bound}, itself the bits of a binary32. */
   static boolean within32(Bytes floats, int bound) {
     return within(floats, LANES_32, Integer.SIZE, bound);

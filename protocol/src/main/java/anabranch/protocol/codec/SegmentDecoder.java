@@ -8,8 +8,8 @@ import anabranch.protocol.model.Segment;
 
 /**
  * Decodes segment updates from senders nobody vouches for. A pure function: the result depends on
- * the bytes, the segment's length and the bound alone, to the last bit and on any machine. It
- * allocates nothing that grows with a number on the wire.
+ * the bytes, the segment's length and the bound alone, to the last bit and on any machine. Only
+ * packed values need memory, in proportion to the segment's length.
  */
 public final class SegmentDecoder {
 
@@ -29,12 +29,21 @@ public final class SegmentDecoder {
   public static void decode(SegmentUpdate update, int length, int maxExponent, DecodedSegment into)
       throws MalformedUpdateException {
     check(update, length, maxExponent, into);
-    decodeValues(update, into);
+    if (PackedValues.isPacked(update)) {
+      // Checking has already unpacked them.
+      into.hold(update.count(), update.indexCode() instanceof Dense);
+    } else {
+      decodeValues(update, into);
+    }
   }
 
   /** Decodes a version or a change that the job has published. Its buffers may be infinite. */
   public static void decodePublished(SegmentUpdate update, Segment segment, DecodedSegment into)
       throws MalformedUpdateException {
+    if (PackedValues.isPacked(update)) {
+      decodePacked(update, segment, into);
+      return;
+    }
     SegmentUpdate finite = update;
     boolean buffer =
         segment.role() == Role.BUFFER
@@ -60,6 +69,19 @@ public final class SegmentDecoder {
     decodeValues(update, into);
   }
 
+  private static void decodePacked(SegmentUpdate update, Segment segment, DecodedSegment into)
+      throws MalformedUpdateException {
+    if (PackedValues.holdsDifferences(update)
+        && update.reference() == Reference.WEIGHTS
+        && update.count() == segment.length()) {
+      into.hold(0, false);
+      PackedValues.unpackDifferences(update, into.indices());
+      into.holdBitDifferences(update.count());
+    } else {
+      decode(update, segment.length(), EVERY_FINITE, into);
+    }
+  }
+
   /**
    * Refuses exactly what {@link #decode} refuses, for less than it takes to decode the values.
    * Arguments as there.
@@ -71,7 +93,12 @@ public final class SegmentDecoder {
       throws MalformedUpdateException {
     scratch.hold(0, false);
     requireCount(update, length, maxExponent);
-    update.valueCode().check(update.values(), update.count(), maxExponent);
+    if (PackedValues.isPacked(update)) {
+      PackedValues.unpack(update, scratch.values());
+      Magnitudes.require(scratch.values(), update.count(), maxExponent);
+    } else {
+      update.valueCode().check(update.values(), update.count(), maxExponent);
+    }
     decodeIndices(update, length, scratch);
   }
 
@@ -142,8 +169,13 @@ public final class SegmentDecoder {
     }
   }
 
-  private static void decodeValues(SegmentUpdate update, DecodedSegment into) {
-    update.valueCode().decode(update.values(), update.count(), into.values());
+  private static void decodeValues(SegmentUpdate update, DecodedSegment into)
+      throws MalformedUpdateException {
+    if (PackedValues.isPacked(update)) {
+      PackedValues.unpack(update, into.values());
+    } else {
+      update.valueCode().decode(update.values(), update.count(), into.values());
+    }
     into.hold(update.count(), update.indexCode() instanceof Dense);
   }
 }
