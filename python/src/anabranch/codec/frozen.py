@@ -11,6 +11,7 @@ import numpy as np
 
 from anabranch._wire.features import PREFIX
 from anabranch._wire.records import Fields
+from anabranch.codec._lossless import is_packed
 from anabranch.codec._noised import change_limit, has_noise, unfrozen
 from anabranch.codec.indices import DENSE, choose_index, encode_index
 from anabranch.codec.tensor_list import TensorIndex, TensorList, from_bitmap
@@ -48,7 +49,7 @@ class Upload:
         """Leaves the zeros of untrained tensors out of a segment of dense floats, if that is shorter."""
         runs, n = self.untrained(segment), segment["length"]
         if not (self._compacts and runs and part["reference"] == "DELTA" and part["indexCode"][0] == DENSE
-                and part["transform"][0] == PLAIN and part["valueCode"][0] in WORDS):
+                and part["transform"][0] == PLAIN and part["valueCode"][0] in WORDS and not is_packed(part)):
             return part
         words = np.frombuffer(part["values"], WORDS[part["valueCode"][0]])
         if any(words[run].any() for run in runs):  # an innovation that cancels an earlier one

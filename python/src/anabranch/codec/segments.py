@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from anabranch.codec import _lossless, _packed
 from anabranch.codec.indices import (
     DENSE, SEEDED, Code, Positions, bytes_for, choose_index, decode_index, encode_index)
 from anabranch.codec.refusal import require
@@ -173,7 +174,11 @@ def changed(values: Floats, change: Fields) -> Floats:
     if change["reference"] == "WEIGHTS" and change["valueCode"][0] == F32 \
             and len(change["values"]) == 4 * change["count"] == 4 * len(values):
         return np.frombuffer(change["values"], "<f4").copy()  # a buffer's may be infinite
+    if (change["reference"], change["count"]) == ("WEIGHTS", len(values)) and _lossless.holds_differences(change):
+        return _packed.unpack(change["values"], len(values), values)
     elements, decoded = decode_segment(change, len(values))
+    if len(decoded) == len(values) and change["reference"] == "DELTA":
+        return values + decoded
     new = values.copy()
     new[elements] = decoded if change["reference"] == "WEIGHTS" else new[elements] + decoded
     return new

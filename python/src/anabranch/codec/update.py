@@ -10,6 +10,7 @@ from typing import Any, Iterable, Mapping
 import numpy as np
 import numpy.typing as npt
 
+from anabranch.codec import _bounded_error
 from anabranch.codec.hooks import SegmentHooks
 from anabranch.codec.indices import SEEDED
 from anabranch.codec.ranges import require_unclamped, saturated
@@ -148,6 +149,9 @@ class UpdateEncoder:
                      **encode_segment(values[:0], OF_BUFFERS, 0).fields},
                     values if fed_back else None)
         encoded = encode_segment(transform.forward(values), encoding, self.seed_of(segment))
+        if error := _bounded_error.error_of(encoding):
+            data, sent = _bounded_error.encode(values, _bounded_error.shapes(self.manifest, segment), error)
+            encoded = Encoded({**encoded.fields, "values": data}, encoded.elements, sent)
         coded = {"segment": index, "reference": encoding["reference"], "transform": transform.code,
                  **encoded.fields}
         if self._is_common and encoding["index"] == "SEEDED":

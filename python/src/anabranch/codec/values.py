@@ -12,6 +12,7 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 
+from anabranch.codec import _packed
 from anabranch.codec.indices import Code, bytes_for
 from anabranch.codec.refusal import Refused, require
 from anabranch.codec.splitmix import draw, draws
@@ -152,7 +153,7 @@ def meaning(value: Code, words: Words) -> Floats:
 
 def encode_values(value: Code, words: Words) -> bytes:
     name, fields = value
-    return pack(words, fields["bits"]) if name == AFFINE else words.astype(WORDS[name]).tobytes()
+    return pack(words, fields["bits"]) if name == AFFINE else np.asarray(words, WORDS[name]).tobytes()
 
 
 def decode_values(value: Code, data: bytes, count: int, most: int = 128) -> Floats:
@@ -160,6 +161,8 @@ def decode_values(value: Code, data: bytes, count: int, most: int = 128) -> Floa
     name, fields = value
     if name == AFFINE:
         words = unpack_affine(fields, data, count)
+    elif name == F32 and _packed.is_packed(data, count):
+        words = _packed.unpack(data, count)
     else:
         dtype = np.dtype(WORDS[name])
         require(len(data) == count * dtype.itemsize, "LENGTH", f"{len(data)} bytes of {count} values")
