@@ -6,11 +6,13 @@ import anabranch.client.protection.SparseUpdate;
 import anabranch.client.train.Subspace;
 import anabranch.protocol.Bytes;
 import anabranch.protocol.codec.Affine;
+import anabranch.protocol.codec.BoundedError;
 import anabranch.protocol.codec.DecodedSegment;
 import anabranch.protocol.codec.Dense;
 import anabranch.protocol.codec.EncodingSettings;
 import anabranch.protocol.codec.F32;
 import anabranch.protocol.codec.MalformedUpdateException;
+import anabranch.protocol.codec.PackedValues;
 import anabranch.protocol.codec.Quantization.Value;
 import anabranch.protocol.codec.Reference;
 import anabranch.protocol.codec.Seeded;
@@ -20,6 +22,7 @@ import anabranch.protocol.codec.SegmentUpdate;
 import anabranch.protocol.codec.Sparsification;
 import anabranch.protocol.codec.Sparsification.Index;
 import anabranch.protocol.codec.TransformCode;
+import anabranch.protocol.message.Lossless;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Role;
@@ -133,10 +136,11 @@ public final class UpdateEncoder {
         }
         boolean silent = methods.areSilent(block);
         for (Segment segment : manifest.segmentsOf(block)) {
-          segments.accept(
+          SegmentUpdate update =
               silent && segment.role() != Role.BUFFER
                   ? nothing(segment, scratch)
-                  : encode(segment, before, after, methods, scratch));
+                  : encode(segment, before, after, methods, scratch);
+          segments.accept(Lossless.isRequiredBy(plan) ? PackedValues.compress(update) : update);
         }
         methods.state().encoded(block);
       }
@@ -208,6 +212,15 @@ public final class UpdateEncoder {
           segment.index(), Reference.DELTA, 0, new Dense(), Bytes.EMPTY, new F32(), Bytes.EMPTY);
     }
     SegmentTransform map = SegmentTransform.of(transform, manifest, segment, scratch.factors());
+    Optional<BoundedError> bounded = BoundedError.of(encoding);
+    if (bounded.isPresent()) {
+      SegmentUpdate fitted =
+          bounded
+              .get()
+              .encode(segment.index(), values, BoundedError.shapes(manifest, segment, null));
+      methods.afterEncoding(segment, values, decode(fitted, map, segment, scratch));
+      return fitted;
+    }
     float[] coefficients = values;
     if (!map.isIdentity()) {
       coefficients = scratch.coefficients(map.coefficients());

@@ -4,6 +4,7 @@ package anabranch.client.topic;
 import anabranch.protocol.Bytes;
 import anabranch.protocol.codec.DecodedSegment;
 import anabranch.protocol.codec.MalformedUpdateException;
+import anabranch.protocol.codec.PackedValues;
 import anabranch.protocol.codec.SegmentDecoder;
 import anabranch.protocol.codec.SegmentUpdate;
 import anabranch.protocol.codec.TransformCode;
@@ -42,6 +43,9 @@ public final class BlockReplay {
   private final long wholeBytes;
   private long bytes;
   private int taken;
+
+  /** Two lossless deltas of half the size are known to be too large from their first record. */
+  private boolean spansLosslessDeltas;
 
   /**
    * @param from what is here
@@ -99,6 +103,10 @@ public final class BlockReplay {
       return false;
     }
     bytes += recordBytes;
+    spansLosslessDeltas |=
+        PackedValues.holdsDifferences(delta.change())
+            && (delta.fromVersion() != from.version() || delta.version() != wanted.version())
+            && delta.change().values().length() > 2 * delta.change().count();
     taken++;
     changes.get(place).put(delta.version(), new Change(delta, partition, offset));
     return true;
@@ -125,6 +133,9 @@ public final class BlockReplay {
    * there may be one change more for each than is reckoned.
    */
   private boolean isDear() {
+    if (spansLosslessDeltas && wanted.isWhole()) {
+      return true;
+    }
     int ring = manifest.ring();
     long instead =
         from.newestWhole().stepsTo(wanted.newestWhole().version(), ring)

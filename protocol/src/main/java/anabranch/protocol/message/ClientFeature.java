@@ -3,6 +3,7 @@ package anabranch.protocol.message;
 
 import java.util.List;
 import java.util.Locale;
+import java.util.Map;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
@@ -31,7 +32,11 @@ public enum ClientFeature {
   /** With noise, its data decides neither its tensors, its sample count nor whether it answers. */
   FIXED_UPLOADS,
   /** Has not counted its samples yet: the check-in says 1, and its next update has the count. */
-  PROVISIONAL_COUNT;
+  PROVISIONAL_COUNT,
+  /** Reads and writes packed float32 values. */
+  PACKED,
+  /** Reports a slow network link in its updates, if the plan says that the job understands that. */
+  LINK_RATES;
 
   private static final String MARKER = " features=";
   private static final int MAX_AGENT_LENGTH = 256;
@@ -39,6 +44,11 @@ public enum ClientFeature {
   /** One shared agent string for each set of features, by bit mask. */
   private static final List<String> AGENTS =
       IntStream.range(0, 1 << values().length).mapToObj(ClientFeature::list).toList();
+
+  private static final Map<String, Integer> MASKS =
+      IntStream.range(0, AGENTS.size())
+          .boxed()
+          .collect(Collectors.toMap(AGENTS::get, mask -> mask));
 
   /** The name used in check-ins. */
   public String keyword() {
@@ -48,16 +58,20 @@ public enum ClientFeature {
   /**
    * Returns the agent string with the Java client's features declared; a long name is shortened to
    * fit. That client trains whole blocks and knows its samples, so it has no use for {@link
-   * #TENSOR_LISTS} and {@link #PROVISIONAL_COUNT}.
+   * #TENSOR_LISTS} and {@link #PROVISIONAL_COUNT}. It does not report {@link #LINK_RATES}.
    */
   public static String declareAll(String agent) {
-    String list = agentOf(~(1 << TENSOR_LISTS.ordinal() | 1 << PROVISIONAL_COUNT.ordinal()));
+    String list =
+        agentOf(
+            ~(1 << TENSOR_LISTS.ordinal()
+                | 1 << PROVISIONAL_COUNT.ordinal()
+                | 1 << LINK_RATES.ordinal()));
     return agent.substring(0, Math.min(agent.length(), MAX_AGENT_LENGTH - list.length())) + list;
   }
 
   /** The features of a check-in as bits by ordinal. Masks are stored, so only append constants. */
   public static int maskOf(ClientCheckIn checkIn) {
-    int known = AGENTS.indexOf(checkIn.agent());
+    int known = MASKS.getOrDefault(checkIn.agent(), -1);
     return known >= 0
         ? known
         : Stream.of(values())
@@ -82,6 +96,10 @@ public enum ClientFeature {
 
   /** Whether the client that sent this check-in supports the feature. */
   public boolean isDeclaredBy(ClientCheckIn checkIn) {
+    Integer mask = MASKS.get(checkIn.agent());
+    if (mask != null) {
+      return (mask >> ordinal() & 1) == 1;
+    }
     int marker = checkIn.agent().lastIndexOf(MARKER);
     return marker >= 0
         && List.of(checkIn.agent().substring(marker + MARKER.length()).split(","))

@@ -33,6 +33,7 @@ class ClientFeatureTest {
             Records.encode(checkIn(ClientFeature.declareAll("x".repeat(256)))));
     assertThat(ClientFeature.values())
         .filteredOn(feature -> !feature.isDeclaredBy(read))
-        .containsExactly(ClientFeature.TENSOR_LISTS, ClientFeature.PROVISIONAL_COUNT);
+        .containsExactly(
+            ClientFeature.TENSOR_LISTS, ClientFeature.PROVISIONAL_COUNT, ClientFeature.LINK_RATES);
   }
 }

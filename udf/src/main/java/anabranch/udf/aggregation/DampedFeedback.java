@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.aggregation;
 
+import anabranch.protocol.codec.BoundedError;
 import anabranch.protocol.codec.EncodingSettings;
 import anabranch.protocol.codec.Quantization.Value;
 import anabranch.protocol.codec.Sparsification;
@@ -20,7 +21,8 @@ public record DampedFeedback(Overshoot overshoot, ResidualLimit limit) {
   /** Whether an encoding leaves out more than a float's rounding, and so can delay a step. */
   public static boolean isNeededFor(EncodingSettings encoding) {
     return encoding.sparsification().index() != Index.DENSE
-        || encoding.quantization().value() == Value.AFFINE;
+        || encoding.quantization().value() == Value.AFFINE
+        || BoundedError.of(encoding).isPresent();
   }
 
   /**

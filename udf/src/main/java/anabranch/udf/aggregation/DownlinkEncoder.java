@@ -2,6 +2,8 @@
 package anabranch.udf.aggregation;
 
 import anabranch.protocol.Bytes;
+import anabranch.protocol.Internal;
+import anabranch.protocol.codec.BoundedError;
 import anabranch.protocol.codec.DecodedSegment;
 import anabranch.protocol.codec.Dense;
 import anabranch.protocol.codec.EncodingSettings;
@@ -12,7 +14,10 @@ import anabranch.protocol.codec.SegmentDecoder;
 import anabranch.protocol.codec.SegmentEncoder;
 import anabranch.protocol.codec.SegmentUpdate;
 import anabranch.protocol.codec.SplitMix64;
+import anabranch.protocol.model.ModelManifest;
 import java.util.Arrays;
+import java.util.List;
+import java.util.Optional;
 
 /**
  * Encodes what leads from one version of a segment to the next, with error feedback at the server
@@ -40,12 +45,20 @@ public final class DownlinkEncoder {
 
   private final SegmentEncoder encoder = new SegmentEncoder();
   private final DecodedSegment decoded;
+  private final ModelManifest manifest;
 
   /**
    * @param scratch overwritten by every step
    */
   public DownlinkEncoder(DecodedSegment scratch) {
+    this(scratch, null);
+  }
+
+  /** With the shapes of the tensors, which low-rank factors need. */
+  @Internal
+  public DownlinkEncoder(DecodedSegment scratch, ModelManifest manifest) {
     this.decoded = scratch;
+    this.manifest = manifest;
   }
 
   /**
@@ -60,6 +73,16 @@ public final class DownlinkEncoder {
    */
   public Step encode(
       int segment, long version, float[] published, float[] change, EncodingSettings encoding) {
+    return encodeGathered(segment, version, published, change, encoding, null);
+  }
+
+  private Step encodeGathered(
+      int segment,
+      long version,
+      float[] published,
+      float[] change,
+      EncodingSettings encoding,
+      int[] elements) {
     double largest =
         LARGEST_CHANGE
             * (encoding.sparsification().unbiased() ? encoding.sparsification().fraction() : 1);
@@ -67,8 +90,11 @@ public final class DownlinkEncoder {
       return values(segment, sum(published, change));
     }
     long seed = SplitMix64.longAt(version, segment);
+    Optional<BoundedError> bounded = BoundedError.of(encoding);
     SegmentUpdate update =
-        encoder.encode(segment, change, 0, change.length, Reference.DELTA, encoding, seed);
+        bounded.isPresent()
+            ? bounded.get().encode(segment, change, shapes(segment, change.length, elements))
+            : encoder.encode(segment, change, 0, change.length, Reference.DELTA, encoding, seed);
     decode(update, change.length);
     float[] values = published.clone();
     decoded.applyTo(Reference.DELTA, values, 0);
@@ -89,12 +115,13 @@ public final class DownlinkEncoder {
       EncodingSettings encoding,
       int[] elements) {
     Step part =
-        encode(
+        encodeGathered(
             segment,
             version,
             PartialDeltas.gather(published, elements),
             PartialDeltas.gather(change, elements),
-            encoding);
+            encoding,
+            elements);
     int[] positions =
         part.update().indexCode() instanceof Dense
             ? elements
@@ -117,6 +144,12 @@ public final class DownlinkEncoder {
             new F32(),
             Bytes.ofFloats(values));
     return new Step(update, values, null);
+  }
+
+  private List<BoundedError.Shape> shapes(int segment, int length, int[] elements) {
+    return manifest == null
+        ? List.of(new BoundedError.Shape(1, length))
+        : BoundedError.shapes(manifest, manifest.segments().get(segment), elements);
   }
 
   private void decode(SegmentUpdate update, int length) {

@@ -131,6 +131,7 @@ public sealed interface Order {
    * @param timestamp of the published records, in milliseconds since 1970
    * @param untrained elements that the delta leaves out, or null
    * @param delta whether a delta is published even if the round has no downlink encoding
+   * @param lossless whether float32 values in the delta are compressed
    */
   record Publish(
       int segment,
@@ -141,8 +142,32 @@ public sealed interface Order {
       boolean whole,
       long timestamp,
       Untrained untrained,
-      boolean delta)
+      boolean delta,
+      boolean lossless)
       implements Order {
+
+    public Publish(
+        int segment,
+        long number,
+        long sequence,
+        long version,
+        long fromVersion,
+        boolean whole,
+        long timestamp,
+        Untrained untrained,
+        boolean delta) {
+      this(
+          segment,
+          number,
+          sequence,
+          version,
+          fromVersion,
+          whole,
+          timestamp,
+          untrained,
+          delta,
+          false);
+    }
 
     public Publish(
         int segment,

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.message;
 
+import anabranch.protocol.Internal;
 import anabranch.protocol.codec.Reference;
 import anabranch.protocol.codec.TransformCode;
 import anabranch.protocol.message.BlockVersion;
@@ -129,6 +130,18 @@ public final class OrderBook {
    */
   public void publishTrained(
       Segment segment, BlockVersion next, long fromVersion, Untrained untrained, long sequence) {
+    publishTrained(segment, next, fromVersion, untrained, sequence, false);
+  }
+
+  /** The same, optionally with a compressed delta. */
+  @Internal
+  public void publishTrained(
+      Segment segment,
+      BlockVersion next,
+      long fromVersion,
+      Untrained untrained,
+      long sequence,
+      boolean lossless) {
     output.accept(
         new Order.Publish(
             segment.index(),
@@ -139,7 +152,8 @@ public final class OrderBook {
             next.isWhole(),
             next.publishedAt(),
             untrained,
-            next.snapshot() != null));
+            next.snapshot() != null,
+            lossless));
   }
 
   /**

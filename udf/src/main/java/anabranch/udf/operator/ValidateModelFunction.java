@@ -5,6 +5,7 @@ import anabranch.protocol.Bytes;
 import anabranch.protocol.avro.Records;
 import anabranch.protocol.avro.UnreadableRecordException;
 import anabranch.protocol.codec.MalformedUpdateException.Reason;
+import anabranch.protocol.codec.PackedValues;
 import anabranch.protocol.message.ModelSegment;
 import anabranch.protocol.model.Digest;
 import anabranch.protocol.model.ModelManifest;
@@ -62,6 +63,9 @@ public final class ValidateModelFunction extends ProcessFunction<ConsumedRecord,
       read = Records.decodeModelSegment(record.value());
     } catch (UnreadableRecordException e) {
       out.collect(RecordHeader.Unusable.of(record, Reason.UNREADABLE, e.getMessage()));
+      return;
+    }
+    if (read.version() == PackedValues.FIRST_VERSION_COPY) {
       return;
     }
     Bytes values = read.values();

@@ -23,6 +23,7 @@ import anabranch.udf.round.feature.RoundFeature;
 import anabranch.udf.round.feature.RoundVersions;
 import anabranch.udf.round.ledger.Notes;
 import anabranch.udf.round.lifecycle.OpenRound;
+import anabranch.udf.round.notice.CompressionAdvice;
 import anabranch.udf.round.notice.NormNotices;
 import anabranch.udf.round.notice.OlderClients;
 import anabranch.udf.round.update.Contributions;
@@ -86,7 +87,8 @@ final class RoundClosing {
             state.registry,
             state.notices,
             state.rollbacks,
-            policy.cohort().sampling().firstInnovation() != null);
+            policy.cohort().sampling().firstInnovation() != null,
+            policy.downlink());
   }
 
   /** The weighted means of what the clients of the newest completed round reported. */
@@ -141,6 +143,7 @@ final class RoundClosing {
     boolean success = outcome == RoundOutcome.COMPLETED;
     Mixing mixing = success ? mix(round) : null;
     String shortStep = success ? ProtectedRanges.shortStep(plan, round.complete()) : "";
+    String advice = success ? CompressionAdvice.note(round, policy.downlink(), now) : "";
     String clipped = success ? settle(round) : "";
     Deliveries deliveries = reporter.deliveries(round);
     AggregationSummary aggregation = reporter.aggregation(round);
@@ -180,6 +183,7 @@ final class RoundClosing {
             olderClients.note(round, outcome == RoundOutcome.QUORUM_MISSED && !lost),
             failure.map(RoundFeature.Failure::note).orElse(""),
             shortStep,
+            advice,
             best.warning(plan, contributions),
             alarms(contributions));
     return new Closed(

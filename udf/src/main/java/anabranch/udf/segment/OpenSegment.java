@@ -84,7 +84,7 @@ final class OpenSegment {
     this.decoder = new PayloadDecoder(manifest);
     this.probe = new MovementProbe(manifest);
     this.unchanged = new UnchangedPayloads(manifest);
-    this.downlink = new SegmentDownlink(decoder);
+    this.downlink = new SegmentDownlink(manifest, decoder);
     this.cipher = manifest.encryption() == null ? null : Ciphers.of(manifest.encryption());
   }
 
@@ -531,7 +531,7 @@ final class OpenSegment {
     published.set(null);
     unpublished = false;
     if (round.downlink() != null || order.delta()) {
-      publishDelta(order, segment, next.update());
+      publishDelta(order, segment, SegmentDownlink.compressed(order, before, next.update()));
     }
     Bytes values = Bytes.ofFloats(next.values());
     if (order.whole()) {

@@ -2,6 +2,10 @@
 package anabranch.udf.segment;
 
 import anabranch.protocol.codec.EncodingSettings;
+import anabranch.protocol.codec.PackedValues;
+import anabranch.protocol.codec.Reference;
+import anabranch.protocol.codec.SegmentUpdate;
+import anabranch.protocol.model.ModelManifest;
 import anabranch.udf.aggregation.DampedFeedback;
 import anabranch.udf.aggregation.DownlinkEncoder;
 import anabranch.udf.message.Order;
@@ -10,6 +14,7 @@ import java.util.function.Function;
 /** Turns the steps of the open segment into compressed deltas, with damped or plain feedback. */
 final class SegmentDownlink {
 
+  private final ModelManifest manifest;
   private final PayloadDecoder decoder;
 
   /** Made when the first change is encoded: it is as large as several segments. */
@@ -18,7 +23,8 @@ final class SegmentDownlink {
   /** Null under plain feedback, and before the first step under damped feedback. */
   private Borrowed<DampedFeedback> feedback;
 
-  SegmentDownlink(PayloadDecoder decoder) {
+  SegmentDownlink(ModelManifest manifest, PayloadDecoder decoder) {
+    this.manifest = manifest;
     this.decoder = decoder;
   }
 
@@ -47,6 +53,16 @@ final class SegmentDownlink {
     return feedback.get().addResidual(step, residual);
   }
 
+  /** Compresses a delta without loss, if the order asks for that. */
+  static SegmentUpdate compressed(Order.Publish order, float[] previous, SegmentUpdate delta) {
+    if (!order.lossless()) {
+      return delta;
+    }
+    return delta.reference() == Reference.WEIGHTS && delta.count() == previous.length
+        ? PackedValues.relativeTo(previous, delta)
+        : PackedValues.compress(delta);
+  }
+
   /** Whether a growing residual was detected since the last delta. */
   boolean residualGrew() {
     return feedback.get() != null && feedback.get().limit().tightened();
@@ -64,7 +80,7 @@ final class SegmentDownlink {
       EncodingSettings preset,
       int[] elements) {
     if (encoder == null) {
-      encoder = new DownlinkEncoder(decoder.decoded());
+      encoder = new DownlinkEncoder(decoder.decoded(), manifest);
     }
     Function<EncodingSettings, DownlinkEncoder.Step> with =
         encoding ->

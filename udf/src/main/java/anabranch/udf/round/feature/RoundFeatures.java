@@ -23,6 +23,7 @@ public final class RoundFeatures implements RoundFeature {
   private final DeadlineExtension deadline;
   private final SchemaDigests schemas;
   private final SchemaConflicts conflicts;
+  private final SlowLinks links;
   private final List<DeferringFeature> deferring;
   private final List<RoundFeature> all;
 
@@ -37,6 +38,7 @@ public final class RoundFeatures implements RoundFeature {
     deadline = sections.add(new DeadlineExtension(context.registry()));
     schemas = sections.add(new SchemaDigests(context.notices()));
     conflicts = new SchemaConflicts(schemas, context);
+    links = new SlowLinks(context);
     deferring = List.of(selection, masking);
     // A weighting needs the selected weights, and an epoch may advance only if nothing fails later.
     all =
@@ -51,6 +53,7 @@ public final class RoundFeatures implements RoundFeature {
             privacy,
             averaging,
             uploads,
+            links,
             deadline,
             schemas);
   }
@@ -81,6 +84,11 @@ public final class RoundFeatures implements RoundFeature {
 
   public CommonSegments uploads() {
     return uploads;
+  }
+
+  @Internal
+  public SlowLinks links() {
+    return links;
   }
 
   public Averaging averaging() {

@@ -80,12 +80,14 @@ public final class RoundVersions {
         mixing.recalled() > 0 ? round.segments() : contents.index().segmentsOf(trained);
     foldUnchanged(round, stepped);
     Optional<EncryptedSlices> slices = EncryptedSlices.of(round.plan());
+    boolean lossless = features.links().compressesVersion(round, downlink);
+    boolean inFull = last || paused || features.links().needsFullVersions(downlink);
     TreeSet<Integer> published = new TreeSet<>();
     for (int block : round.plan().assignment().trainBlocks()) {
       List<Segment> segments = manifest.segmentsOf(block);
       Mixing ofBlock = mixing.damped() ? mixing.ofBlock(round.shareOf(segments)) : mixing;
       BlockVersion next =
-          Versions.next(model.blocks().get(block), manifest.ring(), downlink, last || paused, now);
+          Versions.next(model.blocks().get(block), manifest.ring(), downlink, inFull, now);
       Map<Segment, Untrained> untrained = untrained(segments, trained);
       for (Segment segment : segments) {
         if (slices.isPresent() && !slices.get().includes(segment)) {
@@ -93,7 +95,7 @@ public final class RoundVersions {
           stepped.clear(segment.index());
         }
       }
-      if (untrained.isEmpty()) {
+      if (untrained.isEmpty() && !lossless) {
         model.step(next, ofBlock, noise);
         published.add(block);
         continue;
@@ -109,8 +111,11 @@ public final class RoundVersions {
       long size = segments.stream().mapToLong(Segment::length).sum();
       if (kept < size) {
         boolean deltas =
-            (manifest.encryption() == null || slices.isPresent()) && kept >= LEAST_SAVING * size;
-        model.publishTrained(deltas ? next.withSnapshot(next.newestWhole()) : next, untrained::get);
+            lossless
+                || (manifest.encryption() == null || slices.isPresent())
+                    && kept >= LEAST_SAVING * size;
+        model.publishTrained(
+            deltas ? next.withSnapshot(next.newestWhole()) : next, untrained::get, lossless);
         published.add(block);
       }
     }

@@ -182,10 +182,12 @@ public final class ModelHead implements StateSection {
    *
    * @param untrained gives null for a segment that was trained in full
    */
-  public void publishTrained(BlockVersion next, Function<Segment, Untrained> untrained) {
+  public void publishTrained(
+      BlockVersion next, Function<Segment, Untrained> untrained, boolean lossless) {
     BlockVersion old = blocks.set(next.block(), next);
     for (Segment segment : manifest.segmentsOf(next.block())) {
-      orders.publishTrained(segment, next, old.version(), untrained.apply(segment), sequence + 1);
+      orders.publishTrained(
+          segment, next, old.version(), untrained.apply(segment), sequence + 1, lossless);
     }
   }
 

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.round.notice;
 
+import anabranch.protocol.codec.BoundedError;
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.ClientFeature;
+import anabranch.protocol.message.Lossless;
 import anabranch.protocol.message.MethodTerms;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.PlanExtras;
@@ -15,6 +17,7 @@ import anabranch.udf.round.ledger.SiteNotices;
 import anabranch.udf.round.lifecycle.OpenRound;
 import anabranch.udf.round.lifecycle.RollbackCount;
 import anabranch.udf.round.registry.ClientRegistry;
+import anabranch.udf.version.DownlinkPolicy;
 import java.util.List;
 import java.util.Set;
 
@@ -24,7 +27,8 @@ public record OlderClients(
     ClientRegistry registry,
     SiteNotices notices,
     RollbackCount rollbacks,
-    boolean sendInnovations) {
+    boolean sendInnovations,
+    DownlinkPolicy downlink) {
   private static final int MAX_NAMED = 5;
 
   /** The text for the round's report; empty if there is nothing to say. */
@@ -49,7 +53,15 @@ public record OlderClients(
         !FrozenBlocks.of(manifest).isEmpty()
             || round.submissions().values().stream().anyMatch(update -> update.tensors() != null);
     boolean fixed = UploadTerms.hasFixedTensors(plan);
+    boolean packed =
+        BoundedError.of(plan.encoding()).isPresent()
+            || downlink != null && BoundedError.of(downlink.encoding()).isPresent()
+            || Lossless.of(plan.training()).orElse(null) == Lossless.ALWAYS;
     return Notes.join(
+        lacking(
+            ClientFeature.PACKED,
+            packed ? everyone : Set.of(),
+            "those sites use neither bounded-error nor encoding.lossless"),
         lacking(
             ClientFeature.FIXED_UPLOADS,
             fixed ? everyone : Set.of(),

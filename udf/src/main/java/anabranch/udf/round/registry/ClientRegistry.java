@@ -32,6 +32,9 @@ public final class ClientRegistry {
   private int nextPage;
   private int size;
 
+  /** Counted as clients come and go, because the coordinator asks after every record. */
+  private int packing;
+
   /** Check-ins since the job started, repeated ones included. Not stored. */
   private long checkIns;
 
@@ -87,6 +90,7 @@ public final class ClientRegistry {
       return false;
     }
     eligible.add(checkIn);
+    packing += packs(kept) - packs(before);
     if (before == null) {
       size++;
       split(page);
@@ -158,6 +162,7 @@ public final class ClientRegistry {
       return;
     }
     size--;
+    packing -= packs(before);
     silent.remove(clientId);
     eligible.remove(before);
     changed.put(page.number(), page);
@@ -220,6 +225,16 @@ public final class ClientRegistry {
         .allMatch(feature::isDeclaredBy);
   }
 
+  /** Whether every client that is checked in can read packed values. */
+  @Internal
+  public boolean allReadPackedValues() {
+    return packing == size;
+  }
+
+  private static int packs(ClientCheckIn client) {
+    return client != null && ClientFeature.PACKED.isDeclaredBy(client) ? 1 : 0;
+  }
+
   public int size() {
     return size;
   }
@@ -266,6 +281,7 @@ public final class ClientRegistry {
       pages.put(size == 0 ? "" : page.clients().get(0).clientId(), page);
       nextPage = Math.max(nextPage, page.number() + 1);
       size += page.clients().size();
+      packing += page.clients().stream().mapToInt(ClientRegistry::packs).sum();
       page.clients().forEach(eligible::add);
     }
   }

@@ -5,6 +5,7 @@ import anabranch.protocol.Internal;
 import anabranch.protocol.codec.Reference;
 import anabranch.protocol.json.JsonRecords;
 import anabranch.protocol.message.Contribution;
+import anabranch.protocol.message.Lossless;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.udf.similarity.SimilarityReport;
@@ -90,6 +91,7 @@ public record Contributions(
     }
     Map<String, Double> metrics =
         averages(each, heldOut == null ? Contribution::weight : heldOut.weights(each));
+    metrics.keySet().removeAll(List.of(Lossless.DOWNLOAD_RATE, Lossless.UPLOAD_RATE));
     MeanNhsic nhsic = MeanNhsic.of(each, plan.training().batchSize());
     nhsic.replaceIn(metrics);
     if (similarity) {

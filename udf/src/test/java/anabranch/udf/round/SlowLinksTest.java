@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.udf.round;
+
+import static anabranch.udf.testkit.PolicyBuilder.policy;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import anabranch.protocol.Topic;
+import anabranch.protocol.codec.BoundedError;
+import anabranch.protocol.codec.EncodingSettings;
+import anabranch.protocol.message.BlockVersion;
+import anabranch.protocol.message.ClientCheckIn;
+import anabranch.protocol.message.Lossless;
+import anabranch.protocol.message.Plan;
+import anabranch.udf.message.Order;
+import anabranch.udf.message.RecordHeader;
+import anabranch.udf.message.RecordId;
+import anabranch.udf.testkit.ControlPlane;
+import anabranch.udf.testkit.Models;
+import anabranch.udf.testkit.PolicyBuilder;
+import anabranch.udf.testkit.UpdateBuilder;
+import anabranch.udf.version.DownlinkPolicy;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** How versions travel when links are slow or clients are older, and what the report advises. */
+class SlowLinksTest {
+
+  private static final EncodingSettings BOUNDED = new BoundedError(0.5).settings();
+  private static final String UPGRADED = " features=packed,link-rates";
+  private static final Map<String, Double> SLOW = Map.of(Lossless.DOWNLOAD_RATE, 1e5);
+
+  @Test
+  void aSlowDownloadGetsLosslessDeltasBesideTheFullVersion() {
+    ControlPlane plane = running(policy());
+
+    assertThat(round(plane, Map.of()).delta()).isFalse();
+    Order.Publish published = round(plane, SLOW);
+
+    assertThat(List.of(published.lossless(), published.delta(), published.whole()))
+        .containsOnly(true);
+    assertThat(plane.announcement().blocks())
+        .allMatch(block -> block.snapshot().version() == block.version());
+    assertThat(plane.lastReport().metrics()).isEmpty();
+  }
+
+  @Test
+  void theOperatorOrAnOlderClientTurnsLosslessDeltasOff() {
+    ControlPlane never = running(policy().extra(Map.of("anabranch.lossless", "never")));
+    ControlPlane mixed = running(policy());
+    checkIn(mixed, "older", "");
+
+    assertThat(round(never, SLOW).delta()).isFalse();
+    assertThat(round(mixed, SLOW).delta()).isFalse();
+  }
+
+  @Test
+  void everyVersionIsPublishedInFullWhileAnOlderClientIsCheckedIn() {
+    ControlPlane plane =
+        running(
+            policy()
+                .encoding(BOUNDED)
+                .downlink(new DownlinkPolicy(BOUNDED, 100, Duration.ofDays(7))));
+    assertThat(round(plane, Map.of()).whole()).isFalse();
+
+    checkIn(plane, "a", "");
+    plane.pass(Duration.ofMillis(1));
+
+    assertThat(plane.announcement().blocks()).allMatch(BlockVersion::isWhole);
+    plane.restart(Duration.ofSeconds(1));
+    assertThat(round(plane, Map.of()).whole()).isTrue();
+    assertThat(plane.lastReport().note()).contains("upgrade a: without the client feature packed");
+    checkIn(plane, "a", UPGRADED);
+    assertThat(round(plane, Map.of()).whole()).isFalse();
+  }
+
+  @ParameterizedTest
+  @ValueSource(ints = {4, 16})
+  void theReportNamesTheSettingIfTransfersDominate(int secondsEachWay) {
+    ControlPlane plane = running(policy());
+    double rate = (double) Float.BYTES * Models.MANIFEST.size() / secondsEachWay;
+    round(plane, Map.of());
+    plane.pass(Duration.ofSeconds(40));
+
+    round(plane, Map.of(Lossless.DOWNLOAD_RATE, rate, Lossless.UPLOAD_RATE, rate));
+
+    assertThat(plane.lastReport().note())
+        .isEqualTo(
+            secondsEachWay == 4
+                ? ""
+                : "transfers took most of the round: encoding.preset: bounded-error would save about 30 of its 40 s");
+  }
+
+  private static ControlPlane running(PolicyBuilder policy) {
+    ControlPlane plane = ControlPlane.loaded(policy.build());
+    checkIn(plane, "a", UPGRADED);
+    checkIn(plane, "b", UPGRADED);
+    plane.visible();
+    return plane;
+  }
+
+  private static void checkIn(ControlPlane plane, String client, String agent) {
+    plane.receive(
+        new RecordHeader.CheckIn(
+            new RecordId(Topic.CLIENTS, 0, 0, 0),
+            new ClientCheckIn(
+                client,
+                UpdateBuilder.session(client),
+                ClientCheckIn.Status.READY,
+                ControlPlane.SAMPLES,
+                0,
+                agent)));
+  }
+
+  private static Order.Publish round(ControlPlane plane, Map<String, Double> metrics) {
+    Plan plan = plane.plan();
+    plan.cohort()
+        .forEach(client -> plane.send(UpdateBuilder.answer(client, plan).metrics(metrics)));
+    List<Order.Publish> orders = plane.output.madeVersions();
+    return orders.get(orders.size() - 1);
+  }
+}
