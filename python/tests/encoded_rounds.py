@@ -16,7 +16,8 @@ import numpy as np
 from fastavro.schema import fingerprint, to_parsing_canonical_form
 
 import anabranch
-from anabranch.codec import UpdateEncoder, draws
+from anabranch.codec import UpdateEncoder, decode_segment, draws
+from anabranch.codec._lossless import is_packed
 
 SCHEMAS = pathlib.Path(anabranch.__file__).parent / "schemas"
 
@@ -53,6 +54,8 @@ def records(coded, number):
     header = b"\xc3\x01" + bytes.fromhex(fingerprint(to_parsing_canonical_form(raw), "CRC-64-AVRO"))
     schema = fastavro.parse_schema(raw)
     for part, segment in enumerate(coded):
+        if is_packed(segment):  # DEFLATE libraries write different bytes for the same values
+            segment = {**segment, "values": decode_segment(segment, segment["count"])[1].tobytes()}
         body = io.BytesIO()
         fastavro.schemaless_writer(body, schema, {
             "clientId": "anna", "session": 1, "planId": number, "round": number, "part": part,

@@ -2,6 +2,7 @@
 package anabranch.job.config;
 
 import anabranch.protocol.Topic.Party;
+import anabranch.protocol.message.Lossless;
 import anabranch.protocol.message.PlanExtras;
 import anabranch.protocol.message.TrainingSettings;
 import anabranch.protocol.privacy.EncryptedSlices;
@@ -176,6 +177,8 @@ final class ConfigAssembly {
             values.get(ClientKeys.TRAINING_MASK_ABSENT_LABELS),
             PrivacyKeys.noise(values));
     training = PlanExtras.withLookahead(training, values.get(EncodingKeys.ENCODING_LOOKAHEAD));
+    Lossless lossless = values.get(EncodingKeys.ENCODING_LOSSLESS);
+    training = lossless == Lossless.AUTO ? training : lossless.addTo(training);
     training = PlanExtras.withExplicit(training, explicitDefaults());
     return TrainingMethods.ask(
         values.get(ClientKeys.TRAINING_METHOD),

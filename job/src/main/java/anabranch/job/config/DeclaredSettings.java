@@ -11,6 +11,7 @@ import static anabranch.job.config.EncodingKeys.ENCODING_UNBIASED;
 import static anabranch.job.config.EncodingKeys.ENCODING_VALUE;
 import static anabranch.udf.choice.Declaration.NONE;
 
+import anabranch.protocol.codec.BoundedError;
 import anabranch.protocol.codec.Quantization.Value;
 import anabranch.protocol.codec.Reference;
 import anabranch.protocol.codec.Sparsification.Index;
@@ -133,6 +134,12 @@ final class DeclaredSettings {
     axis(
         ENCODING_VALUE,
         () -> NONE.rulingOutIf(checks.axis(ENCODING_VALUE) != Value.F32, Capability.FLOAT32));
+    add(
+        EncodingKeys.ENCODING_PRESET,
+        preset ->
+            BoundedError.of(preset).isPresent()
+                ? NONE.rulingOut(Capability.FLOAT32, Capability.COMMON_POSITIONS)
+                : NONE);
     axis(ENCODING_TRANSFORM, () -> declarationOf(checks.axis(ENCODING_TRANSFORM)));
     axis(
         ENCODING_UNBIASED,

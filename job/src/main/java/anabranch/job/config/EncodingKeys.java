@@ -12,6 +12,7 @@ import anabranch.protocol.codec.Quantization;
 import anabranch.protocol.codec.Reference;
 import anabranch.protocol.codec.Sparsification;
 import anabranch.protocol.codec.Transformation;
+import anabranch.protocol.message.Lossless;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Function;
@@ -41,6 +42,12 @@ final class EncodingKeys {
           new Toggle(),
           "false",
           "Clients [train ahead](presets.md#lookahead) by most of their residual, which keeps small shares stable.");
+  static final ConfigKey<Lossless> ENCODING_LOSSLESS =
+      TABLE.key(
+          "encoding.lossless",
+          new Choice<>(Lossless.class),
+          "auto",
+          "[Lossless compression](presets.md#lossless-compression) of float32 updates and versions. `auto` uses it on slow links.");
   static final ConfigKey<Reference> ENCODING_REFERENCE =
       TABLE.key(
           "encoding.reference",

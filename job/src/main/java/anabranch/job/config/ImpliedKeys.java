@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.job.config;
 
+import anabranch.protocol.codec.BoundedError;
 import anabranch.protocol.codec.EncodingSettings;
 import anabranch.protocol.message.Noise;
 import anabranch.protocol.message.Protection;
@@ -91,6 +92,9 @@ final class ImpliedKeys {
     if (method instanceof FedComGate && preset != null && preset.errorFeedback()) {
       // Not in suggests(): a further key would change the plan ids of runs with other presets.
       all.imply(ClientKeys.TRAINING_METHOD, List.of("encoding.error-feedback=false"));
+    }
+    if (preset != null && BoundedError.of(preset).isPresent()) {
+      all.imply(EncodingKeys.ENCODING_PRESET, List.of("downlink.preset=" + preset.preset()));
     }
     all.noise();
     all.protection();

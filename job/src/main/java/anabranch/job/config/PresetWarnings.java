@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.job.config;
 
+import anabranch.protocol.message.Lossless;
 import anabranch.protocol.message.Protection;
 import anabranch.protocol.privacy.SparseSum;
 import java.util.ArrayList;
@@ -29,6 +30,12 @@ final class PresetWarnings {
         && config.encoding().sparsification().fraction() < SMALL_COMMON_SHARE) {
       warnings.add(
           "encoding.fraction: under masks all clients send the same elements, so a share this small can cost much accuracy, while the votes keep their size. Use privacy.preset masked-top-k with its own fraction");
+    }
+    if (Lossless.of(config.training()).orElse(null) == Lossless.ALWAYS
+        && (config.privacy().kind() != Protection.Kind.PLAIN
+            || config.training().noise() != null)) {
+      warnings.add(
+          "encoding.lossless: protected updates and encrypted versions are never compressed, because their size must not depend on their values");
     }
     return warnings;
   }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.job.encoding;
 
+import anabranch.protocol.codec.BoundedError;
 import anabranch.protocol.codec.EncodingSettings;
 import anabranch.protocol.codec.Quantization;
 import anabranch.protocol.codec.Quantization.Fit;
@@ -175,7 +176,7 @@ public final class EncodingPresets {
               "group-stc(1/25)",
               "`stc` on groups of 4 adjacent elements, with a larger share for small blocks",
               "H(p)/4 + p",
-              "**Recommended** for [the least traffic](results/compression.md)",
+              "[The least traffic](results/compression.md), but it can diverge",
               "This project",
               given ->
                   ternary(given)
@@ -195,7 +196,16 @@ public final class EncodingPresets {
               "H(p) + p",
               "Comparison",
               "Beguier and Tramel, arXiv 2007.14861",
-              EncodingPresets::ternary));
+              EncodingPresets::ternary),
+          new EncodingPreset(
+              BoundedError.NAME,
+              List.of(new PresetParameter.RelativeError()),
+              "bounded-error(0.5)",
+              "Fitted low-rank factors or an entropy-coded grid per tensor, within a relative error",
+              "Depends on the update",
+              "**Recommended** for [slow links](#bounded-error)",
+              "After Vogels et al., arXiv 1905.13727",
+              given -> new BoundedError(given.share()).settings()));
 
   private EncodingPresets() {}
 

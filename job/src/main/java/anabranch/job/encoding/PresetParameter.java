@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.job.encoding;
 
+import anabranch.protocol.codec.BoundedError;
 import java.util.List;
 
 /**
@@ -101,6 +102,29 @@ sealed interface PresetParameter<T> {
         throw new IllegalArgumentException("one of " + String.join(", ", words));
       }
       return text;
+    }
+  }
+
+  /** A bound on the relative error. */
+  record RelativeError() implements PresetParameter<Double> {
+    @Override
+    public String name() {
+      return "error";
+    }
+
+    @Override
+    public Double fallback() {
+      return BoundedError.DEFAULT_ERROR;
+    }
+
+    @Override
+    public Double parse(String text) {
+      double error = Double.parseDouble(text);
+      if (!(error >= BoundedError.MIN_ERROR && error <= BoundedError.MAX_ERROR)) {
+        throw new IllegalArgumentException(
+            "error must be %s to %s".formatted(BoundedError.MIN_ERROR, BoundedError.MAX_ERROR));
+      }
+      return error;
     }
   }
 }

@@ -6,8 +6,13 @@ import anabranch.client.method.RoundMethods;
 import anabranch.client.round.UpdateEncoder;
 import anabranch.client.state.ClientState;
 import anabranch.client.state.MethodState;
+import anabranch.protocol.Bytes;
 import anabranch.protocol.avro.Records;
+import anabranch.protocol.codec.DecodedSegment;
 import anabranch.protocol.codec.EncodingSettings;
+import anabranch.protocol.codec.MalformedUpdateException;
+import anabranch.protocol.codec.PackedValues;
+import anabranch.protocol.codec.SegmentDecoder;
 import anabranch.protocol.codec.SegmentUpdate;
 import anabranch.protocol.codec.SplitMix64;
 import anabranch.protocol.message.Announcement;
@@ -68,7 +73,7 @@ public record EncodedRounds(List<String> sha256, List<Double> milliseconds) {
         state.prepare(
             announcement, 1, Map.of(), parts.stream().map(Records::encode).iterator(), kept);
         state.folded();
-        digests.add(digest(parts));
+        digests.add(digest(parts(plan, segments.stream().map(EncodedRounds::unpacked).toList())));
       }
     }
     return new EncodedRounds(digests, milliseconds);
@@ -135,6 +140,27 @@ public record EncodedRounds(List<String> sha256, List<Double> milliseconds) {
                     Map.of(),
                     List.of(segments.get(part))))
         .toList();
+  }
+
+  /** DEFLATE libraries write different bytes for the same values, so the values are compared. */
+  private static SegmentUpdate unpacked(SegmentUpdate update) {
+    if (!PackedValues.isPacked(update)) {
+      return update;
+    }
+    DecodedSegment decoded = new DecodedSegment();
+    try {
+      SegmentDecoder.decode(update, update.count(), SegmentDecoder.EVERY_FINITE, decoded);
+    } catch (MalformedUpdateException e) {
+      throw new IllegalStateException("an update that was just encoded does not decode", e);
+    }
+    return new SegmentUpdate(
+        update.segment(),
+        update.reference(),
+        update.count(),
+        update.indexCode(),
+        update.index(),
+        update.valueCode(),
+        Bytes.ofFloats(decoded.values(), 0, update.count()));
   }
 
   private static String digest(List<ClientUpdate> parts) {

@@ -45,6 +45,7 @@ final class SweepCases {
               "sca(0.1)",
               "qsgd(4)",
               "stc(0.1)",
+              "bounded-error",
               "group-stc(0.1)"),
           axis("aggregation.optimizer", "momentum", "control-variate", "adagrad", "adam", "yogi"),
           axis(
@@ -71,6 +72,7 @@ final class SweepCases {
               "random-k(0.1)",
               "top-k(0.1, f16)",
               "qsgd(8)",
+              "bounded-error",
               "group-stc(0.1)"),
           axis("aggregation.selection", "multi-krum(1, 3)", "geometric-median"),
           axis("protection.kind", "masked", "encrypted", "encrypted;protection.slices=4"),

@@ -6,6 +6,7 @@ import anabranch.job.config.FederationConfig;
 import anabranch.protocol.Bytes;
 import anabranch.protocol.avro.Records;
 import anabranch.protocol.avro.UpdateParts;
+import anabranch.protocol.codec.BoundedError;
 import anabranch.protocol.codec.EncodingSettings;
 import anabranch.protocol.codec.Reference;
 import anabranch.protocol.codec.SegmentEncoder;
@@ -52,6 +53,7 @@ import java.time.Instant;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.SplittableRandom;
 import java.util.stream.IntStream;
 
@@ -134,19 +136,24 @@ final class SampleRecords {
         buffer ? EncodingSettings.DENSE_F32 : asked.ofBlock(manifest, segment.block());
     TransformCode transform = encoding.transformation().code(IDENTITY);
     int coefficients = SegmentTransform.of(transform, manifest, segment).coefficients();
+    Optional<BoundedError> bounded = BoundedError.of(encoding);
     return encoded.computeIfAbsent(
         new Shape(coefficients, encoding),
         shape ->
-            encoder
-                .encode(
-                    segment.index(),
-                    VALUES,
-                    0,
-                    coefficients,
-                    buffer ? Reference.WEIGHTS : asked.reference(),
-                    encoding,
-                    IDENTITY)
-                .of(transform));
+            bounded.isPresent()
+                ? bounded
+                    .get()
+                    .encode(segment.index(), VALUES, BoundedError.shapes(manifest, segment, null))
+                : encoder
+                    .encode(
+                        segment.index(),
+                        VALUES,
+                        0,
+                        coefficients,
+                        buffer ? Reference.WEIGHTS : asked.reference(),
+                        encoding,
+                        IDENTITY)
+                    .of(transform));
   }
 
   /** What leads from one version of some segments to the next, where versions travel as changes. */
