@@ -76,7 +76,8 @@ class Auditor:
         segments = (self.decode(r.value or b"") for r in topics.read("model") if r.key != b"manifest")
         stored = "u1" if self.manifest["encryption"] else "<f4"
         self.model: dict[tuple[int, int], Vector] = {
-            (s["segment"], s["version"]): np.frombuffer(s["values"], stored) for s in segments}
+            (s["segment"], s["version"]): np.frombuffer(s["values"], stored)
+            for s in segments if s["version"] >= 0}  # not the packed copy of version 0
         self.changes: dict[tuple[int, int, int], Fields] = {}
         # Every version of an encrypted model is published in full, and its deltas only repeat ciphertexts.
         if not self.manifest["encryption"] and any(b["snapshot"] for a in announcements for b in a["blocks"]):
@@ -336,7 +337,7 @@ class Auditor:
         if (not deltas or old == new or closed["blocks"][block]["snapshot"] is None
                 or self.manifest["encryption"]):
             return False
-        return MODE not in opened["plan"]["training"]["extra"] or not are_exact(
+        return not {MODE, "anabranch.lossless"} & opened["plan"]["training"]["extra"].keys() or not are_exact(
             self.changes.get((each["index"], old, new)) for each in self.manifest["segments"]
             if each["block"] == block)
 

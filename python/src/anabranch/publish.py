@@ -7,11 +7,12 @@ import hashlib
 import os
 import time
 import warnings
-from typing import Any, Collection, Iterable, Literal
+from typing import Any, Collection, Iterable, Iterator, Literal
 
 from anabranch._agreement.published import with_schema
 from anabranch._model.base_digests import with_digests
 from anabranch._transport.cluster import Cluster
+from anabranch.codec import _first_version
 from anabranch.errors import AnabranchError, AnabranchWarning, Away
 from anabranch._base.factory import built
 from anabranch._model.finite import value_problem
@@ -37,7 +38,7 @@ VISIBLE = 15  # seconds
 def publish(model: Any, where: str | os.PathLike[str] | Invitation, *, local: Collection[str] = (),
             ring: int = 4, example: Any = None, micro_batches: bool = False,
             base: Literal["kafka", "external"] = "kafka", stages: int | None = None,
-            blocks: Iterable[Any] | None = None) -> None:
+            blocks: Iterable[Any] | None = None, rounding: float | None = None) -> None:
     """Publishes a federation's initial model. The operator calls it once, before the job starts.
 
         anabranch.publish(Readmission(), anabranch.Invitation("readmission", ["localhost:9092"]))
@@ -56,9 +57,12 @@ def publish(model: Any, where: str | os.PathLike[str] | Invitation, *, local: Co
     stages: the number of stages for block-wise training (SCALEFL); requires `example`. See docs/scalefl.md
     blocks: the submodules to divide into stages, or their names, in the order in which they run. By default
         they are detected. Without `stages`, each is a stage
+    rounding: the relative error to which trainable matrices are rounded, so that sites on slow links download
+        less. 0.07 suits random weights and 0.01 pretrained ones. `model` itself is not changed
     """
     invited, ours = invitation(where), model_of(built(model))
-    write(ours, describe(ours, local, ring, example, micro_batches, base, stages, blocks), invited)
+    manifest = describe(ours, local, ring, example, micro_batches, base, stages, blocks)
+    write(ours, _first_version.with_rounding(manifest, rounding), invited)
 
 
 def write(model: Model, manifest: Fields, where: Invitation) -> None:
@@ -80,14 +84,15 @@ def write(model: Model, manifest: Fields, where: Invitation) -> None:
         partitions = partitions_of(topics.cluster, name("model"))
         digests = {block: hashlib.sha256() for block in vectors}
         transaction.send(name("model"), raw, b"manifest", 0, now)
-        for segment in manifest["segments"]:
-            block, index, begin = segment["block"], segment["index"], segment["offset"]
-            values = vectors[block][begin:begin + segment["length"]].tobytes()
-            digests[block].update(hashlib.sha256(values).digest())
+        for segment, version, values in _first_records(model, manifest, vectors):
+            block, index = segment["block"], segment["index"]
+            if version == 0:
+                digests[block].update(hashlib.sha256(values).digest())
+            slot, at = ("packed", _first_version.copy_time(manifest, times[block])) if version else (0, times[block])
             transaction.send(
                 name("model"), encode("ModelSegment", {
-                    "block": block, "segment": index, "version": 0, "values": values}),
-                f"{block}/{index}/0".encode(), index % partitions, times[block])
+                    "block": block, "segment": index, "version": version, "values": values}),
+                f"{block}/{index}/{slot}".encode(), index % partitions, at)
         transaction.send(name("plans"), encode("Announcement", {
             "federation": topics.federation, "incarnation": 0, "sequence": 0, "modelVersion": 0,
             "manifest": hashlib.sha256(raw).digest(),
@@ -97,6 +102,19 @@ def write(model: Model, manifest: Fields, where: Invitation) -> None:
             b"announcement/0", 0, now)
         transaction.commit()
     await_visible(topics)
+
+
+def _first_records(model: Model, manifest: Fields, vectors: dict[int, Sliced]
+                   ) -> Iterator[tuple[Fields, int, bytes]]:
+    """Yields the segment, version and values of each record of version 0, and then those of its packed copy."""
+    copies, frozen = [], model.frozen()
+    for segment in manifest["segments"]:
+        values = vectors[segment["block"]][segment["offset"]:segment["offset"] + segment["length"]]
+        if _first_version.has_copy(manifest, segment["block"]):
+            packed, values = _first_version.rounded(manifest, segment, values, frozen)
+            copies.append((segment, _first_version.COPY, packed))
+        yield segment, 0, values.tobytes()
+    yield from copies
 
 
 def describe(model: Model, local: Collection[str] = (), ring: int = 4, example: Any = None,

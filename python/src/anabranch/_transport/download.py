@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import collections
+import contextlib
 import functools
 import hashlib
 import pathlib
@@ -17,7 +18,7 @@ from anabranch._storage.vector_file import FLOAT_BYTES, Draft, ResumedDraft
 from anabranch._transport.cluster import Record
 from anabranch._transport.download_journal import DownloadJournal
 from anabranch._wire.records import Fields, Records
-from anabranch.codec import changed, place
+from anabranch.codec import _first_version, _lossless, changed, place
 from anabranch.codec.values import Floats
 from anabranch.errors import Away
 
@@ -32,6 +33,10 @@ NOT_AVAILABLE = "the announced model version is not available yet"
 
 class WrongVersion(Away):
     """The records that were read do not lead to the announced version."""
+
+
+class NotPublished(Away):
+    """The model topic lacks a record of the version."""
 
 
 class Download(Generic[Target]):
@@ -105,19 +110,31 @@ class Download(Generic[Target]):
         # Starting at each version's own time skips the older records of blocks that are not wanted.
         for since in sorted({each["publishedAt"] for each in wanted.values()}):
             group = {block: each for block, each in wanted.items() if each["publishedAt"] == since}
-            yield from self._decrypted(group, since) if self._topics.model_key.secret else self._plain(
-                group, since)
+            if self._topics.model_key.secret:
+                yield from self._decrypted(group, since)
+                continue
+            copies = {block: {**each, "version": _first_version.COPY} for block, each in group.items()
+                      if each["version"] == 0 and _first_version.has_copy(self._manifest, block)}
+            if copies:
+                with contextlib.suppress(NotPublished):  # the plain records hold the same values
+                    for block, vector in self._plain(copies, _first_version.copy_time(self._manifest, since), True):
+                        del group[block]
+                        yield block, vector
+            if group:
+                yield from self._plain(group, since)
 
-    def _plain(self, wanted: Mapping[int, Fields], since: int) -> Iterator[tuple[int, Target]]:
+    def _plain(self, wanted: Mapping[int, Fields], since: int, is_copy: bool = False
+               ) -> Iterator[tuple[int, Target]]:
+        patience = SHORTCUT_PATIENCE if is_copy else self._patience
         journal = self._journal if self._journal and self._journal.keeps_offsets(since) else None
         vectors: dict[int, Any] = {block: journal.draft(block, since, length_of(self._segments[block]))
                                    if journal else self._new(block) for block in wanted}
         missing = self._segments_of(wanted)
         if journal:
             offsets = journal.resume(since, functools.partial(self._take_stored, missing, vectors))
-            records, self._is_kept = self._topics.resume("model", since, self._patience, offsets), False
+            records, self._is_kept = self._topics.resume("model", since, patience, offsets), False
         else:
-            records = self._read("model", since, self._patience)
+            records = self._read("model", since, patience)
         left = collections.Counter(segment["block"] for segment in missing.values())
         yield from ((block, vectors[block]) for block in wanted if not left[block])
         if not missing:
@@ -126,9 +143,10 @@ class Download(Generic[Target]):
             key, digest = (content["segment"], content["version"]), b""
             if segment := missing.pop(key, None):
                 block = segment["block"]
-                if len(content["values"]) != FLOAT_BYTES * segment["length"]:
+                values = _first_version.plain(content["values"], segment["length"])
+                if len(values) != FLOAT_BYTES * segment["length"]:
                     raise other_digest(block, wanted[block])
-                digest = self._put(vectors[block], segment, np.frombuffer(content["values"], "<f4"))
+                digest = self._put(vectors[block], segment, np.frombuffer(values, "<f4"))
             if journal:
                 journal.note(since, record, *key, digest)
             if segment:
@@ -140,7 +158,7 @@ class Download(Generic[Target]):
                     return
         if journal:
             journal.forget(since)
-        raise Away(NOT_AVAILABLE)
+        raise NotPublished(NOT_AVAILABLE)
 
     def _take_stored(self, missing: dict[tuple[int, int], Fields], vectors: Mapping[int, Target],
                      index: int, version: int, digest: bytes) -> bool:
@@ -273,6 +291,8 @@ class Download(Generic[Target]):
                 changes = chains.add(delta, first, last)
                 size = len(change["index"]) + len(change["values"])
                 allowance[block] -= size
+                if changes is None and _lossless.holds_differences(change) and size > 2 * change["count"]:
+                    allowance[block] = -1  # two such deltas are larger than the version
                 self._count(size, 0 if changes is None else missing[block][change["segment"]]["length"])
                 if optional and (allowance[block] < 0 or changes is None and delta["version"] == last):
                     del missing[block]
@@ -291,8 +311,11 @@ class Download(Generic[Target]):
             raise WrongVersion("no deltas lead from the cached version to the announced one")
 
     def _deltas(self, since: int, patience: float) -> Iterator[Fields]:
-        return (self._topics.records.decode(record.value or b"", branches=True)
-                for record in self._read("deltas", since, patience) if Records.is_marked(record.value))
+        for record in self._read("deltas", since, patience):
+            if Records.is_marked(record.value):
+                delta = self._topics.records.decode(record.value or b"", branches=True)
+                # Packed deltas invert the block's index, so that older sites skip them.
+                yield {**delta, "block": max(delta["block"], ~delta["block"])}
 
     def _read(self, topic: str, since: int, patience: float) -> Iterator[Record]:
         if self._journal is None:
