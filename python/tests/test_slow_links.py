@@ -9,8 +9,9 @@ from typing import Any
 from unittest import mock
 
 from confluent_kafka import KafkaError, KafkaException
-from streamed_site import INVITATION, SEGMENT, announcement_of, manifest_of
+from streamed_site import INVITATION, SEGMENT, announcement_of, manifest_of, protection
 
+from anabranch._site import slow_link
 from anabranch.cluster import Cluster, is_refusal
 from anabranch.errors import Away
 from anabranch.records import Records
@@ -63,6 +64,22 @@ class TransfersTest(SimulatedClock):
     @property
     def advice(self) -> list[str]:
         return [line for line in self.lines if "too slow" in line]
+
+    def test_a_slow_link_turns_lossless_compression_on_until_it_is_fast_again(self) -> None:
+        plan = announcement_of(manifest_of(1), extra={"anabranch.lossless": "auto"})["plan"]
+        for seconds, is_slow in (0.01, False), (0.5, True), (0.01, False):
+            self.download(seconds)
+            self.assertEqual(slow_link.compresses(plan, self.transfers.rates), is_slow)
+            reported = slow_link.with_rates({}, plan, self.transfers.rates)
+            self.assertAlmostEqual(reported.get("anabranch.download-rate", 0), is_slow * 2 * SEGMENT_BYTES, 3)
+
+    def test_older_jobs_and_protected_rounds_get_plain_updates(self) -> None:
+        self.download(SLOW)
+        older = announcement_of(manifest_of(1))["plan"]
+        sealed = announcement_of(manifest_of(1), protected=protection("SEALED"),
+                                 extra={"anabranch.lossless": "always"})["plan"]
+        self.assertFalse(any(slow_link.compresses(plan, self.transfers.rates) for plan in (older, sealed)))
+        self.assertEqual(slow_link.with_rates({}, older, self.transfers.rates), {})
 
     def test_a_slow_site_learns_its_rate_the_time_it_needs_and_the_setting(self) -> None:
         self.download(SLOW)

@@ -88,7 +88,8 @@ def write(model: Model, manifest: Fields, where: Invitation) -> None:
             block, index = segment["block"], segment["index"]
             if version == 0:
                 digests[block].update(hashlib.sha256(values).digest())
-            slot, at = ("packed", _first_version.copy_time(manifest, times[block])) if version else (0, times[block])
+            slot = "packed" if version else 0
+            at = _first_version.copy_time(manifest, times[block]) if version else times[block]
             transaction.send(
                 name("model"), encode("ModelSegment", {
                     "block": block, "segment": index, "version": version, "values": values}),

@@ -14,7 +14,7 @@ from anabranch._base.vectors import Sliced
 from anabranch._storage.spool import IN_MEMORY_BYTES, Spool
 from anabranch._storage.vector_file import FLOAT_BYTES, Draft
 from anabranch._wire.records import Fields
-from anabranch.codec import UpdateEncoder, place
+from anabranch.codec import UpdateEncoder, _bounded_error, _lossless, place
 from anabranch.codec._noised import ZERO_UPDATE, is_within
 from anabranch.codec.frozen import Upload
 from anabranch.codec.innovation import Novelty
@@ -49,11 +49,13 @@ class Outbox:
     """
 
     def __init__(self, folder: pathlib.Path, encoder: UpdateEncoder, upload: Upload,
-                 old: Mapping[int, Sliced], new: Mapping[int, Sliced]) -> None:
+                 old: Mapping[int, Sliced], new: Mapping[int, Sliced], lossless: bool = False) -> None:
         """Narrows the encoder to the upload's segments.
 
         old, new: The trained blocks before and after training.
+        lossless: Whether to compress float32 values.
         """
+        self._lossless = lossless
         self._folder, self._encoder, self._upload, self._old, self._new = folder, encoder, upload, old, new
         sent = {segment["index"] for segment in upload.segments}
         self._omitted = [segment for segment in encoder.segments if segment["index"] not in sent]
@@ -93,6 +95,7 @@ class Outbox:
         encoder, encoding = self._encoder, self._encoder.encoding
         return ((encoding["index"], encoding["value"], encoder.code[0]) == ("DENSE", "F32", PLAIN)
                 and not (encoding["errorFeedback"] or encoder.method or encoder.sparse or encoder.slices)
+                and not (self._lossless or _bounded_error.error_of(encoding))
                 and FLOAT_BYTES * sum(segment["length"] for segment in encoder.segments) > IN_MEMORY_BYTES)
 
     def _encode_trained(self, segment: Fields, residual: Mapping[int, Floats]
@@ -131,7 +134,8 @@ class Outbox:
                     update.protect_each(self.segments, self._encoder, received, self._upload.untrained))
 
     def _add(self, segment: Fields, coded: Fields, kept: Floats | None) -> None:
-        self._spool.append(self._upload.compact(segment, coded))
+        coded = self._upload.compact(segment, coded)
+        self._spool.append(_lossless.compressed(coded) if self._lossless else coded)
         if kept is not None:
             self._draft(segment["block"])[place(segment)] = kept
 

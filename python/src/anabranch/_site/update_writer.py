@@ -7,6 +7,7 @@ from collections.abc import Collection, Mapping
 from anabranch._base.vectors import Sliced
 from anabranch._methods.method_run import MethodRun
 from anabranch._methods.method_store import MethodStore
+from anabranch._site import slow_link
 from anabranch._site.outbox import Outbox, each_record
 from anabranch._site.state import State
 from anabranch._site.trainer import Trained
@@ -65,7 +66,9 @@ class UpdateWriter:
             return None
         metrics = self._protector.release(plan, self._state.samples, dict(trained.metrics))
         more: list[int] = []
-        with Outbox(self._state.folder, encoder, upload, trained.old, trained.new) as outbox:
+        rates = self._topics.observer.rates
+        lossless = slow_link.compresses(plan, rates)
+        with Outbox(self._state.folder, encoder, upload, trained.old, trained.new, lossless) as outbox:
             if expected:
                 novelty = Novelty(plan, encoder.segments, trained.old, trained.new, expected)
                 outbox.encode_innovation(novelty)
@@ -79,7 +82,7 @@ class UpdateWriter:
                 self._method_store.stage(run.method, announcement, state)
             # A round may have trained on fewer than were checked in, which bound what counts.
             samples = min(self._state.samples, max(1, int(metrics.pop("samples", self._state.samples))))
-            update = self._head(plan, samples, metrics)
+            update = self._head(plan, samples, slow_link.with_rates(metrics, plan, rates))
             protected = ProtectedUpdate(announcement, update, self._topics, self._signer)
             # The job adds masked changes to the published values, not to their copies in the model's dtype.
             outbox.protect(protected, received)

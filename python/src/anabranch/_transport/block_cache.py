@@ -16,6 +16,7 @@ from anabranch._transport.download_journal import DownloadJournal
 from anabranch._transport.topics import PATIENCE, Topics
 from anabranch._transport.transport_memory import release_buffers
 from anabranch._wire.records import Fields
+from anabranch.codec import _first_version
 from anabranch.errors import AnabranchError
 
 NAME = re.compile(r"block-([0-9]+)-([0-9]+)-([0-9]+)")  # block, version, publication time
@@ -160,7 +161,10 @@ class BlockCache:
                 for block, entry in cached.items() if block in missing and entry.takes_deltas}
         segments = segments_by_block(manifest)
         journal = DownloadJournal(self._folder)
-        journal.retain(start_times(missing.values(), held.values()))
+        times = start_times(missing.values(), held.values())
+        if _first_version.SETTING in manifest["settings"]:
+            times |= {_first_version.copy_time(manifest, each) for each in times}
+        journal.retain(times)
         journal.require_room(FLOAT_BYTES * sum(length_of(segments[block]) for block in missing))
         with contextlib.ExitStack() as drafts:
 

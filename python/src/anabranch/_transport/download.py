@@ -116,8 +116,9 @@ class Download(Generic[Target]):
             copies = {block: {**each, "version": _first_version.COPY} for block, each in group.items()
                       if each["version"] == 0 and _first_version.has_copy(self._manifest, block)}
             if copies:
+                copied_at = _first_version.copy_time(self._manifest, since)
                 with contextlib.suppress(NotPublished):  # the plain records hold the same values
-                    for block, vector in self._plain(copies, _first_version.copy_time(self._manifest, since), True):
+                    for block, vector in self._plain(copies, copied_at, is_copy=True):
                         del group[block]
                         yield block, vector
             if group:

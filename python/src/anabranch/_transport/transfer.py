@@ -6,13 +6,15 @@ from __future__ import annotations
 import contextlib
 import math
 import time
-from collections.abc import Callable, Iterator
+import types
+from collections.abc import Callable, Iterator, Mapping
 
 from anabranch._base.schedule import Backoff
 from anabranch._transport.console import amount
 from anabranch._wire import block_marks
 from anabranch._wire.features import max_deadline_millis
 from anabranch._wire.records import Fields
+from anabranch.codec._bounded_error import error_of
 from anabranch.errors import Away
 
 LINE_SECONDS = 30  # between two printed lines about one transfer
@@ -24,6 +26,8 @@ VALUE_BITS = {"F32": 32, "F16": 16, "BF16": 16}
 
 class Observer:
     """Is told how a transfer goes. This one does nothing."""
+
+    rates: Mapping[str, float] = types.MappingProxyType({})  # bytes per second by direction, where measured
 
     def receiving(self) -> None:
         """Bytes have arrived, but no complete record yet."""
@@ -151,6 +155,7 @@ class Transfers(Observer):
         if transfer is None:
             return
         transfer.advance(size, remaining)
+        self._note_rate(transfer)
         if self._backoff.succeeded():
             self._say("the cluster is reachable again")
         if transfer.direction == "download":  # the job sees the parts of an upload
@@ -174,6 +179,13 @@ class Transfers(Observer):
         if self._backoff.failed():
             self._say(f"{away}; retrying, with {amount(transfer.done)} of the download kept")
         return True
+
+    def _note_rate(self, transfer: Transfer) -> None:
+        """A short transfer is mostly latency, so it can only show that the link has become faster."""
+        is_long = transfer.measured_seconds >= 1 or transfer.elapsed >= 3 and transfer.done >= 128 << 10
+        known = self.rates.get(transfer.direction, math.inf)
+        if is_long or transfer.done > known * max(transfer.elapsed, 0.1):
+            self.rates = {**self.rates, transfer.direction: transfer.rate}
 
     def _report_seconds(self) -> float:
         return float(self._plan["durationMillis"]) / 1000 / REPORTS_PER_DEADLINE if self._plan else math.inf
@@ -223,6 +235,8 @@ def upload_bytes(plan: Fields, manifest: Fields) -> int:
     encoding = plan["encoding"]
     trained = set(plan["assignment"]["trainBlocks"]) - block_marks.marked(manifest)
     elements = sum(segment["length"] for segment in manifest["segments"] if segment["block"] in trained)
+    if error := error_of(encoding):
+        return int(elements * math.log2(1 / error) / 8)
     return int(elements * encoding["fraction"] * VALUE_BITS.get(encoding["value"], encoding["bits"]) / 8)
 
 

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from anabranch._wire.records import Fields
 
-FEATURES = "skip-reports", "rollback", "buffer-range", "schemas", "tensor-lists", "lookahead", "fixed-uploads"
+FEATURES = ("skip-reports", "rollback", "buffer-range", "schemas", "tensor-lists", "lookahead",
+            "fixed-uploads", "packed", "link-rates")
 PROVISIONAL = "provisional-count"  # a feature only of a site that has not counted its rows yet
 PREFIX = "anabranch."  # of the keys in a plan's training.extra that are reserved for the protocol
 

@@ -17,11 +17,12 @@ SAMPLE = 2048
 def deflate(sections: Sequence[bytes]) -> bytes:
     """Compresses the concatenation of the sections."""
     parts = [b"".join(sections)] if sum(map(len, sections)) < SHORT else [each for each in sections if each]
-    blocks = []
+    blocks: list[bytes] = []
     for number, part in enumerate(parts, 1):
         level, strategy = _method(part)
         coder = zlib.compressobj(level, zlib.DEFLATED, RAW, 8, strategy)
-        blocks += coder.compress(part), coder.flush(zlib.Z_SYNC_FLUSH if number < len(parts) else zlib.Z_FINISH)
+        ending = zlib.Z_SYNC_FLUSH if number < len(parts) else zlib.Z_FINISH
+        blocks += coder.compress(part), coder.flush(ending)
     return b"".join(blocks)
 
 

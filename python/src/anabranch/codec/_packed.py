@@ -56,8 +56,9 @@ def _sections(runs: Sequence[Integers]) -> list[bytes]:
     nonzero = integers[np.flatnonzero(is_nonzero)]
     is_large = np.abs(nonzero) > 1
     large = np.abs(nonzero[is_large])
+    escaped = large[large >= ESCAPE].astype("<u4").tobytes()
     return [*(np.packbits(bits, bitorder="little").tobytes() for bits in (is_nonzero, nonzero < 0, is_large)),
-            np.minimum(large, ESCAPE).astype(np.uint8).tobytes() + large[large >= ESCAPE].astype("<u4").tobytes()]
+            np.minimum(large, ESCAPE).astype(np.uint8).tobytes() + escaped]
 
 
 def unpack(data: bytes, count: int, previous: Floats | None = None) -> Floats:
@@ -79,9 +80,11 @@ def _matrices(content: _Reader, count: int) -> list[Approximation]:
     heads, factor_count, grid_count = [], 0, 0
     while count:
         rows, columns, exponent, rank, step = HEADER.unpack(content.take(HEADER.size))
-        require(min(rows, columns) > 0 and rows * columns <= count and MIN_EXPONENT <= exponent <= MAX_EXPONENT
+        require(min(rows, columns) > 0 and rows * columns <= count
+                and MIN_EXPONENT <= exponent <= MAX_EXPONENT
                 and rank <= min(MAX_RANK, min(rows, columns) // 2) and 0 <= step <= MAX_INTEGER, "PARAMETER",
-                f"a packed matrix of {rows} x {columns} with exponent {exponent}, rank {rank} and step {step}")
+                f"a packed matrix of {rows} x {columns} with exponent {exponent}, "
+                f"rank {rank} and step {step}")
         heads.append((rows, columns, exponent, step, _within(content.array("<u4", rank), MAX_INTEGER)))
         count -= rows * columns
         factor_count += rank * (rows + columns)

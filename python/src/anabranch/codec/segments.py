@@ -174,7 +174,8 @@ def changed(values: Floats, change: Fields) -> Floats:
     if change["reference"] == "WEIGHTS" and change["valueCode"][0] == F32 \
             and len(change["values"]) == 4 * change["count"] == 4 * len(values):
         return np.frombuffer(change["values"], "<f4").copy()  # a buffer's may be infinite
-    if (change["reference"], change["count"]) == ("WEIGHTS", len(values)) and _lossless.holds_differences(change):
+    if (change["reference"], change["count"]) == ("WEIGHTS", len(values)) \
+            and _lossless.holds_differences(change):
         return _packed.unpack(change["values"], len(values), values)
     elements, decoded = decode_segment(change, len(values))
     if len(decoded) == len(values) and change["reference"] == "DELTA":

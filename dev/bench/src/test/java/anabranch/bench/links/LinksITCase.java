@@ -13,11 +13,14 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Assumptions;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** One round behind each link; {@code anabranch bench links} runs the slow ones too. */
 class LinksITCase {
@@ -72,6 +75,30 @@ class LinksITCase {
               assertThat(result.failedRounds()).isZero();
               assertThat(result.output()).doesNotContain("too slow");
             });
+  }
+
+  /** Java and Python sites must also fit the same factors for the digests to agree. */
+  @Tag("full")
+  @ParameterizedTest
+  @ValueSource(strings = {"encoding.preset=bounded-error(0.01)", "encoding.lossless=auto"})
+  void packedValuesGiveTheFastLinksModel(String setting) throws Exception {
+    List<LinkCase> cases =
+        Stream.of(
+                new Conditions(Bandwidth.UNLIMITED, Duration.ZERO, Cuts.NONE),
+                TWO_MEGABITS,
+                new Conditions(Bandwidth.parse("4mbit"), Duration.ZERO, Cuts.DOWNLOAD),
+                new Conditions(Bandwidth.parse("4mbit"), Duration.ZERO, Cuts.UPLOAD))
+            .map(link -> new LinkCase(setting, link, false, LinkCase.SMALL, List.of(setting)))
+            .toList();
+
+    List<LinkResult> results =
+        new LinksBenchmark(python(), 3, Duration.ofMinutes(5), folder, QUIET)
+            .run(cases, List.of(LinkCase.Client.values()));
+
+    assertThat(results).hasSize(8).allMatch(result -> result.matchesFastLink(results));
+    LinkResult slowPython = results.get(3);
+    assertThat(slowPython.bytesUp() / (3.0 * Float.BYTES * cases.get(0).parameters()))
+        .isLessThan(0.9);
   }
 
   private List<LinkResult> run(List<LinkCase> cases) throws Exception {
