@@ -30,7 +30,8 @@ class ClientFeaturesTest {
     ClientRegistry registry = plane.coordinator().state().registry;
     assertThat(ClientFeature.values())
         .filteredOn(feature -> !feature.isDeclaredBy(registry.get("current")))
-        .containsExactly(ClientFeature.TENSOR_LISTS, ClientFeature.PROVISIONAL_COUNT, ClientFeature.LINK_RATES);
+        .containsExactly(
+            ClientFeature.TENSOR_LISTS, ClientFeature.PROVISIONAL_COUNT, ClientFeature.LINK_RATES);
     assertThat(ClientFeature.values())
         .filteredOn(feature -> feature.isDeclaredBy(registry.get("partial")))
         .containsExactly(ClientFeature.ROLLBACK);
