@@ -61,6 +61,7 @@ public final class Compression extends Experiment<CompressionSettings> {
   /** Chosen on the tuning seeds, see {@link #recommended}. */
   public static final Preset RECOMMENDED = new Preset("group-stc(1/25) both ways");
 
+  private static final String BOUNDED = "bounded-error both ways damped";
   private static final String DAMPED = " damped";
 
   /** The recommended preset with the default {@code downlink.feedback}. */
@@ -101,14 +102,16 @@ public final class Compression extends Experiment<CompressionSettings> {
   private static final List<Claim> CLAIMS =
       List.of(
           new Claim(
+              "The recommended preset loses at most 0.5 points",
+              BOUNDED,
+              FEDAVG,
+              Kind.AT_MOST_WORSE,
+              0.5),
+          new Claim(
               "Top-k of 10% loses at most 0.3 points", TOP_K, FEDAVG, Kind.AT_MOST_WORSE, 0.3),
           new Claim("STC of 1% loses at most 1 point", STC_100, FEDAVG, Kind.AT_MOST_WORSE, 1),
           new Claim(
-              "The recommended preset loses at most 1 point",
-              RECOMMENDED.name(),
-              FEDAVG,
-              Kind.AT_MOST_WORSE,
-              1),
+              "Group STC loses at most 1 point", RECOMMENDED.name(), FEDAVG, Kind.AT_MOST_WORSE, 1),
           new Claim("None; equal traffic", RECOMMENDED.name(), STC_100, Kind.STATED, 0),
           new Claim("None", STC_400, FEDAVG, Kind.STATED, 0),
           new Claim(
@@ -155,6 +158,7 @@ public final class Compression extends Experiment<CompressionSettings> {
     List<Cell> cells = new ArrayList<>();
     Stream.of(MAIN, CLAIMED).flatMap(List::stream).forEach(preset -> add(cells, preset, SHARDS, 5));
     add(cells, AS_SHIPPED, SHARDS, 5);
+    add(cells, BOUNDED, SHARDS, 5);
     SHOWN.forEach(preset -> add(cells, preset, SHARDS, 3));
     for (String partition : OTHER_PARTITIONS) {
       MAIN.forEach(preset -> add(cells, preset, partition, 3));
@@ -176,7 +180,8 @@ public final class Compression extends Experiment<CompressionSettings> {
 
   @Override
   public String tunedAs(String method) {
-    return method.replace(DAMPED, "");
+    // The recommended preset has to work with the learning rate of uncompressed training.
+    return method.equals(BOUNDED) ? FEDAVG : method.replace(DAMPED, "");
   }
 
   @Override
@@ -309,13 +314,20 @@ public final class Compression extends Experiment<CompressionSettings> {
     var iid = new Figures<>(runs, "iid");
     return new Advice()
         .choose(
-            "Slow links in both directions",
+            "**Slow links (recommended)**",
+            "`bounded-error`",
+            "%.0f times less upload, %.0f times less download, %+.2f points",
+            shards.uplinkRatio(FEDAVG, BOUNDED),
+            shards.downlinkRatio(FEDAVG, BOUNDED),
+            shards.difference(BOUNDED, FEDAVG))
+        .choose(
+            "The least traffic, at the risk of diverging",
             "`group-stc(1/25)` for both",
             "%+.1f points on `shard(2)`, %+.1f on `iid`",
             shards.difference(RECOMMENDED.name(), FEDAVG),
             iid.difference(RECOMMENDED.name(), FEDAVG))
         .choose(
-            "No loss of accuracy",
+            "Sites of releases before 0.3",
             "`" + TOP_K + "`",
             "%.0f times less upload, %+.2f points",
             shards.uplinkRatio(FEDAVG, TOP_K),
@@ -449,7 +461,7 @@ public final class Compression extends Experiment<CompressionSettings> {
         .ifPresent(
             preset ->
                 page.line(
-                    "**Recommended: `%s`.** It has the least traffic among the presets that lost at"
+                    "`%s` has the least traffic among the presets that lost at"
                         + " most half a point in tuning.",
                     preset));
   }
