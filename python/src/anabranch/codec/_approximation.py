@@ -106,7 +106,8 @@ class _Factors:
 
     def remainder(self) -> Integers:
         k = self.rank
-        return (self._x - (self.left[:k].T * self.scales[:k]) @ self.right[:k]).ravel()
+        fitted: Integers = (self.left[:k].T * self.scales[:k]) @ self.right[:k]
+        return (self._x - fitted).ravel()
 
     def _times(self, vector: Integers) -> Integers:
         k = self.rank
