@@ -46,16 +46,14 @@ class ExtraCallsTest(unittest.TestCase):
         self.assertFalse(self.federation.folder.exists())
         self.assert_no_trace()
 
-    def test_copying_or_pickling_a_result_trains_nothing(self):
+    def test_copying_a_result_trains_nothing_and_a_pickle_keeps_the_baseline(self):
         result = self.join()
-        shallow, deep, loaded = copy.copy(result), copy.deepcopy(result), pickle.loads(pickle.dumps(result))
+        shallow, deep = copy.copy(result), copy.deepcopy(result)
         self.assertEqual(self.script.purposes, ["train"] * ROUNDS)
         self.assertEqual((shallow.model is result.model, deep.model is result.model), (True, False))
-        with self.assertWarnsRegex(UserWarning, "pickled before.*alone=True"):
-            self.assertIsNone(loaded.alone)
+        self.assertEqual(pickle.loads(pickle.dumps(result)).alone.value, self.best)
         self.assertEqual({each.alone.value for each in (deep, shallow, result)}, {self.best})
         self.assertEqual(self.script.purposes[ROUNDS:], ["baseline"] * ROUNDS)
-        self.assertEqual(pickle.loads(pickle.dumps(result)).alone.value, self.best)
 
     def test_the_checkpoint_that_fit_saves_is_that_of_the_last_round(self):
         def fit(model, ask):

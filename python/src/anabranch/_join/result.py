@@ -13,7 +13,7 @@ from anabranch._loop.score import Score, verdict
 from anabranch._model import adapter
 from anabranch._model.model import Arrays, model_of
 from anabranch._wire.notices import Notice
-from anabranch.errors import AnabranchError, WarnOnce
+from anabranch.errors import AnabranchError
 
 
 class OnRequest(NamedTuple):
@@ -23,12 +23,6 @@ class OnRequest(NamedTuple):
 
     def __repr__(self) -> str:
         return "<not trained yet>"
-
-
-def _not_pickled() -> None:
-    """Pickled results refer to this name."""
-    WarnOnce()("this result was pickled before its local-only baseline was trained: read result.alone "
-               "first, or pass alone=True to join")
 
 
 class _Baseline:
@@ -48,7 +42,7 @@ class _Baseline:
 
 @dataclasses.dataclass(frozen=True, repr=False)
 class Result:
-    """The outcome of `join`. Printing, copying or pickling it never trains the baseline.
+    """The outcome of `join`. Printing or copying it never trains the baseline. Pickling it reads `alone`.
 
     model: the model that was passed in, with the federation's latest weights
     counted: the number of rounds in which this client's update was aggregated
@@ -99,8 +93,8 @@ class Result:
         adapter.save_adapter(self.model, folder, self.base)
 
     def __getstate__(self) -> dict[str, Any]:
-        is_pending = isinstance(vars(self)["alone"], OnRequest)  # a pickle has no loop to train it with
-        return {**vars(self), "alone": OnRequest(_not_pickled)} if is_pending else vars(self)
+        # A pickle has no loop to train the baseline with, and released programs read it after loading.
+        return {**vars(self), "alone": self.alone}
 
     def __copy__(self) -> Result:
         return dataclasses.replace(self, **vars(self))
