@@ -43,7 +43,7 @@ from anabranch._site.uplink import Uplink
 from anabranch._storage.vector_file import VectorFile
 from anabranch._base.vectors import Sliced
 
-AGENT = "anabranch for Python"
+AGENT = "Python"  # features and digests need nearly all of the 256 characters
 PLAIN_ON_THE_WIRE = "", "fedcom", "sign-sgd", "ditto", "personal-top-k"  # deprecated: see anabranch.methods
 AFTER_THE_END = 60  # polls for a receipt that may still come when the federation is finished
 
