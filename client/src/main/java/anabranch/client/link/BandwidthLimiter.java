@@ -30,12 +30,18 @@ public final class BandwidthLimiter {
         }
       };
 
+  /** A longer delay is a pause of the process, which must not end in a burst. */
+  private static final long MAX_CREDIT_NANOS = TimeUnit.MILLISECONDS.toNanos(20);
+
   private final Bandwidth bandwidth;
   private final Time time;
   private long bytes;
 
   /** When all that was carried so far will have gone through. */
   private long freeAt;
+
+  /** Overslept time that later bytes may use. JDK 17 rounds every sleep up to a millisecond. */
+  private long credit;
 
   public BandwidthLimiter(Bandwidth bandwidth) {
     this(bandwidth, SYSTEM);
@@ -58,11 +64,15 @@ public final class BandwidthLimiter {
       bytes += more;
       long now = time.nanoTime();
       // Compared by difference: nanoTime may overflow.
-      freeAt = (freeAt - now > 0 ? freeAt : now) + bandwidth.nanosFor(more);
+      freeAt = now - Math.min(now - freeAt, credit) + bandwidth.nanosFor(more);
       wait = freeAt - now;
+      credit = Math.max(0, -wait);
     }
     if (wait > 0) {
       time.sleep(wait);
+      synchronized (this) {
+        credit = Math.max(0, Math.min(time.nanoTime() - freeAt, MAX_CREDIT_NANOS));
+      }
     }
   }
 

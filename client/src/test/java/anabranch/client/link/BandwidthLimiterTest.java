@@ -22,6 +22,29 @@ class BandwidthLimiterTest {
   }
 
   @Test
+  void oversleptTimeIsMadeUp() throws Exception {
+    long tick = SECOND / 1_000;
+    BandwidthLimiter.Time coarse =
+        new BandwidthLimiter.Time() {
+          @Override
+          public long nanoTime() {
+            return time.nanoTime();
+          }
+
+          @Override
+          public void sleep(long nanos) {
+            time.sleep((nanos / tick + 1) * tick);
+          }
+        };
+    BandwidthLimiter gigabit = new BandwidthLimiter(new Bandwidth(1_000_000_000), coarse);
+    for (int chunk = 0; chunk < 15_625; chunk++) {
+      gigabit.carry(8_000);
+    }
+
+    assertThat(time.slept()).isBetween(SECOND, SECOND + tick);
+  }
+
+  @Test
   void idleTimeIsNotSavedUp() throws Exception {
     megabit.carry(125_000);
     time.pass(60 * SECOND);

@@ -2,7 +2,6 @@
 package anabranch.bench.testbed;
 
 import anabranch.client.link.Bandwidth;
-import anabranch.client.link.BandwidthLimiter;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.OutputStream;
@@ -122,18 +121,17 @@ public final class LinkEmulator implements AutoCloseable {
   }
 
   private static final class Direction {
-    final BandwidthLimiter limiter;
+    final LinkSchedule schedule;
     final AtomicLong bytes = new AtomicLong();
     private final boolean isCut;
 
     Direction(Bandwidth bandwidth, boolean isCut) {
-      this.limiter = new BandwidthLimiter(bandwidth);
+      this.schedule = new LinkSchedule(bandwidth, System.nanoTime());
       this.isCut = isCut;
     }
 
-    /** Takes the time that the bytes need, and returns whether a cut is due. */
-    boolean carry(int count) throws InterruptedException {
-      limiter.carry(count);
+    /** Counts the bytes, and returns whether a cut is due. */
+    boolean carry(int count) {
       long total = bytes.addAndGet(count);
       return isCut && total / BYTES_BETWEEN_CUTS > (total - count) / BYTES_BETWEEN_CUTS;
     }
@@ -183,6 +181,8 @@ public final class LinkEmulator implements AutoCloseable {
           TimeUnit.NANOSECONDS.sleep(2 * delay);
           InputStream in = from.getInputStream();
           for (int count = in.read(buffer); count >= 0; count = in.read(buffer)) {
+            long sentAt = direction.schedule.enqueue(count, System.nanoTime());
+            TimeUnit.NANOSECONDS.sleep(sentAt - LinkSchedule.QUEUE_NANOS - System.nanoTime());
             if (direction.carry(count)) {
               cuts.incrementAndGet();
               open.forEach(Connection::close);
@@ -190,7 +190,7 @@ public final class LinkEmulator implements AutoCloseable {
               cuts.incrementAndGet();
               close();
             } else {
-              inFlight.put(new Chunk(Arrays.copyOf(buffer, count), System.nanoTime() + delay));
+              inFlight.put(new Chunk(Arrays.copyOf(buffer, count), sentAt + delay));
             }
           }
         } catch (IOException e) {
