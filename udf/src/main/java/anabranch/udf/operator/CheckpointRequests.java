@@ -96,6 +96,9 @@ public final class CheckpointRequests extends AbstractStreamOperatorFactory<Outp
      */
     private transient long incomplete;
 
+    /** Null without an interval. */
+    private transient IntervalTimer timer;
+
     Operator(StreamOperatorParameters<OutputRecord> parameters, long intervalMillis) {
       super(parameters);
       this.intervalMillis = intervalMillis;
@@ -105,8 +108,9 @@ public final class CheckpointRequests extends AbstractStreamOperatorFactory<Outp
     public void open() throws Exception {
       super.open();
       if (intervalMillis > 0) {
-        getProcessingTimeService()
-            .scheduleWithFixedDelay(now -> requestIfUnsaved(), intervalMillis / 2, intervalMillis);
+        timer =
+            new IntervalTimer(
+                getProcessingTimeService(), intervalMillis, now -> requestIfUnsaved());
       }
     }
 
@@ -142,6 +146,10 @@ public final class CheckpointRequests extends AbstractStreamOperatorFactory<Outp
     @Override
     public void prepareSnapshotPreBarrier(long checkpointId) {
       requested = false;
+      if (timer != null) {
+        // Rounds that are shorter than the interval then need one checkpoint each.
+        timer.restart();
+      }
       if (changed) {
         changed = false;
         incomplete = checkpointId;
