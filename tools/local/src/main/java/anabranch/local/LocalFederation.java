@@ -430,8 +430,12 @@ public final class LocalFederation implements AutoCloseable {
 
   /** How often the newest job began anew by itself. */
   public int restarts() throws Exception {
+    return restarts(execution());
+  }
+
+  static int restarts(AccessExecutionGraph graph) {
     int most = 0;
-    for (AccessExecutionVertex vertex : execution().getAllExecutionVertices()) {
+    for (AccessExecutionVertex vertex : graph.getAllExecutionVertices()) {
       most = Math.max(most, vertex.getCurrentExecutionAttempt().getAttemptNumber());
     }
     return most;

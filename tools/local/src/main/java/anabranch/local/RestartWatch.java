@@ -42,7 +42,7 @@ public final class RestartWatch {
     CheckpointStatsSnapshot statistics = graph.getCheckpointStatsSnapshot();
     long completed =
         statistics == null ? 0 : statistics.getCounts().getNumberOfCompletedCheckpoints();
-    int restarts = federation.restarts();
+    int restarts = LocalFederation.restarts(graph);
     if (!graph.getJobID().equals(job) || completed > checkpoints) {
       restartsAtCheckpoint = completed == 0 ? 0 : restarts;
       job = graph.getJobID();
