@@ -19,12 +19,21 @@ import java.util.stream.Stream;
  */
 public record PythonEnvironment(Path folder) {
 
+  /** What Anabranch's Python package requires. */
+  static final List<String> DEPENDENCIES =
+      List.of("confluent-kafka", "cryptography", "fastavro", "numpy");
+
   private static final String IS_FIT =
       "import ensurepip, sys, venv; sys.exit(sys.version_info < (3, 10))";
 
-  /** A virtual environment inherits the packages of the base installation only. */
-  private static final String HAS_TORCH =
-      "import importlib.util as u, sys; sys.exit(not u.find_spec('torch').origin.startswith(sys.base_prefix))";
+  /** Not {@code --system-site-packages}, which skips the packages of a virtual environment. */
+  private static final String TORCH_PATH =
+      "import importlib.util as u, sys; assert u.find_spec('torch');"
+          + " print(*(p for p in sys.path if p.endswith('-packages')), sep='\\n')";
+
+  private static final String INHERIT =
+      "import pathlib, sys, sysconfig;"
+          + " pathlib.Path(sysconfig.get_path('purelib'), 'inherited.pth').write_text(sys.argv[1])";
 
   /**
    * An environment for one package.
@@ -48,7 +57,7 @@ public record PythonEnvironment(Path folder) {
    */
   public static PythonEnvironment with(String name, List<String> requirements, PrintStream out)
       throws IOException, InterruptedException {
-    return create(name, List.of("python3", "-m", "venv"), requirements, out);
+    return create(name, "python3", "", requirements, out);
   }
 
   /**
@@ -65,32 +74,33 @@ public record PythonEnvironment(Path folder) {
     }
     return with(
         "links-%08x".formatted(Files.readString(pinned).hashCode()),
-        List.of("--constraint=" + pinned, "confluent-kafka", "cryptography", "fastavro", "numpy"),
+        Stream.concat(Stream.of("--constraint=" + pinned), DEPENDENCIES.stream()).toList(),
         out);
   }
 
   /** Uses the PyTorch of {@code interpreter}, because PyPI's build takes 3 GB. */
   static PythonEnvironment withTorch(String interpreter, List<String> requirements, PrintStream out)
       throws IOException, InterruptedException {
+    String inherited;
     try {
-      run(List.of(interpreter, "-c", HAS_TORCH));
+      inherited = run(List.of(interpreter, "-c", TORCH_PATH));
     } catch (IOException e) {
       throw new IOException(
-          ("FLARE's quantization needs PyTorch, but '%s' does not have it outside a virtual"
-                  + " environment: pass an interpreter that does with --torch-python, or leave those"
-                  + " rows out with --compression or --systems")
+          ("FLARE's quantization and the pretrained model need PyTorch, but '%s' does not have it:"
+                  + " pass an interpreter that does with --torch-python, or leave those rows out")
               .formatted(interpreter),
           e);
     }
     return create(
-        "torch-%08x".formatted(List.of(interpreter, requirements).hashCode()),
-        List.of(interpreter, "-m", "venv", "--system-site-packages"),
+        "torch-%08x".formatted(List.of(inherited, requirements).hashCode()),
+        interpreter,
+        inherited,
         requirements,
         out);
   }
 
   private static synchronized PythonEnvironment create(
-      String name, List<String> venv, List<String> requirements, PrintStream out)
+      String name, String interpreter, String inherited, List<String> requirements, PrintStream out)
       throws IOException, InterruptedException {
     PythonEnvironment environment =
         new PythonEnvironment(caches().resolve("anabranch").resolve("peers").resolve(name));
@@ -104,7 +114,7 @@ public record PythonEnvironment(Path folder) {
         FileChannel.open(lock, StandardOpenOption.CREATE, StandardOpenOption.WRITE)) {
       channel.lock();
       if (!Files.exists(installed)) {
-        install(environment, venv, requirements, out);
+        install(environment, interpreter, inherited, requirements, out);
         Files.createFile(installed);
       }
     }
@@ -112,11 +122,18 @@ public record PythonEnvironment(Path folder) {
   }
 
   private static void install(
-      PythonEnvironment environment, List<String> venv, List<String> requirements, PrintStream out)
+      PythonEnvironment environment,
+      String interpreter,
+      String inherited,
+      List<String> requirements,
+      PrintStream out)
       throws IOException, InterruptedException {
     requirePython();
     out.printf("installing %s into %s%n", String.join(", ", requirements), environment.folder);
-    run(Stream.concat(venv.stream(), Stream.of("--clear", environment.folder.toString())).toList());
+    run(List.of(interpreter, "-m", "venv", "--clear", environment.folder.toString()));
+    if (!inherited.isEmpty()) {
+      run(List.of(environment.program("python").toString(), "-c", INHERIT, inherited));
+    }
     List<String> install = new ArrayList<>();
     install.add(environment.program("python").toString());
     install.addAll(List.of("-m", "pip", "install", "--quiet", "--disable-pip-version-check"));
@@ -148,7 +165,7 @@ public record PythonEnvironment(Path folder) {
     }
   }
 
-  private static void run(List<String> command) throws IOException, InterruptedException {
+  private static String run(List<String> command) throws IOException, InterruptedException {
     Path said = Files.createTempFile("anabranch-python", ".log");
     try {
       Process process =
@@ -160,6 +177,7 @@ public record PythonEnvironment(Path folder) {
         throw new IOException(
             "'%s' failed: %s".formatted(String.join(" ", command), Files.readString(said).strip()));
       }
+      return Files.readString(said);
     } finally {
       Files.delete(said);
     }
