@@ -11,7 +11,18 @@ final class BrokerProperties {
   static final int NODE_ID = 1;
   static final String CONTROLLER_LISTENER = "CONTROLLER";
 
+  private static final String OVERRIDE = "anabranch.internal.broker.";
+
   private BrokerProperties() {}
+
+  /** Lets a benchmark put the real {@code serve} behind emulated links, or turn its syncing off. */
+  static Properties overrides(Properties system) {
+    Properties found = new Properties();
+    system.stringPropertyNames().stream()
+        .filter(name -> name.startsWith(OVERRIDE))
+        .forEach(name -> found.put(name.substring(OVERRIDE.length()), system.getProperty(name)));
+    return found;
+  }
 
   static Properties of(int port, int controllerPort, Path directory) {
     Properties p = new Properties();

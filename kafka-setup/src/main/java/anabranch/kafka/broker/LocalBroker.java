@@ -85,6 +85,7 @@ public final class LocalBroker implements AutoCloseable {
         properties.put("log.flush.interval.messages", "1");
         Directories.syncParents(directory.path());
       }
+      properties.putAll(BrokerProperties.overrides(System.getProperties()));
       properties.putAll(settings.properties());
       server =
           new KafkaRaftServer(KafkaConfig.fromProps(properties, /* doLog= */ false), Time.SYSTEM);

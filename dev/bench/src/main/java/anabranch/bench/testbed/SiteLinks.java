@@ -36,6 +36,11 @@ public final class SiteLinks implements AutoCloseable {
     return link.port();
   }
 
+  /** The port of a link; they count from 0 in the order in which they were opened. */
+  public int port(int link) {
+    return links.get(link).port();
+  }
+
   /** The fewest bytes that any site has received through its link; 0 without links. */
   public long leastBytesDown() {
     return links.stream().mapToLong(LinkEmulator::bytesDown).min().orElse(0);
@@ -44,6 +49,16 @@ public final class SiteLinks implements AutoCloseable {
   /** The fewest bytes that any site has sent through its link; 0 without links. */
   public long leastBytesUp() {
     return links.stream().mapToLong(LinkEmulator::bytesUp).min().orElse(0);
+  }
+
+  /** The bytes that a site has received on average; 0 without links. */
+  public double meanBytesDown() {
+    return links.stream().mapToLong(LinkEmulator::bytesDown).average().orElse(0);
+  }
+
+  /** The bytes that a site has sent on average; 0 without links. */
+  public double meanBytesUp() {
+    return links.stream().mapToLong(LinkEmulator::bytesUp).average().orElse(0);
   }
 
   /**

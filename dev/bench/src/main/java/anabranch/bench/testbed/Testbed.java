@@ -90,10 +90,7 @@ public final class Testbed implements AutoCloseable {
         line = NarrowLine.to(behindTheLine, link);
         listeners.add(new Listener(behindTheLine, line.port()));
       }
-      for (int client = 0; links.isEmulated() && client < clients; client++) {
-        int port = freePort(taken);
-        listeners.add(new Listener(port, links.open(port)));
-      }
+      listeners.addAll(openLinks(links, clients, taken));
       if (!listeners.isEmpty()) {
         brokerSettings = withClientListeners(brokerSettings, listeners, taken);
       }
@@ -109,6 +106,23 @@ public final class Testbed implements AutoCloseable {
       end(cluster, broker, line, directory);
       throw e;
     }
+  }
+
+  /** Settings for a broker that others start, with a listener behind a new link for each site. */
+  public static LocalBrokerSettings behindLinks(SiteLinks links, int sites) throws IOException {
+    Set<Integer> taken = new HashSet<>();
+    return withClientListeners(
+        LocalBrokerSettings.temporary(), openLinks(links, sites, taken), taken);
+  }
+
+  private static List<Listener> openLinks(SiteLinks links, int sites, Set<Integer> taken)
+      throws IOException {
+    List<Listener> listeners = new ArrayList<>();
+    for (int site = 0; links.isEmulated() && site < sites; site++) {
+      int port = freePort(taken);
+      listeners.add(new Listener(port, links.open(port)));
+    }
+    return listeners;
   }
 
   /** A port of the broker, and that of the relay in front of it. */
