@@ -57,12 +57,7 @@ final class AccuracyRun {
   }
 
   Result play(double target, int maxRounds) throws Exception {
-    for (String split : List.of("train", "t10k")) {
-      for (String part : List.of("images-idx3", "labels-idx1")) {
-        String name = "%s-%s-ubyte.gz".formatted(split, part);
-        deployment.folder().copy("/anabranch/training/data/fashion-mnist/" + name, name);
-      }
-    }
+    deployment.copyImages();
     deployment.start("evaluation", Map.of(), deployment.python("workload.py"));
     double launched = now();
     system.start(deployment);

@@ -70,11 +70,7 @@ final class AnabranchPythonPeer implements PythonPeer {
   @Override
   public void start(Deployment deployment) throws Exception {
     Workload workload = deployment.workload();
-    List<String> settings = new ArrayList<>(List.of("cohort.size=" + workload.sites()));
-    if (!workload.dense()) {
-      settings.add("encoding.preset=" + workload.compression());
-      settings.add("downlink.preset=" + workload.compression());
-    }
+    List<String> settings = new ArrayList<>(settings(workload));
     settings.addAll(configuration);
     Testbed testbed = deployment.own(Testbed.start(cluster, deployment.links(), workload.sites()));
     deployment.addServer(new ProcessGroup(testbed::serverProcesses));
@@ -96,6 +92,18 @@ final class AnabranchPythonPeer implements PythonPeer {
               SCRIPT, config.federation(), testbed.clientAddress(site - 1), "join", site);
       deployment.addSites(deployment.start("site-" + site, environment, command).all());
     }
+  }
+
+  /** The configuration that a workload needs, each of the form {@code key=value}. */
+  static List<String> settings(Workload workload) {
+    List<String> settings = new ArrayList<>(List.of("cohort.size=" + workload.sites()));
+    if (workload.exact()) {
+      settings.add("encoding.lossless=" + (workload.dense() ? "never" : "always"));
+    } else {
+      settings.add("encoding.preset=" + workload.compression());
+      settings.add("downlink.preset=" + workload.compression());
+    }
+    return settings;
   }
 
   private void requireRunning(RunningJob job) {

@@ -14,6 +14,7 @@ import java.util.Deque;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.Callable;
 import java.util.stream.Stream;
 import org.apache.flink.util.IOUtils;
 
@@ -34,7 +35,7 @@ final class Deployment implements AutoCloseable {
   Deployment(Workload workload, Path python, LinkEmulator.Conditions link) throws IOException {
     this.workload = workload;
     this.python = python.toAbsolutePath();
-    folder = own(PeerFolder.create());
+    folder = PeerFolder.create();
     links = own(new SiteLinks(link));
     new ObjectMapper().writeValue(folder.path().resolve("run.json").toFile(), workload);
     script("workload.py");
@@ -61,6 +62,16 @@ final class Deployment implements AutoCloseable {
   /** Copies a script into the folder, where the other scripts can import it. */
   void script(String name) throws IOException {
     folder.copy(name, name);
+  }
+
+  /** Puts Fashion-MNIST where workload.py reads it. */
+  void copyImages() throws IOException {
+    for (String split : List.of("train", "t10k")) {
+      for (String part : List.of("images-idx3", "labels-idx1")) {
+        String name = "%s-%s-ubyte.gz".formatted(split, part);
+        folder.copy("/anabranch/training/data/fashion-mnist/" + name, name);
+      }
+    }
   }
 
   /** The command that runs a script of the folder. */
@@ -108,6 +119,19 @@ final class Deployment implements AutoCloseable {
     }
   }
 
+  /** Polls a condition while all processes are alive. */
+  void await(String what, Callable<Boolean> condition) throws Exception {
+    long deadline = System.nanoTime() + RoundMarks.PATIENCE.toNanos();
+    while (!condition.call()) {
+      requireAlive();
+      if (System.nanoTime() - deadline > 0) {
+        throw new IllegalStateException(
+            "waited %d minutes for %s".formatted(RoundMarks.PATIENCE.toMinutes(), what));
+      }
+      Thread.sleep(RoundMarks.POLL_MILLIS);
+    }
+  }
+
   /** Waits until the server listens on this loopback port. */
   void awaitPort(int port) throws IOException, InterruptedException {
     while (true) {
@@ -141,8 +165,15 @@ final class Deployment implements AutoCloseable {
     return new ProcessGroup(() -> groups.stream().flatMap(group -> group.members().get()));
   }
 
+  /** Ends the processes and links, but keeps the folder. */
+  void stop() {
+    IOUtils.closeAllQuietly(resources);
+    resources.clear();
+  }
+
   @Override
   public void close() {
-    IOUtils.closeAllQuietly(resources);
+    stop();
+    folder.close();
   }
 }

@@ -8,7 +8,7 @@ package anabranch.bench.peers;
 final class DownloadStart {
 
   /** More than any system needs to connect, and less than any initial model. */
-  private static final long BEGUN_BYTES = 64 << 10;
+  static final long BEGUN_BYTES = 64 << 10;
 
   /** More than a waiting site's polls take in {@link #PAUSE_SECONDS}. */
   private static final long IDLE_BYTES = 4 << 10;

@@ -36,7 +36,7 @@ record FlarePeer(boolean tuned, String torch, PrintStream out) implements Python
   @Override
   public Path python(Workload workload) throws IOException, InterruptedException {
     PythonEnvironment environment =
-        workload.dense()
+        workload.dense() && !workload.pretrained()
             ? PythonEnvironment.with(REQUIREMENT, out)
             : PythonEnvironment.withTorch(torch, List.of(REQUIREMENT, "bitsandbytes==0.51.0"), out);
     return environment.program("python");

@@ -15,8 +15,9 @@ import java.util.stream.Stream;
  *
  * @param tuned whether it uses {@code start_server}, or a SuperLink and SuperNodes, which poll at
  *     fixed intervals and start a process for each task
+ * @param torch an interpreter with PyTorch, for the pretrained model
  */
-record FlowerPeer(boolean tuned, PrintStream out) implements PythonPeer {
+record FlowerPeer(boolean tuned, String torch, PrintStream out) implements PythonPeer {
 
   private static final String VERSION = "1.42.0";
   private static final String HOST = "127.0.0.1";
@@ -35,7 +36,12 @@ record FlowerPeer(boolean tuned, PrintStream out) implements PythonPeer {
 
   @Override
   public Path python(Workload workload) throws IOException, InterruptedException {
-    return PythonEnvironment.with("flwr==" + VERSION, out).program("python");
+    String requirement = "flwr==" + VERSION;
+    PythonEnvironment environment =
+        workload.pretrained()
+            ? PythonEnvironment.withTorch(torch, List.of(requirement), out)
+            : PythonEnvironment.with(requirement, out);
+    return environment.program("python");
   }
 
   @Override
@@ -66,7 +72,7 @@ record FlowerPeer(boolean tuned, PrintStream out) implements PythonPeer {
     }
     if (!tuned) {
       // The SuperLink continues after the submission has ended.
-      Path app = writeApp(deployment.folder(), port);
+      Path app = writeApp(deployment.folder(), deployment.workload().masked(), port);
       deployment.run("run", environment, command(programs.resolve("flwr"), "run", app));
     }
   }
@@ -96,9 +102,9 @@ record FlowerPeer(boolean tuned, PrintStream out) implements PythonPeer {
         "number=" + number);
   }
 
-  private static Path writeApp(PeerFolder folder, int port) throws IOException {
+  private static Path writeApp(PeerFolder folder, boolean masked, int port) throws IOException {
     Path app = Files.createDirectory(folder.path().resolve("app"));
-    folder.copy("flower_app.py", "app/flower_app.py");
+    folder.copy(masked ? "flower_secagg.py" : "flower_app.py", "app/flower_app.py");
     folder.copy("flower_app.toml", "app/pyproject.toml");
     Files.writeString(
         folder.path().resolve("config.toml"),

@@ -2,6 +2,7 @@
 package anabranch.bench.peers;
 
 import anabranch.bench.testbed.LinkEmulator;
+import anabranch.client.link.Bandwidth;
 import java.math.BigDecimal;
 
 /** Names the sites' link in a benchmark's output, so that a saved result says what it measured. */
@@ -10,13 +11,13 @@ final class LinkLabel {
   private LinkLabel() {}
 
   static String of(LinkEmulator.Conditions link) {
-    String bandwidth =
-        link.bandwidth().isUnlimited()
-            ? "unlimited bandwidth"
-            : BigDecimal.valueOf(link.bandwidth().bitsPerSecond(), 6)
-                    .stripTrailingZeros()
-                    .toPlainString()
-                + " Mbit/s";
-    return "%s, %d ms round trip".formatted(bandwidth, link.roundTrip().toMillis());
+    return "%s, %d ms round trip".formatted(of(link.bandwidth()), link.roundTrip().toMillis());
+  }
+
+  static String of(Bandwidth rate) {
+    return rate.isUnlimited()
+        ? "unlimited bandwidth"
+        : BigDecimal.valueOf(rate.bitsPerSecond(), 6).stripTrailingZeros().toPlainString()
+            + " Mbit/s";
   }
 }

@@ -42,7 +42,7 @@ public record PeerSetup(
       case ANABRANCH_PYTHON ->
           new AnabranchPythonPeer(cluster, stateBackend, configuration, project, out);
       case FLARE, FLARE_TUNED -> new FlarePeer(name == PeerName.FLARE_TUNED, torch, out);
-      case FLOWER, FLOWER_TUNED -> new FlowerPeer(name == PeerName.FLOWER_TUNED, out);
+      case FLOWER, FLOWER_TUNED -> new FlowerPeer(name == PeerName.FLOWER_TUNED, torch, out);
     };
   }
 }

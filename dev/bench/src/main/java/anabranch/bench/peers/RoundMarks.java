@@ -22,6 +22,9 @@ final class RoundMarks {
 
   private static final double ABSOLUTE_TOLERANCE = 1e-9;
 
+  /** One quantization step of SecAgg+, which is the coarser of the two. */
+  private static final double MASKED_TOLERANCE = 0x1p-18;
+
   /** Throws if there is nothing left to wait for. */
   @FunctionalInterface
   interface Watch {
@@ -31,12 +34,26 @@ final class RoundMarks {
   private final List<NumberLines> received = new ArrayList<>();
   private final List<NumberLines> trained = new ArrayList<>();
   private final boolean verifies;
+  private final double absoluteTolerance;
   private int versions;
 
   /**
    * @param verifies whether every version must be the mean of what the sites trained before it
    */
   RoundMarks(Path folder, int sites, boolean verifies) {
+    this(folder, sites, verifies, ABSOLUTE_TOLERANCE);
+  }
+
+  RoundMarks(Path folder, Workload workload, boolean verifies) {
+    this(
+        folder,
+        workload.sites(),
+        verifies,
+        workload.masked() ? MASKED_TOLERANCE : ABSOLUTE_TOLERANCE);
+  }
+
+  private RoundMarks(Path folder, int sites, boolean verifies, double absoluteTolerance) {
+    this.absoluteTolerance = absoluteTolerance;
     this.verifies = verifies;
     for (int site = 1; site <= sites; site++) {
       received.add(new NumberLines(folder.resolve(site + ".received")));
@@ -96,7 +113,7 @@ final class RoundMarks {
         trained.stream().mapToDouble(site -> site.get(round - 1, 0)).average().orElseThrow();
     for (int site = 0; site < received.size(); site++) {
       double found = received.get(site).get(round, 1);
-      double tolerance = ABSOLUTE_TOLERANCE + RELATIVE_TOLERANCE * Math.abs(expected);
+      double tolerance = absoluteTolerance + RELATIVE_TOLERANCE * Math.abs(expected);
       if (!(Math.abs(found - expected) <= tolerance)) {
         throw new IllegalStateException(
             "after round %d, site %d received a model with the mean %s instead of %s"

@@ -8,27 +8,45 @@ import anabranch.bench.round.RoundCase;
  *
  * @param training whether sites train on Fashion-MNIST, or add their number to every parameter
  * @param compression {@link #DENSE}, or one of the system's {@link PythonPeer#compressions}
+ * @param pretrained whether they train a pretrained MobileNet instead of an MLP
+ * @param masked whether the system uses secure aggregation
+ * @param seed of the initial weights and the order of the samples
+ * @param rounds after which the sites stop training; 0 for no limit
  */
-record Workload(int sites, int parameters, boolean training, String compression) {
+record Workload(
+    int sites,
+    int parameters,
+    boolean training,
+    String compression,
+    boolean pretrained,
+    boolean masked,
+    int seed,
+    int rounds) {
 
   static final String DENSE = "dense";
+  static final String LOSSLESS = "lossless";
 
-  private static final int TRAINING_SITES = 4;
-  private static final int MLP_PARAMETERS = 785 * 1024 + 1025 * 256 + 257 * 10;
+  static final int TRAINING_SITES = 4;
+  static final int MLP_PARAMETERS = 785 * 1024 + 1025 * 256 + 257 * 10;
 
   /** More than a system's heartbeats, and less than any compressed update of the MLP. */
   private static final int LEAST_COMPRESSED_BYTES = 4_096;
 
   static Workload synthetic(RoundCase size) {
-    return new Workload(size.clients(), size.parameters(), false, DENSE);
+    return new Workload(size.clients(), size.parameters(), false, DENSE, false, false, 1, 0);
   }
 
   static Workload fashionMnist(String compression) {
-    return new Workload(TRAINING_SITES, MLP_PARAMETERS, true, compression);
+    return new Workload(TRAINING_SITES, MLP_PARAMETERS, true, compression, false, false, 1, 0);
   }
 
   boolean dense() {
     return compression.equals(DENSE);
+  }
+
+  /** Whether every version must be the mean of what the sites trained. */
+  boolean exact() {
+    return dense() || compression.equals(LOSSLESS);
   }
 
   /** What a site's link must carry in each direction per round. */

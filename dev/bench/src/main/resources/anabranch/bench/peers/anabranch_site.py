@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Arguments: FEDERATION BROKER publish RING, or FEDERATION BROKER join SITE."""
+"""Arguments: FEDERATION BROKER publish [RING], or FEDERATION BROKER join SITE."""
 
 import sys
+import time
+from typing import Any
 
 import workload
 
@@ -14,13 +16,18 @@ def join(federation: str, broker: str, number: int) -> None:
     def fit(model: workload.Weights, ask: anabranch.Ask) -> None:
         model.update(site.fit(model, ask.round))
 
+    while (workload.FOLDER / "starting").exists():
+        time.sleep(0.02)
     anabranch.join(anabranch.Invitation(federation, [broker], f"site-{number}"), workload.zeros(), fit,
                    samples=1, state=workload.FOLDER / f"state-{number}")
 
 
 if __name__ == "__main__":
-    federation, broker, action, number = sys.argv[1:]
+    federation, broker, action, *number = sys.argv[1:]
     if action == "publish":
-        anabranch.publish(workload.initial(), anabranch.Invitation(federation, [broker]), ring=int(number))
+        options: dict[str, Any] = {"ring": int(number[0])} if number else {}
+        if workload.COMPRESSION == "bounded-error":
+            options["rounding"] = 0.01 if workload.PRETRAINED else 0.07
+        anabranch.publish(workload.initial(), anabranch.Invitation(federation, [broker]), **options)
     else:
-        join(federation, broker, int(number))
+        join(federation, broker, int(number[0]))

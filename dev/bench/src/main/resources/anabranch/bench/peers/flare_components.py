@@ -7,6 +7,7 @@ import sys
 
 import numpy as np
 import workload
+from nvflare.apis.event_type import EventType
 from nvflare.apis.executor import Executor
 from nvflare.apis.fl_context import FLContext
 from nvflare.apis.shareable import Shareable
@@ -24,8 +25,9 @@ class Persistor(ModelPersistor):
         return make_model_learnable(workload.initial(), {})
 
     def save_model(self, model: ModelLearnable, fl_ctx: FLContext) -> None:
-        for name, values in model[ModelLearnableKey.WEIGHTS].items():
-            np.save(workload.FOLDER / f"server-{name}.npy", values)
+        with open(workload.FOLDER / "server.npy", "wb") as file:
+            for values in model[ModelLearnableKey.WEIGHTS].values():
+                np.save(file, values)
 
 
 class Trainer(Executor):
@@ -39,9 +41,13 @@ class Trainer(Executor):
         # waits for task_request_interval, as a deployed client does.
         sys.modules["__main__"].FETCH_TASK_RUN_RETRY = 1
 
+    def handle_event(self, event_type: str, fl_ctx: FLContext) -> None:
+        if event_type == EventType.START_RUN:  # loads the data before the clock starts
+            self._site = workload.Site(self.number)
+
     def execute(self, task_name: str, shareable: Shareable, fl_ctx: FLContext,
                 abort_signal: Signal) -> Shareable:
-        self._site = self._site or workload.Site(self.number)
+        assert self._site
         task = FLModelUtils.from_shareable(shareable)
         round_number = task.current_round + 1
         if workload.COMPRESSION == "dense":

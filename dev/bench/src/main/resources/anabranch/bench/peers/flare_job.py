@@ -46,12 +46,12 @@ def quantize(job: FedJob) -> None:
     from nvflare.app_opt.pt.quantization.dequantizer import ModelDequantizer
     from nvflare.app_opt.pt.quantization.quantizer import ModelQuantizer
 
-    tasks, kind = ["train"], workload.COMPRESSION
-    job.to_server(ModelQuantizer(kind), tasks=tasks, filter_type=FilterType.TASK_DATA)
+    tasks, kinds = ["train"], workload.COMPRESSION.split("/")  # down, then up if it differs
+    job.to_server(ModelQuantizer(kinds[0]), tasks=tasks, filter_type=FilterType.TASK_DATA)
     job.to_server(ModelDequantizer(), tasks=tasks, filter_type=FilterType.TASK_RESULT)
     for site in SITES:
         job.to(ModelDequantizer(), site, tasks=tasks, filter_type=FilterType.TASK_DATA)
-        job.to(ModelQuantizer(kind), site, tasks=tasks, filter_type=FilterType.TASK_RESULT)
+        job.to(ModelQuantizer(kinds[-1]), site, tasks=tasks, filter_type=FilterType.TASK_RESULT)
 
 
 def route(ports: dict[str, str]) -> None:

@@ -30,13 +30,15 @@ class Client(NumPyClient):
         return arrays(self._site.fit(received, config["round"])), 1, {}
 
 
+def strategy() -> FedAvg:
+    return FedAvg(fraction_evaluate=0.0, min_fit_clients=workload.SITES, min_available_clients=workload.SITES,
+                  initial_parameters=ndarrays_to_parameters(arrays(workload.initial())),
+                  on_fit_config_fn=lambda server_round: {"round": server_round})
+
+
 if __name__ == "__main__":
     address, *number = sys.argv[1:]
     if number:
         start_client(server_address=address, client=Client(int(number[0])).to_client(), insecure=True)
     else:
-        strategy = FedAvg(fraction_evaluate=0.0, min_fit_clients=workload.SITES,
-                          min_available_clients=workload.SITES,
-                          initial_parameters=ndarrays_to_parameters(arrays(workload.initial())),
-                          on_fit_config_fn=lambda server_round: {"round": server_round})
-        start_server(server_address=address, config=ServerConfig(workload.ROUNDS), strategy=strategy)
+        start_server(server_address=address, config=ServerConfig(workload.ROUNDS), strategy=strategy())
