@@ -1,0 +1,149 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.bench.peers;
+
+import anabranch.bench.testbed.SiteLinks;
+import anabranch.bench.testbed.Testbed;
+import anabranch.kafka.broker.LocalBrokerSettings;
+import anabranch.local.LocalFlink;
+import anabranch.local.LocalKeys;
+import anabranch.protocol.message.Protection;
+import anabranch.protocol.privacy.OpenerKey;
+import java.io.IOException;
+import java.io.PrintStream;
+import java.io.UncheckedIOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+
+/**
+ * {@code anabranch serve}, started by its launcher, and one {@code anabranch.join} process per
+ * site.
+ *
+ * @param syncs whether the broker syncs every record to disk, as it does outside this benchmark
+ */
+record ServedPeer(PeerSetup setup, boolean syncs, PrintStream out) implements PythonPeer {
+
+  /** The preset for slow links. */
+  static final String RECOMMENDED = "bounded-error";
+
+  private static final String FEDERATION = "peers";
+  private static final String SCRIPT = "anabranch_site.py";
+  private static final String CONFIG = "federation.yaml";
+  private static final String JAVA_OPTIONS = "ANABRANCH_JAVA_OPTS";
+
+  @Override
+  public String name() {
+    return "Anabranch";
+  }
+
+  @Override
+  public List<String> compressions() {
+    return List.of(RECOMMENDED, Workload.LOSSLESS);
+  }
+
+  @Override
+  public boolean isFedAvg() {
+    return setup.configuration().isEmpty();
+  }
+
+  @Override
+  public Path python(Workload workload) throws IOException, InterruptedException {
+    PythonEnvironment environment =
+        workload.pretrained()
+            ? PythonEnvironment.withTorch(setup.torch(), PythonEnvironment.DEPENDENCIES, out)
+            : PythonEnvironment.forPackage(setup.project(), out);
+    return environment.program("python");
+  }
+
+  @Override
+  public void start(Deployment deployment) throws Exception {
+    Workload workload = deployment.workload();
+    Path folder = deployment.folder().path();
+    SiteLinks links = deployment.links();
+    LocalBrokerSettings broker = Testbed.behindLinks(links, workload.sites());
+    String direct = "localhost:" + broker.port();
+    LocalKeys keys =
+        workload.masked()
+            ? LocalKeys.generate(Protection.Kind.MASKED, null, folder)
+            : LocalKeys.NONE;
+    configure(deployment, direct, keys);
+    serve(deployment, broker);
+
+    Map<String, String> environment =
+        Map.of("PYTHONPATH", setup.project().resolve("src").toAbsolutePath().toString());
+    deployment.script(SCRIPT);
+    // The sites load their data meanwhile, but must not download before the server is ready.
+    Path starting = Files.createFile(folder.resolve("starting"));
+    for (int site = 1; site <= workload.sites(); site++) {
+      String address = links.isEmulated() ? "localhost:" + links.port(site - 1) : direct;
+      deployment.addSites(
+          deployment
+              .start(
+                  "site-" + site,
+                  environment,
+                  deployment.python(SCRIPT, FEDERATION, address, "join", site))
+              .all());
+    }
+    deployment.await(
+        "serve to start",
+        () -> Files.readString(folder.resolve("serve.log")).contains("for a model"));
+    for (OpenerKey key : keys.openerKeys()) {
+      String name = "opener-" + key.number();
+      key.write(folder.resolve(name + ".key"));
+      deployment.addServer(
+          deployment.start(name, Map.of(), command("opener", "--key=" + name + ".key")).all());
+    }
+    deployment.run(
+        "publish", environment, deployment.python(SCRIPT, FEDERATION, direct, "publish"));
+    deployment.await("the job to start", () -> hasCheckpoint(folder.resolve("state/flink")));
+    Files.delete(starting);
+  }
+
+  private static boolean hasCheckpoint(Path flink) throws IOException {
+    try {
+      return LocalFlink.newestCheckpoint(flink).isPresent();
+    } catch (UncheckedIOException e) {
+      // Flink has renamed a file during the listing.
+      return false;
+    }
+  }
+
+  private static void configure(Deployment deployment, String broker, LocalKeys keys)
+      throws IOException {
+    List<String> settings =
+        new ArrayList<>(
+            List.of(
+                "federation=" + FEDERATION,
+                "kafka.bootstrap-servers=" + broker,
+                "cohort.min-available=" + deployment.workload().sites()));
+    settings.addAll(AnabranchPythonPeer.settings(deployment.workload()));
+    settings.addAll(keys.settings());
+    Files.write(
+        deployment.folder().path().resolve(CONFIG),
+        settings.stream().map(setting -> setting.replaceFirst("=(.*)", ": '$1'")).toList());
+  }
+
+  private void serve(Deployment deployment, LocalBrokerSettings broker) throws IOException {
+    Map<String, String> properties = new HashMap<>(broker.properties());
+    if (!syncs) {
+      properties.put("log.flush.interval.messages", Long.toString(Long.MAX_VALUE));
+    }
+    List<String> options = new ArrayList<>(setup.cluster().jvmOptions());
+    properties.forEach(
+        (key, value) -> options.add("-Danabranch.internal.broker.%s=%s".formatted(key, value)));
+    List<String> command = command("serve", "--state=state", "--port=0", "--web-port=0");
+    setup.configuration().forEach(setting -> command.add("--set=" + setting));
+    deployment.addServer(
+        deployment.start("serve", Map.of(JAVA_OPTIONS, String.join(" ", options)), command).all());
+  }
+
+  private List<String> command(String... arguments) {
+    List<String> command = new ArrayList<>(List.of(arguments));
+    command.add(0, setup.project().toAbsolutePath().resolveSibling("anabranch").toString());
+    command.add("--config=" + CONFIG);
+    return command;
+  }
+}

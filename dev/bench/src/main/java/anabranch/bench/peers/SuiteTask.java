@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.bench.peers;
+
+import java.util.EnumSet;
+import java.util.List;
+import java.util.Locale;
+
+/** The workloads of {@link PeerSuite}. */
+public enum SuiteTask {
+  MLP("MLP", Workload.TRAINING_SITES, Workload.MLP_PARAMETERS, 10),
+  PRETRAINED("Pretrained MobileNetV3", Workload.TRAINING_SITES, 578_474, 10),
+  LARGE("Dense 8 × 87 MB", 8, 21_797_672, 8),
+  MASKED("Masked 3 × 26 MB", 3, 6_500_000, 4);
+
+  final String title;
+  final int defaultRounds;
+  private final int sites;
+  private final int parameters;
+
+  SuiteTask(String title, int sites, int parameters, int defaultRounds) {
+    this.title = title;
+    this.sites = sites;
+    this.parameters = parameters;
+    this.defaultRounds = defaultRounds;
+  }
+
+  boolean trains() {
+    return this == MLP || this == PRETRAINED;
+  }
+
+  Workload workload(String compression, int seed, int rounds) {
+    return new Workload(
+        sites, parameters, trains(), compression, this == PRETRAINED, this == MASKED, seed, rounds);
+  }
+
+  /** Dense rows on slow links take minutes each, so they run only on request. */
+  List<SuiteRow> defaultRows() {
+    return trains()
+        ? List.of(
+            SuiteRow.REFERENCE,
+            SuiteRow.ANABRANCH_LOSSLESS,
+            SuiteRow.ANABRANCH,
+            SuiteRow.ANABRANCH_UNSYNCED,
+            SuiteRow.FLARE_ADAQUANT,
+            SuiteRow.FLARE_MIXED,
+            SuiteRow.FLOWER_FLOAT16)
+        : rows();
+  }
+
+  List<SuiteRow> rows() {
+    return switch (this) {
+      case MLP, PRETRAINED -> List.copyOf(EnumSet.complementOf(EnumSet.of(SuiteRow.FLOWER_SECAGG)));
+      case LARGE ->
+          List.of(
+              SuiteRow.ANABRANCH,
+              SuiteRow.ANABRANCH_UNSYNCED,
+              SuiteRow.FLARE_DENSE,
+              SuiteRow.FLOWER_DENSE);
+      case MASKED -> List.of(SuiteRow.ANABRANCH, SuiteRow.FLOWER_SECAGG);
+    };
+  }
+
+  @Override
+  public String toString() {
+    return name().toLowerCase(Locale.ROOT);
+  }
+}
