@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Runs the benchmarks of README.md, round.md and pipeline.md, and the encoders of kernels.md. Use an idle machine; it takes
-# two to three hours on two cores. Each benchmark writes its own file, whose last line is JSON. Existing results are kept, so
+# several hours on two cores. Each benchmark writes its own file, most with JSON at the end. Existing results are kept, so
 # an interrupted run can be resumed.
 #
 #   docs/benchmarks/commands.sh [DIRECTORY]
@@ -28,9 +28,8 @@ run() {
 run encoders encoders
 
 # Comparison with other systems.
-run peers-accuracy peers --accuracy --torch-python "${TORCH_PYTHON:-python3}"
+run peers peers --suite "$results/peers" --torch-python "${TORCH_PYTHON:-python3}"
 run peers-small peers --case 2x100 --parallelism 2 --turns 1 --rounds 10
-run peers-large peers --case 8x21797672 --parallelism 2 --turns 1 --warm-up 100 --rounds 10
 
 # Rounds.
 run round-small round --case 2x100 --rounds 50

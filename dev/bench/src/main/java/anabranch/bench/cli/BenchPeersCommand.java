@@ -25,7 +25,7 @@ import picocli.CommandLine.Spec;
     sortOptions = false,
     description = {
       "Compare round times, or the time to an accuracy, with NVIDIA FLARE and Flower.",
-      "Both are installed with pip in separate environments. The last line of output is JSON."
+      "Both are installed with pip in separate environments. Without --suite, the last line of output is JSON."
     })
 final class BenchPeersCommand implements Callable<Integer> {
 
@@ -62,7 +62,7 @@ final class BenchPeersCommand implements Callable<Integer> {
   @Option(
       names = "--rounds",
       defaultValue = "5",
-      description = "Timed rounds per run (default: 5).")
+      description = "Timed rounds per run (default: 5; with --suite, it depends on the task).")
   private int rounds;
 
   @Option(
@@ -75,7 +75,7 @@ final class BenchPeersCommand implements Callable<Integer> {
   @Option(
       names = "--round-trip",
       paramLabel = "MILLISECONDS",
-      description = "Each site's round-trip time (default: 0; 50 with --accuracy).")
+      description = "Each site's round-trip time (default: 0; 50 with --accuracy or --suite).")
   private Integer roundTrip;
 
   @Option(
@@ -101,16 +101,36 @@ final class BenchPeersCommand implements Callable<Integer> {
       names = "--torch-python",
       paramLabel = "FILE",
       defaultValue = "python3",
-      description =
-          "With --accuracy, an interpreter with PyTorch for FLARE's quantization (default: python3).")
+      description = "With --accuracy or --suite, an interpreter with PyTorch (default: python3).")
   private String torch;
 
+  @Mixin private SuiteOptions suite;
   @Mixin private BenchCluster cluster;
 
   @Spec private CommandSpec command;
 
   @Override
   public Integer call() throws Exception {
+    if (suite.folder != null) {
+      refuse(
+          "has no effect with --suite",
+          "--case",
+          "--systems",
+          "--turns",
+          "--warm-up",
+          "--link",
+          "--accuracy",
+          "--compression",
+          "--parallelism",
+          "--state-backend",
+          "--heap",
+          "--flink",
+          "--sync");
+      boolean hasRounds = command.commandLine().getParseResult().hasMatchedOption("--rounds");
+      suite.run(setup(Bandwidth.UNLIMITED, 50), hasRounds ? rounds : null);
+      return 0;
+    }
+    refuse("needs --suite", "--tasks", "--rows", "--rates", "--seeds", "--report-only", "--page");
     if (accuracy == null) {
       refuse("needs --accuracy", "--compression", "--torch-python");
       timeRounds();
