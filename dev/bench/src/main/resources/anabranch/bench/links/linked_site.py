@@ -17,5 +17,6 @@ def fit(model: dict[str, Any], ask: anabranch.Ask) -> None:
     model["weight"] += np.float32(SAMPLES / 8)
 
 
-anabranch.join(FOLDER / "site.invite", {"weight": np.zeros((ROWS, 1024), np.float32)}, fit, samples=SAMPLES,
+# A site with the published weights would not download them.
+anabranch.join(FOLDER / "site.invite", {"weight": np.ones((ROWS, 1024), np.float32)}, fit, samples=SAMPLES,
                state=FOLDER / "state")

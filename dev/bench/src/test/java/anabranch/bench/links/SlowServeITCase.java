@@ -90,7 +90,7 @@ class SlowServeITCase {
 
     try (Site killed = new Site.Python(python, far, ROWS, 7, path("far"))) {
       sites.add(killed);
-      await(() -> keptBytes() > 3 * SEGMENT_BYTES);
+      await(() -> keptSegments() >= 3);
       sites.remove(killed);
     }
     long before = link.bytesDown();
@@ -183,9 +183,10 @@ class SlowServeITCase {
     }
   }
 
-  private long keptBytes() {
-    File[] files = path("far/state").toFile().listFiles((in, name) -> name.endsWith(".partial"));
-    return files == null ? 0 : Stream.of(files).mapToLong(File::length).sum();
+  /** The journal has a short format line, and 64 bytes for each segment. */
+  private long keptSegments() {
+    File[] files = path("far/state").toFile().listFiles((in, name) -> name.contains("-offsets-"));
+    return files == null ? 0 : Stream.of(files).mapToLong(File::length).sum() / 64;
   }
 
   private Path path(String name) {
