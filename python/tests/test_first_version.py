@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """A rounded first version is small for new sites, and has the same values for all others."""
+import json
+import pathlib
+
 import numpy as np
 import pytest
 from memory_cluster import INVITE, MemoryCluster
@@ -37,6 +40,14 @@ def test_an_interrupted_site_reads_each_packed_record_once(cluster, tmp_path):
     np.testing.assert_array_equal(vector, cluster.vectors()[0])
     np.testing.assert_array_equal(vector[-600:], MODEL["b"])
     assert 0.06 < np.linalg.norm(vector[:-600] - MODEL["w"].ravel()) / np.linalg.norm(MODEL["w"]) <= 0.07
+
+
+def test_a_stored_copy_is_found_and_has_the_announced_digest(cluster, tmp_path):
+    stored = pathlib.Path(__file__).parent / "fixtures/24314c76/rounded-topics.json"
+    for topic, key, time, value in json.loads(stored.read_text(encoding="utf-8")):
+        cluster.produce(topic, bytes.fromhex(value), key.encode(), timestamp=time)
+    np.testing.assert_allclose(download(cluster, tmp_path), np.sin(np.arange(64)), atol=0.05)
+    assert cluster.downloaded == ["0/0/packed"]
 
 
 def test_a_missing_copy_is_replaced_by_the_plain_records(cluster, tmp_path):
