@@ -43,6 +43,7 @@ public enum SuiteTask {
             SuiteRow.ANABRANCH_UNSYNCED,
             SuiteRow.FLARE_ADAQUANT,
             SuiteRow.FLARE_MIXED,
+            SuiteRow.FLARE_FLOAT16,
             SuiteRow.FLOWER_FLOAT16)
         : rows();
   }
