@@ -16,6 +16,7 @@ from anabranch._model.layout import some as some
 from anabranch._model.model import Array, Model
 from anabranch._wire.records import Fields
 from anabranch._model.spans import blocks_of
+from anabranch._model.tensor_kinds import refuse_offloaded
 from anabranch._model.views import TensorView
 from anabranch._model.wrappers import unwrap
 
@@ -57,6 +58,7 @@ def manifest_of(model: Model, local: Collection[str], ring: int, divided: bool =
     """
     views, types, buffers = model.views(), model.types(), model.buffers()
     if unallocated := [name for name, view in views.items() if not view.allocated]:
+        refuse_offloaded(model.module)
         raise AnabranchError(f"the tensors {some(unallocated)} are on the meta device and have no values to "
                              "publish: load the model's weights")
     aliases = collections.defaultdict(list)

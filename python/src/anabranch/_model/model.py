@@ -17,7 +17,8 @@ from anabranch._data.inputs import is_array, to_numpy
 from anabranch._model.snapshot import Snapshot
 from anabranch._base.vectors import Array as Array
 from anabranch._model.corrections import Adjust as Adjust, Corrector
-from anabranch._model.views import ArrayView, TensorView, TorchView, as_array
+from anabranch._model.tensor_kinds import address_of, readable_view
+from anabranch._model.views import ArrayView, TensorView, as_array
 from anabranch._model.wrappers import OpacusHooks, unwrap, unwrapped_name
 
 Arrays = Mapping[str, Array]
@@ -213,7 +214,7 @@ class TorchModel:
     _tensors = tensors
 
     def views(self) -> dict[str, TensorView]:
-        return {name: TorchView(tensor) for name, tensor in self._tensors().items()}
+        return {name: readable_view(name, tensor) for name, tensor in self._tensors().items()}
 
     def shapes(self) -> dict[str, tuple[int, ...]]:
         return {name: tuple(tensor.shape) for name, tensor in self._tensors().items()}
@@ -327,8 +328,9 @@ class TorchModel:
 
 
 def storage_of(tensor: Any) -> tuple[Any, ...]:
-    """Equal for tensors that are the same view of the same memory."""
-    return tensor.device, id(tensor) if tensor.is_meta else tensor.data_ptr(), tensor.shape, tensor.stride()
+    """Equal for tensors that are the same view of the same memory. Without an address, identity decides."""
+    address = address_of(tensor)
+    return (tensor.device, address, tensor.shape, tensor.stride()) if address else (id(tensor),)
 
 
 def chosen(views: dict[str, TensorView], names: Collection[str] | None, external: Collection[str]

@@ -12,6 +12,7 @@ from anabranch._loop.extension import SiteExtension
 from anabranch._model.base_digests import ANY_VALUES, own_names, published_base, tensor_digest
 from anabranch._model.layout import AVERAGED, some
 from anabranch._model.model import COMPLEX, Model, TorchModel
+from anabranch._model.tensor_kinds import refuse_offloaded
 from anabranch._wire.records import Fields
 from anabranch.errors import AnabranchError
 
@@ -42,6 +43,7 @@ def verify_base(model: Model, manifest: Fields) -> dict[str, str]:
         elif (shape := (*view.shape, 2) if types[name] in COMPLEX else view.shape) != expected:
             problems[name] = f"has shape {shape} instead of {expected}"
         elif not view.allocated:
+            refuse_offloaded(model.module)
             problems[name] = "has no values, because it is on the meta device"
         elif tensor["digest"] not in (ANY_VALUES, digests.setdefault(name, tensor_digest(view))):
             dtype = AVERAGED.get(types[name], "")

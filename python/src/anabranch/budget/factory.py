@@ -15,6 +15,8 @@ from typing import Any
 
 from anabranch._memory.data_limit import DATA_LIMIT
 from anabranch._memory.process import drop_clean_pages
+from anabranch._model.model import TorchModel
+from anabranch._model.tensor_kinds import refuse_offloaded
 from anabranch.budget.guard import ONLY_CPU, Guard, require_cpu, unchecked
 from anabranch.budget.operators import UNINITIALIZED, Spec, cost_of, facts_of
 from anabranch.budget.patches import Patches
@@ -42,11 +44,13 @@ def build_mapped(factory: Callable[[], Any], guard: Guard) -> Any:
             raise AnabranchError(f"tensor '{name}' belongs to a lazy module and has no shape yet: call the "
                                  "model on one batch when you build it")
         if tensor.is_meta:
+            refuse_offloaded(module)
             raise AnabranchError(f"tensor '{name}' is on the meta device. Build the model as usual: with "
                                  "max_memory, a factory's weights take no memory")
         if not tensor.is_cpu:
             raise AnabranchError(f"tensor '{name}' is on {tensor.device}, but {ONLY_CPU}")
     with guard.handled_by(unchecked):
+        TorchModel(module).views()  # refuses unsupported tensors before a dry run meets them
         guard.spool.adopt([*module.parameters(), *module.buffers()])
     return module
 
