@@ -18,6 +18,9 @@ libc.madvise.argtypes = ctypes.c_void_p, ctypes.c_size_t, ctypes.c_int
 libc.prctl.argtypes = ctypes.c_int, *[ctypes.c_ulong] * 4
 libc.malloc.argtypes = ctypes.c_size_t,
 libc.free.argtypes = ctypes.c_void_p,
+if hasattr(libc, "mremap"):  # only on Linux
+    libc.mremap.restype = ctypes.c_void_p
+    libc.mremap.argtypes = ctypes.c_void_p, ctypes.c_size_t, ctypes.c_size_t, ctypes.c_int, ctypes.c_void_p
 
 _lock = threading.Lock()
 _thresholds: list[int] = []  # of the sites in this process

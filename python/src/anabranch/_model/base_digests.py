@@ -12,13 +12,17 @@ from __future__ import annotations
 
 import base64
 import hashlib
+import sys
+import time
 from collections.abc import Collection
 
 import numpy as np
 
 from anabranch._base.vectors import chunks
+from anabranch._memory.file_pages import FileMappings
 from anabranch._model.model import Model, TorchModel
 from anabranch._model.names import own_names as match_own_names
+from anabranch._model.tensor_kinds import address_of
 from anabranch._model.views import TensorView
 from anabranch._wire.records import Fields
 from anabranch.errors import AnabranchError
@@ -27,6 +31,9 @@ SETTING = "anabranch.base"
 ALGORITHM = "sha256"
 DIGEST_BYTES = 16
 ANY_VALUES = "*"
+SETTLED = 2 * 10**9  # nanoseconds after which a further write must change a file's timestamps
+
+_known: dict[object, str] = {}  # digests by `_file_keys`
 
 
 def tensor_digest(view: TensorView) -> str:
@@ -41,18 +48,42 @@ def tensor_digest(view: TensorView) -> str:
     return base64.b64encode(digest.digest()[:DIGEST_BYTES]).decode().rstrip("=")
 
 
+def tensor_digests(model: Model, names: Collection[str]) -> dict[str, str]:
+    """The digests of those of these tensors that exist and have values.
+
+    A process hashes a tensor that is mapped from a file only once, until it or the file is written.
+    """
+    views = {name: view for name, view in model.views().items() if name in names and view.allocated}
+    keys = _file_keys(model, views)
+    digests = {name: _known.get(keys.get(name)) or tensor_digest(view) for name, view in views.items()}
+    new = {name for name, key in keys.items() if key not in _known}
+    _known.update({key: digests[name] for name, key in _file_keys(model, new).items() if key == keys[name]})
+    return digests
+
+
+def _file_keys(model: Model, names: Collection[str]) -> dict[str, object]:
+    """For the tensors that equal a range of a file, a key that changes with their values."""
+    if not names or not isinstance(model, TorchModel):
+        return {}
+    torch, files, now = sys.modules["torch"], FileMappings(), time.time_ns()
+    return {name: (source, each.dtype, each.numel()) for name, each in model.tensors().items()
+            if name in names and type(each) in (torch.Tensor, torch.nn.Parameter) and each.is_cpu
+            and address_of(each) and each.is_contiguous() and not each.is_conj() and not each.is_neg()
+            and (source := files.source_of(each.data_ptr(), each.nbytes)) and now - source.changed > SETTLED}
+
+
 def with_digests(manifest: Fields, model: Model, names: Collection[str]) -> Fields:
     """The manifest with the digests of these tensors. Its tensors must not be reordered afterwards."""
     if not names:
         return manifest
-    views, unused = model.views(), _replaced_by_peft(model)
+    digests, unused = tensor_digests(model, names), _replaced_by_peft(model)
 
     def entry(tensor: Fields) -> str:
         if tensor["name"] not in names:
             return ""
         if tensor["role"] == "LOCAL" and unused.issuperset([tensor["name"], *tensor["aliases"]]):
             return ANY_VALUES
-        return tensor_digest(views[tensor["name"]])
+        return digests[tensor["name"]]
 
     entries = ",".join(map(entry, _tensors(manifest)))
     return {**manifest, "settings": {**manifest["settings"], SETTING: f"{ALGORITHM}:{entries}"}}

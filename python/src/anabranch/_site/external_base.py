@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from anabranch._base.step_hooks import around_steps
 from anabranch._loop.extension import SiteExtension
-from anabranch._model.base_digests import ANY_VALUES, own_names, published_base, tensor_digest
+from anabranch._model.base_digests import ANY_VALUES, own_names, published_base, tensor_digests
 from anabranch._model.layout import AVERAGED, some
 from anabranch._model.model import COMPLEX, Model, TorchModel
 from anabranch._model.tensor_kinds import refuse_offloaded
@@ -33,7 +33,7 @@ def verify_base(model: Model, manifest: Fields) -> dict[str, str]:
     if not published:
         return {}
     own, types, views = own_names(manifest, model), model.types(), model.views()
-    digests: dict[str, str] = {}
+    digests = tensor_digests(model, {own[name] for name in published})
     problems: dict[str, str] = {}
     for tensor in published.values():
         name = own[tensor["name"]]
@@ -45,7 +45,7 @@ def verify_base(model: Model, manifest: Fields) -> dict[str, str]:
         elif not view.allocated:
             refuse_offloaded(model.module)
             problems[name] = "has no values, because it is on the meta device"
-        elif tensor["digest"] not in (ANY_VALUES, digests.setdefault(name, tensor_digest(view))):
+        elif tensor["digest"] not in (ANY_VALUES, digests[name]):
             dtype = AVERAGED.get(types[name], "")
             problems[name] = "has different values" + (
                 f" (it is {dtype} here and was published as {tensor['dtype']})"
@@ -97,13 +97,12 @@ class ExternalBase(SiteExtension):
         return {name: tensor for name, tensor in self._model.tensors().items() if name in self._digests}
 
     def _require_unchanged(self) -> None:
-        """PyTorch's version counters miss writes through `.data` and NumPy, so the values are hashed."""
+        """PyTorch's version counters miss writes through `.data` and NumPy, so digests are compared."""
         assert self._model
-        views = self._model.views()
-        changed = [name for name, digest in self._digests.items()
-                   if name not in views or tensor_digest(views[name]) != digest]
+        now = tensor_digests(self._model, self._digests)
+        changed = [name for name, digest in self._digests.items() if now.get(name) != digest]
         if changed:
-            raise _error(changed, "was changed by fit")
+            raise _error(changed, "was changed by fit or in its checkpoint file")
 
 
 def _require_frozen(parameters: Mapping[str, Any], problem: str) -> None:

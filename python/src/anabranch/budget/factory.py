@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from anabranch._memory.data_limit import DATA_LIMIT
+from anabranch._memory.file_pages import FileMappings
 from anabranch._memory.process import drop_clean_pages
 from anabranch._model.model import TorchModel
 from anabranch._model.tensor_kinds import refuse_offloaded
@@ -51,7 +52,7 @@ def build_mapped(factory: Callable[[], Any], guard: Guard) -> Any:
             raise AnabranchError(f"tensor '{name}' is on {tensor.device}, but {ONLY_CPU}")
     with guard.handled_by(unchecked):
         TorchModel(module).views()  # refuses unsupported tensors before a dry run meets them
-        guard.spool.adopt([*module.parameters(), *module.buffers()])
+        guard.spool.adopt([*module.parameters(), *module.buffers()], FileMappings())
     return module
 
 

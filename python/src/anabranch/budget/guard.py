@@ -15,7 +15,7 @@ from anabranch._memory.context import own_threads
 from anabranch._memory.data_limit import DATA_LIMIT
 from anabranch._memory.process import FOLIO, MIB, Meter
 from anabranch.budget.mapped_reads import checking_reads
-from anabranch.budget.operators import UNINITIALIZED, Cost, Spec, cost_of, facts_of
+from anabranch.budget.operators import UNINITIALIZED, Cost, Spec, cost_of, facts_of, written_by
 from anabranch.budget.pieces import pieces_of
 from anabranch.budget.pytorch import DispatchMode, storage_key, tensors_in, torch
 from anabranch.budget.spool import SMALLEST, Spool, touched_by
@@ -128,6 +128,8 @@ class Guard(DispatchMode):  # type: ignore[misc]
         require_cpu(kwargs)
         cost = cost_of(operator, args, kwargs)
         mapped = self.read_by(operator, args, kwargs)
+        if mapped and facts.written:
+            self.before_write(tensors_in(written_by(facts, args, kwargs)))
         if self._weights is Weights.RESIDENT:
             new = {storage_key(each): each.untyped_storage().nbytes() for each in mapped
                    if storage_key(each) not in self._resident}
@@ -144,6 +146,11 @@ class Guard(DispatchMode):  # type: ignore[misc]
         finally:
             for each in mapped:
                 self._release(each)
+
+    def before_write(self, tensors: list[Any]) -> None:
+        """Moves tensors out of their checkpoint, after which their pages are no longer resident."""
+        if os.getpid() == self._process:
+            self._resident.difference_update(map(storage_key, self.spool.make_writable(tensors)))
 
     def read_by(self, operator: Any, args: Any, kwargs: Any) -> list[Any]:
         """The mapped tensors whose values a call uses."""

@@ -32,7 +32,7 @@ def checking_reads(guard: Guard) -> Iterator[None]:
         _guards.remove(guard)
 
 
-def _lent(values: Iterable[Any], what: str) -> contextlib.ExitStack:
+def _lent(values: Iterable[Any], what: str, writable: bool = False) -> contextlib.ExitStack:
     """Keeps those of the tensors and storages that are mapped resident until the result is closed."""
     with contextlib.ExitStack() as stack:
         for value in values:
@@ -43,6 +43,8 @@ def _lent(values: Iterable[Any], what: str) -> contextlib.ExitStack:
             else:
                 continue
             for guard in tuple(_guards):
+                if writable:
+                    guard.before_write([value])
                 stack.enter_context(guard.lending(storage, value.data_ptr(), size, what))
         return stack.pop_all()
 
@@ -53,7 +55,7 @@ def _until_freed(result: Any, lent: contextlib.ExitStack) -> Any:
 
 
 def _numpy(original: Any, tensor: Any, /, **options: Any) -> Any:
-    with _lent([tensor], "a NumPy view of mapped weights") as lent:
+    with _lent([tensor], "a NumPy view of mapped weights", writable=True) as lent:
         return _until_freed(original(tensor, **options), lent)
 
 

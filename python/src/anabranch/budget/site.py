@@ -110,6 +110,11 @@ class Budget(SiteExtension):
     def prepare(self, model: Model, manifest: Fields) -> None:
         with self.guard.handled_by(unchecked):  # other extensions may have attached tensors
             self.guard.spool.adopt(self._model.tensors().values())
+        # Only in an external base would a change of the checkpoint be noticed.
+        tensors = self._model.tensors()
+        external = {id(tensors[name]) for name in model.external & tensors.keys()}
+        self.guard.spool.make_writable(each for each in (*tensors.values(), *model.module.buffers())
+                                       if id(each) not in external)
         self._transport = transport_bytes(bool(manifest.get("encryption")))
 
     def narrow(self, plan: Fields, manifest: Fields) -> Fields:
