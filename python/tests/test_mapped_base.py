@@ -119,7 +119,7 @@ def test_a_change_is_found(file, max_memory, change):
             fit(changes[change])
 
 
-@pytest.mark.parametrize("write", [torch.Tensor.neg_, torch.Tensor.numpy])
+@pytest.mark.parametrize("write", ["neg_", "numpy"])
 def test_a_tensor_leaves_the_checkpoint_before_it_can_be_written(file, write):
     from anabranch.budget.guard import Weights
     from anabranch.budget.mapped_reads import checking_reads
@@ -127,8 +127,18 @@ def test_a_tensor_leaves_the_checkpoint_before_it_can_be_written(file, write):
     with site_budget("1gb", file.parent, print) as budget:
         weight = build(load(file), budget)[0].weight
         with budget.guard.using(Weights.RESIDENT), checking_reads(budget.guard):
-            write(weight)
+            getattr(weight, write)()
             assert str(file) not in mapping(weight)[0]
+
+
+@pytest.mark.parametrize("dtype", [torch.bfloat16, torch.float16])
+def test_tiles_of_a_row_major_16_bit_matrix_give_its_product(file, dtype):
+    module = torch.nn.Module()
+    module.register_buffer("matrix", torch.randint(-1, 2, (200, 45_001), dtype=dtype))
+    x = torch.randint(-1, 2, (2, 200), dtype=dtype)  # all sums are exact
+    expected = x.float() @ module.matrix.float()
+    with site_budget("1gb", file.parent, print) as budget:
+        assert torch.equal((x @ build(module, budget).matrix).float(), expected)
 
 
 def test_a_checkpoint_may_be_deleted(file):

@@ -81,10 +81,13 @@ def _look_up(table: Any, indices: Any, output: Any, release: Release) -> Any:
 def _multiply(operator: Any, args: Any, kwargs: Any, width: int, output: Any, release: Release) -> Any:
     """Splits the output's columns, so that no sum is split."""
     *bias, left, matrix = args
+    # With AVX2, PyTorch multiplies by a row-major 16-bit matrix about 30 times slower than by its transpose.
+    by_columns = matrix.element_size() == 2 and torch.backends.cpu.get_cpu_capability() == "AVX2"
     for columns in ranges(matrix.shape[1], width):
         tile = matrix[:, columns]
         if matrix.stride(0) != 1:  # the tile has elements on every page of the matrix
-            gathered = torch.empty(tile.shape, dtype=tile.dtype)
+            gathered = (torch.empty(tile.shape[::-1], dtype=tile.dtype).T if by_columns
+                        else torch.empty(tile.shape, dtype=tile.dtype))
             for rows in ranges(len(tile), max(1, PIECE // 2 // (matrix.stride(0) * matrix.element_size()))):
                 gathered[rows] = tile[rows]
                 release(matrix)
