@@ -16,6 +16,7 @@ from typing import Any
 from anabranch._memory.data_limit import DATA_LIMIT
 from anabranch._memory.process import PAGE, SMALL
 from anabranch.budget import in_dry_run
+from anabranch.budget._torch_private import generator_id, graph_task, schema_of, storage_id
 from anabranch.budget.guard import Guard, Weights, require_cpu
 from anabranch.budget.operators import Cost, Facts, Spec, cost_of, facts_of, written_by
 from anabranch.budget.pieces import pieces_of
@@ -53,7 +54,7 @@ class DryRun:
         # Held, so that no other storage can get their keys.
         self._model = [each.untyped_storage() for each in model_tensors
                        if is_dense(each) and (each.is_floating_point() or each.is_complex())]
-        self._derived = {int(each._cdata) for each in self._model}
+        self._derived = {int(storage_id(each)) for each in self._model}
         self._created: dict[int, Any] = {}
         self._generators: dict[int, tuple[Any, Any]] = {}
         self._read: dict[int, int] = {}
@@ -142,12 +143,13 @@ class DryRun:
         return tensor
 
     def _observe(self, facts: Facts, args: Any, kwargs: Any) -> None:
-        if (task := torch._C._current_graph_task_id()) > self._graph_task:
+        if (task := graph_task()) > self._graph_task:
             self._graph_task, self.passes = task, self.passes + 1
         if facts.name == "native_batch_norm" and args[5] and len(args[0]) > 1:  # InstanceNorm has one row
             self.normalizes = True
-        if (generator := kwargs.get("generator")) is not None and generator._cdata not in self._generators:
-            self._generators[generator._cdata] = generator, generator.get_state()
+        generator = kwargs.get("generator")
+        if generator is not None and generator_id(generator) not in self._generators:
+            self._generators[generator_id(generator)] = generator, generator.get_state()
 
     def _count(self, operator: Any, facts: Facts, cost: Cost, args: Any, kwargs: Any) -> None:
         """Mirrors what Guard.run requires."""
@@ -164,7 +166,7 @@ class DryRun:
     def _skip_writes(self, operator: Any, facts: Facts, cost: Cost, args: Any, kwargs: Any) -> Any:
         written = written_by(facts, args, kwargs)
         self._derived.update(storage_key(each) for each in tensors_in(written) if self.has_created(each))
-        returns = operator._schema.returns
+        returns = schema_of(operator).returns
         if not all(each.alias_info for each in returns):
             return self.hollow(cost.result)
         if cost.result is not None:  # an out= argument takes the shape of the result

@@ -14,10 +14,11 @@ from typing import Any, TypeVar
 from anabranch._memory.context import own_threads
 from anabranch._memory.data_limit import DATA_LIMIT
 from anabranch._memory.process import FOLIO, MIB, Meter
+from anabranch.budget._torch_private import DispatchMode, storage_id
 from anabranch.budget.mapped_reads import checking_reads
 from anabranch.budget.operators import UNINITIALIZED, Cost, Spec, cost_of, facts_of, written_by
 from anabranch.budget.pieces import pieces_of
-from anabranch.budget.pytorch import DispatchMode, storage_key, tensors_in, torch
+from anabranch.budget.pytorch import storage_key, tensors_in, torch
 from anabranch.budget.spool import SMALLEST, Spool, touched_by
 from anabranch.budget.user_code import STACK, call_within
 from anabranch.errors import AnabranchError
@@ -81,14 +82,14 @@ class Guard(DispatchMode):  # type: ignore[misc]
         if not size or not self.spool.maps(storage) or os.getpid() != self._process:
             yield
             return
-        if storage._cdata not in self._resident:
+        if storage_id(storage) not in self._resident:
             self.meter.require(min(size + 2 * FOLIO, storage.nbytes()), what)
         try:
             with self.spool.pinned(storage, begin, size):
                 DATA_LIMIT.refresh()
                 yield
         finally:
-            if storage._cdata not in self._resident:
+            if storage_id(storage) not in self._resident:
                 self.spool.drop_at(storage.data_ptr())
                 DATA_LIMIT.refresh()
 

@@ -8,12 +8,15 @@ from __future__ import annotations
 import contextlib
 import importlib
 import importlib.util
+import warnings
 import weakref
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Any
 
+from anabranch.budget._torch_private import SAVE_ARCHIVE, WRITE_STORAGE, is_functorch_wrapped
 from anabranch.budget.patches import Patch, Patches
 from anabranch.budget.pytorch import extent_of, is_dense, torch
+from anabranch.errors import AnabranchWarning
 
 if TYPE_CHECKING:
     from anabranch.budget.guard import Guard
@@ -38,7 +41,7 @@ def _lent(values: Iterable[Any], what: str, writable: bool = False) -> contextli
         for value in values:
             if isinstance(value, torch.UntypedStorage) and value.device.type == "cpu":
                 storage, size = value, value.nbytes()
-            elif is_dense(value) and not torch._C._functorch.is_functorch_wrapped_tensor(value):
+            elif is_dense(value) and not is_functorch_wrapped(value):
                 storage, size = value.untyped_storage(), extent_of(value)
             else:
                 continue
@@ -96,11 +99,16 @@ def _flatten(original: Any, tensors: Any, /, *args: Any, **kwargs: Any) -> Any:
 def _patches() -> Iterator[Patch]:
     yield torch.Tensor, "numpy", _numpy
     yield torch.Tensor, "tolist", _read_once
-    yield torch.UntypedStorage, "_write_file", _read_once  # pickle, and the format before PyTorch 1.6
-    yield torch.serialization, "_save", _save
+    yield *WRITE_STORAGE, _read_once  # pickle, and the format before PyTorch 1.6
+    yield *SAVE_ARCHIVE, _save
     if importlib.util.find_spec("safetensors"):
-        for name in "_flatten", "_flatten_as_ptr":  # depending on the version
-            yield importlib.import_module("safetensors.torch"), name, _flatten
+        module = importlib.import_module("safetensors.torch")
+        names = [name for name in ("_flatten", "_flatten_as_ptr") if hasattr(module, name)]  # by version
+        if not names:
+            warnings.warn("max_memory cannot check what this version of safetensors saves: save mapped "
+                          "weights with torch.save, or after join", AnabranchWarning, stacklevel=1)
+        for name in names:
+            yield module, name, _flatten
 
 
 _PATCHES = Patches(_patches)

@@ -6,6 +6,7 @@ import functools
 import math
 from typing import Any, NamedTuple
 
+from anabranch.budget._torch_private import schema_of
 from anabranch.budget.pytorch import extent, is_dense, size_of, tensors_in, torch
 
 CACHED_CALLS = 2048
@@ -75,7 +76,7 @@ class Cost(NamedTuple):
 @functools.cache
 def facts_of(operator: Any) -> Facts:
     """Facts about an operator overload."""
-    schema = operator._schema
+    schema = schema_of(operator)
     name = schema.name.partition("::")[2]
     aliases = (operator.is_view or torch.Tag.inplace_view in operator.tags and name != "resize_"
                or name in ("_unsafe_view", "set_", "unsafe_split") or operator.namespace == "profiler")
@@ -146,7 +147,7 @@ def _cost(operator: Any, described: Any, keywords: Any) -> Cost:
         return Cost(None, size_of(args[0]), 0)  # deepcopy fills a storage that no operator has allocated
     if written and facts.name.endswith("_") and facts.name != "resize_":
         return Cost(None, 0, _workspace(facts, args, inputs, written))
-    if any(argument.name == "device" and argument.kwarg_only for argument in operator._schema.arguments):
+    if any(argument.name == "device" and argument.kwarg_only for argument in schema_of(operator).arguments):
         kwargs["device"] = torch.device("meta")
         kwargs.pop("pin_memory", None)
     elif not inputs:

@@ -12,7 +12,7 @@ Patch = tuple[Any, str, Callable[..., Any]]  # a class or module, its attribute,
 
 
 class Patches:
-    """Applied by the first user and removed by the last. Attributes that a library lacks are skipped."""
+    """Applied by the first user and removed by the last."""
 
     def __init__(self, patches: Callable[[], Iterable[Patch]]) -> None:
         self._patches = patches
@@ -26,8 +26,7 @@ class Patches:
             with self._lock:
                 self._users += 1
                 for owner, name, wrapper in self._patches() if self._users == 1 else ():
-                    if hasattr(owner, name):
-                        self._wrap(owner, name, wrapper)
+                    self._wrap(owner, name, wrapper)
             yield
         finally:
             with self._lock:

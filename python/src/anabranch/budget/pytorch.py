@@ -6,11 +6,11 @@ import importlib
 from collections.abc import Iterable
 from typing import Any
 
+from anabranch.budget._torch_private import sparse_values, storage_id
+
 torch: Any = importlib.import_module("torch")
 aten: Any = torch.ops.aten
-pytree: Any = importlib.import_module("torch.utils._pytree")
 checkpoint: Any = importlib.import_module("torch.utils.checkpoint").checkpoint
-DispatchMode: Any = importlib.import_module("torch.utils._python_dispatch").TorchDispatchMode
 
 _PLAIN = torch.Tensor, torch.nn.Parameter
 
@@ -34,12 +34,12 @@ def tensors_in(values: Iterable[Any]) -> list[Any]:
 
 def storage_key(tensor: Any) -> int:
     """Identifies the storage of a dense tensor while it is alive; 0 for other tensors."""
-    return int(tensor.untyped_storage()._cdata) if is_dense(tensor) else 0
+    return int(storage_id(tensor.untyped_storage())) if is_dense(tensor) else 0
 
 
 def size_of(tensor: Any) -> int:
     """The bytes of a contiguous copy, or of the stored values of a sparse tensor."""
-    return int((tensor._values() if tensor.is_sparse else tensor).numel() * tensor.element_size())
+    return int((sparse_values(tensor) if tensor.is_sparse else tensor).numel() * tensor.element_size())
 
 
 def extent(shape: Iterable[int], strides: Iterable[int], itemsize: int) -> int:

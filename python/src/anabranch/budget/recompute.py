@@ -9,6 +9,7 @@ import math
 from collections.abc import Iterator
 from typing import Any
 
+from anabranch.budget._torch_private import backward_hooks_of, buffers_of, non_persistent_buffers_of
 from anabranch.budget.pytorch import checkpoint, torch
 
 nn = torch.nn
@@ -85,11 +86,11 @@ def _chain(layers: list[Any], value: Any) -> Any:
 def _checkpointed(modules: list[Any], forward: Any, /, *args: Any, **kwargs: Any) -> Any:
     layers = [layer for module in modules for layer in module.modules()]
     # Opacus pairs each call of a forward hook with one of a backward hook, so it must not see a second.
-    if not torch.is_grad_enabled() or any(layer._backward_hooks for layer in layers):
+    if not torch.is_grad_enabled() or any(backward_hooks_of(layer) for layer in layers):
         return forward(*args, **kwargs)
-    buffers = [(layer._buffers, name, buffer.clone()) for layer in layers if layer.training
-               for name, buffer in layer._buffers.items()
-               if buffer is not None and name not in layer._non_persistent_buffers_set]
+    buffers = [(buffers_of(layer), name, buffer.clone()) for layer in layers if layer.training
+               for name, buffer in buffers_of(layer).items()
+               if buffer is not None and name not in non_persistent_buffers_of(layer)]
     first, original = [(args, kwargs)], _shell((args, kwargs))
 
     def run(*_: Any) -> Any:

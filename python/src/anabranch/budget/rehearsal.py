@@ -19,10 +19,11 @@ from anabranch._base.step_hooks import around_steps
 from anabranch._memory.context import splits_batches
 from anabranch._model.model import TorchModel, batch_rows
 from anabranch._model.wrappers import unwrap
+from anabranch.budget._torch_private import BatchNorm, pytree, without_dispatch
 from anabranch.budget.dry_run import DryRun, Peaks
 from anabranch.budget.guard import Guard, Weights
 from anabranch.budget.operators import Spec
-from anabranch.budget.pytorch import is_dense, pytree, size_of, storage_key, torch
+from anabranch.budget.pytorch import is_dense, size_of, storage_key, torch
 from anabranch.budget.recompute import replaced_forward
 
 FULL_STEPS = 2  # the optimizer's state exists from the second step on
@@ -124,7 +125,7 @@ class Rehearsal:
             found.tail = dry.take_peaks()
             found.peaks = highest(found.peaks, found.tail)
             found.normalizes = dry.normalizes or any(
-                isinstance(each, torch.nn.modules.batchnorm._BatchNorm) and each.training
+                isinstance(each, BatchNorm) and each.training
                 and any(p.requires_grad for p in each.parameters()) for each in module.modules())
             distinct = {id(each): each for each in tensors}.values()
             found.trained = sum(4 * each.numel() for each in distinct if each.requires_grad)
@@ -179,7 +180,7 @@ class Rehearsal:
                 Spec.of(each) if is_dense(each) else each if isinstance(each, (int, float, str)) else None
                 for each in leaves]
         structure, specs = self._outputs[signature]
-        with torch._C._DisableTorchDispatch():
+        with without_dispatch():
             leaves = [self._dry.hollow(each) for each in specs]
         return pytree.tree_unflatten([each.requires_grad_().clone() if is_dense(each)
                                       and each.is_floating_point() else each for each in leaves], structure)

@@ -20,10 +20,11 @@ from anabranch._base.step_hooks import around_steps
 from anabranch._base.vectors import Array
 from anabranch._model.model import TorchModel
 from anabranch._model.wrappers import unwrap
+from anabranch.budget._torch_private import generator_id, graph_task, pytree
 from anabranch.budget.guard import Guard, Handler
 from anabranch.budget.operators import facts_of, written_by
 from anabranch.budget.planner import Plan
-from anabranch.budget.pytorch import aten, is_dense, pytree, storage_key, tensors_in, torch
+from anabranch.budget.pytorch import aten, is_dense, storage_key, tensors_in, torch
 from anabranch.budget.rehearsal import Enough
 
 SUMS = 251  # to which each gradient is folded; a prime, so that no sum follows an axis
@@ -68,7 +69,7 @@ class FirstStep:
                 raise Enough
 
         def handle(operator: Any, args: Any, kwargs: Any) -> Any:
-            if torch._C._current_graph_task_id() >= 0:
+            if graph_task() >= 0:
                 self._has_backward = True
             elif self._has_backward:
                 facts = facts_of(operator)
@@ -101,8 +102,8 @@ class FirstStep:
         if operator is aten.bernoulli_.float:  # the mask of every kind of dropout
             return handler(aten.fill_.Scalar, (args[0], 1), {})
         if (generator := kwargs.get("generator")) is not None:
-            if generator._cdata not in self._generators:
-                self._generators.add(generator._cdata)
+            if generator_id(generator) not in self._generators:
+                self._generators.add(generator_id(generator))
                 self._undo.callback(generator.set_state, generator.get_state())
             if self._is_reseeded:
                 kwargs = {**kwargs, "generator": None}

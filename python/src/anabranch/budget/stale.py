@@ -10,6 +10,7 @@ import weakref
 from collections.abc import Iterable
 from typing import Any
 
+from anabranch.budget._torch_private import graph_task, storage_id
 from anabranch.budget.guard import Handler
 from anabranch.budget.operators import FILLS, facts_of, written_by
 from anabranch.budget.pytorch import is_dense, size_of, storage_key, tensors_in, torch
@@ -21,7 +22,7 @@ _stale: weakref.WeakValueDictionary[int, Any] = weakref.WeakValueDictionary()
 
 def mark(storages: Iterable[Any]) -> None:
     """Notes that the values of these storages are meaningless."""
-    _stale.update({each._cdata: each for each in storages})
+    _stale.update({storage_id(each): each for each in storages})
 
 
 def refusing(handler: Handler, model_tensors: Iterable[Any]) -> Handler:
@@ -41,7 +42,7 @@ def _run(handler: Handler, model: set[int], operator: Any, args: Any, kwargs: An
     keys = set(map(storage_key, tensors_in((*args, *kwargs.values()))))
     if not any(key in _stale for key in keys):
         return handler(operator, args, kwargs)
-    if keys & model or torch._C._current_graph_task_id() >= 0:
+    if keys & model or graph_task() >= 0:
         raise AnabranchError(
             f"a tensor that was cached in a dry run for max_memory has reached the model (in {operator}), "
             "but it has no real values. Keep the cache in an attribute of the module, fill it before join, "
