@@ -8,6 +8,8 @@ import dataclasses
 import json
 import os
 import pathlib
+import re
+import signal
 import subprocess
 import sys
 import tempfile
@@ -22,22 +24,28 @@ from anabranch.jvm import Jvm
 from anabranch.topics import Topics
 
 NAME = "benchmark"
-Measured = dict[str, Any]  # see measured_process.measure
+Measured = dict[str, Any]  # see measured_process.measure and _read_memory
 
 
 @dataclasses.dataclass(frozen=True)
 class Task:
-    """What a process does. With 0 steps, the loop changes the weights without training."""
+    """What a process does. With 0 steps, the loop changes the weights without training.
+
+    checkpoint: replaces the workload's
+    warm_up: whether an untimed step precedes the others
+    """
 
     workload: str
     tiny: bool
     steps: int
     rounds: int = 1
     micro_batches: bool = False
+    checkpoint: str | None = None
+    warm_up: bool = True
 
     @property
     def work(self) -> Workload:
-        return workload(self.workload, self.tiny)
+        return workload(self.workload, self.tiny, self.checkpoint)
 
 
 def run_plain(task: Task) -> Measured:
@@ -50,14 +58,16 @@ class Federation:
     def __init__(self, task: Task, jvm: Jvm) -> None:
         self._task, self._jvm = task, jvm
 
-    def run_sites(self, budgets: Sequence[int | None]) -> list[Measured]:
+    def run_sites(self, budgets: Sequence[int | None], idle: int = 0) -> list[Measured]:
         """Runs one site for each `max_memory`, to the federation's end.
 
         A site that refuses its budget starts again with the one that it names.
+        idle: further sites, which fill the cohort but do not run the model
         """
         return _run([{**dataclasses.asdict(self._task), "federation": NAME, "brokers": self._jvm.brokers,
-                      "site": f"site-{number}", "max_memory": budget}
-                     for number, budget in enumerate(budgets, 1)], self._jvm)
+                      "site": f"site-{number}", "max_memory": budget, "idle": number > len(budgets),
+                      "floor": dataclasses.asdict(self._jvm.floor) if idle else None}
+                     for number, budget in enumerate([*budgets, *[None] * idle], 1)], self._jvm)
 
     def uploaded_bytes(self) -> int:
         """The keys and values of all records on the updates topic."""
@@ -78,6 +88,21 @@ def federation(task: Task, settings: Mapping[str, object] | None = None, **optio
         yield Federation(task, jvm)
 
 
+def _read_memory(pid: int, memory: Measured) -> None:
+    """A process stops itself after its imports and after its work, so that it is measured from outside."""
+    folder = pathlib.Path(f"/proc/{pid}")
+    status = (folder / "status").read_text()
+    if "State:\tT" not in status:
+        return
+    sizes = {key: int(size) << 10 for key, size in re.findall(r"(\w+):\s+(\d+) kB", status)}
+    if memory:
+        memory["peak"] = sizes["VmHWM"] - memory["imports"]
+    else:
+        memory["imports"] = sizes["VmRSS"]
+        (folder / "clear_refs").write_text("5")  # resets VmHWM
+    os.kill(pid, signal.SIGCONT)
+
+
 def _run(tasks: list[dict[str, Any]], jvm: Jvm | None) -> list[Measured]:
     script = pathlib.Path(__file__).with_name("measured_process.py")
     with contextlib.ExitStack() as stack:
@@ -92,19 +117,22 @@ def _run(tasks: list[dict[str, Any]], jvm: Jvm | None) -> list[Measured]:
             return process
 
         running, ended = {number: start(number) for number in range(len(tasks))}, {}
+        memory: dict[int, Measured] = {number: {} for number in running}
         while running:
+            for number, process in running.items():
+                _read_memory(process.pid, memory[number])
             for number in [number for number, process in running.items() if process.poll() is not None]:
                 task = tasks[number]
                 if running.pop(number).returncode:
                     raise RuntimeError(f"a process of {task['workload']} failed; its error is above")
                 measured = json.loads((folder / f"{number}.json").read_text())
                 if "smallest_budget" not in measured:
-                    ended[number] = {**task, **measured}
+                    ended[number] = {**task, **measured, **memory[number]}
                 elif "refused" in task:
                     raise RuntimeError(f"a site of {task['workload']} refused the budget that it had named")
                 else:
                     task.update(refused=task["max_memory"], max_memory=measured["smallest_budget"])
-                    running[number] = start(number)
+                    running[number], memory[number] = start(number), {}
             if jvm:
                 jvm.require_health()
             time.sleep(0.2)

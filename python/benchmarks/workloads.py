@@ -25,6 +25,11 @@ class Workload:
     shape: tuple[int, ...]
     lora: tuple[str, ...] = ()
     tiny: bool = False
+    dtype: str | None = None
+
+    @property
+    def is_causal(self) -> bool:
+        return self.architecture.endswith(("LMHeadModel", "ForCausalLM"))
 
     @property
     def is_resnet(self) -> bool:
@@ -47,8 +52,9 @@ class Workload:
 
     def _transformer(self, architecture: Any, peft: Any) -> torch.nn.Module:
         torch.manual_seed(0)
-        is_causal = self.architecture.endswith("LMHeadModel")
-        options = {"use_cache": False} if is_causal else {"num_labels": CLASSES}
+        options: dict[str, Any] = {"use_cache": False} if self.is_causal else {"num_labels": CLASSES}
+        if self.dtype:
+            options["dtype"] = self.dtype
         model: torch.nn.Module = (architecture(architecture.config_class(**TINY, **options)) if self.tiny
                                   else architecture.from_pretrained(self.checkpoint, **options))
         for module in model.modules():
@@ -56,8 +62,8 @@ class Workload:
                 module.requires_grad_(False)
         if peft:
             model = peft.get_peft_model(model, peft.LoraConfig(
-                task_type="CAUSAL_LM" if is_causal else "SEQ_CLS", r=8, target_modules=list(self.lora),
-                fan_in_fan_out=is_causal))
+                task_type="CAUSAL_LM" if self.is_causal else "SEQ_CLS", r=8, target_modules=list(self.lora),
+                fan_in_fan_out=self.architecture.startswith("GPT2")))
         return model
 
     def batch(self) -> tuple[torch.Tensor, torch.Tensor]:
@@ -67,7 +73,7 @@ class Workload:
             x = torch.randn((*self.shape[:2], 28, 28) if self.tiny else self.shape, generator=generator)
         else:
             x = torch.randint(5, 100 if self.tiny else 30_000, self.shape, generator=generator)
-        return x, x if self.architecture.endswith("LMHeadModel") else torch.arange(len(x)) % CLASSES
+        return x, x if self.is_causal else torch.arange(len(x)) % CLASSES
 
     def optimizer(self, model: torch.nn.Module) -> torch.optim.Optimizer:
         if self.is_resnet:
@@ -95,7 +101,15 @@ WORKLOADS = {
     "distilgpt2-lora": Workload("distilgpt2 with LoRA", *DISTILGPT2, (2, 32), ("c_attn",)),
     "distilgpt2-lora-8": Workload("distilgpt2 with LoRA", *DISTILGPT2, (8, 64), ("c_attn",)),
 }
+_llama = functools.partial(Workload, architecture="LlamaForCausalLM", lora=("q_proj", "v_proj"))
+LARGE_BASES = {
+    "smollm2": _llama("SmolLM2-135M", checkpoint="HuggingFaceTB/SmolLM2-135M-Instruct", shape=(8, 32),
+                      dtype="float32"),
+    "1b": _llama("1.24B Llama", checkpoint=None, shape=(1, 8), dtype="bfloat16"),
+    "7b": _llama("6.74B Llama", checkpoint=None, shape=(1, 128), dtype="bfloat16"),
+}
 
 
-def workload(name: str, tiny: bool) -> Workload:
-    return dataclasses.replace(WORKLOADS[name], tiny=tiny)
+def workload(name: str, tiny: bool, checkpoint: str | None = None) -> Workload:
+    work = (WORKLOADS | LARGE_BASES)[name]
+    return dataclasses.replace(work, tiny=tiny, checkpoint=checkpoint or work.checkpoint)
