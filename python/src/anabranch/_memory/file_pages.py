@@ -41,8 +41,8 @@ class FileMappings:
             for line in maps:
                 span, access, offset, _, inode, *path = line.rstrip(b"\n").split(maxsplit=5)
                 if access.endswith(b"p") and int(inode) and path:
-                    begin, end = span.split(b"-")
-                    self._mappings.append((int(begin, 16), int(end, 16), int(offset, 16), int(inode), path[0]))
+                    begin, end = (int(each, 16) for each in span.split(b"-"))
+                    self._mappings.append((begin, end, int(offset, 16), int(inode), path[0]))
 
     def source_of(self, address: int, size: int) -> Source | None:
         """Where a range comes from; None if it was written, or is not from a file that still exists."""

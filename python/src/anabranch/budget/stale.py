@@ -13,7 +13,7 @@ from typing import Any
 from anabranch.budget._torch_private import graph_task, storage_id
 from anabranch.budget.guard import Handler
 from anabranch.budget.operators import FILLS, facts_of, written_by
-from anabranch.budget.pytorch import is_dense, size_of, storage_key, tensors_in, torch
+from anabranch.budget.pytorch import is_dense, size_of, storage_key, tensors_in
 from anabranch.errors import AnabranchError
 
 # By storage key. Shared by all sites, because a global cache outlives `join`.
