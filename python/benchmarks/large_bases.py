@@ -45,13 +45,12 @@ def write_checkpoint(folder: pathlib.Path, shape: dict[str, int]) -> None:
     (folder / "model.safetensors.index.json").write_text(json.dumps({"metadata": {}, "weight_map": files}))
 
 
-def measure(name: str, layers: int | None) -> bool:
+def measure(name: str) -> bool:
     """Prints a row, and returns whether the site kept the budget."""
     title, is_masked = str(LARGE_BASES[name]), name == "7b"
     with tempfile.TemporaryDirectory(prefix="anabranch-") as folder:
         if shape := SHAPES.get(name):
-            write_checkpoint(pathlib.Path(folder), {**shape, "num_hidden_layers": layers} if layers else shape)
-            title += f", cut to {layers} layers" if layers else ""
+            write_checkpoint(pathlib.Path(folder), shape)
         task = Task(name, tiny=False, steps=1, rounds=2, micro_batches=True,
                     checkpoint=folder if shape else None, warm_up=False)
         settings = {"protection.kind": "masked", "cohort.size": 3} if is_masked else {}
@@ -77,13 +76,12 @@ def print_row(*cells: str) -> None:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("rows", nargs="*", metavar="ROW", help=f"{', '.join(BUDGETS)} (default: all)")
-    parser.add_argument("--layers", type=int, help="layers of the random bases, to test the benchmark")
     arguments = parser.parse_args()
     if unknown := [name for name in arguments.rows if name not in BUDGETS]:
         parser.error(f"there is no row {unknown[0]!r}; choose from {', '.join(BUDGETS)}")
     print_row(*COLUMNS)
     print_row(*["---"] * len(COLUMNS))
-    failed = [name for name in arguments.rows or BUDGETS if not measure(name, arguments.layers)]
+    failed = [name for name in arguments.rows or BUDGETS if not measure(name)]
     if failed:
         print(f"not within the budget: {', '.join(failed)}", file=sys.stderr)
     return 1 if failed else 0
