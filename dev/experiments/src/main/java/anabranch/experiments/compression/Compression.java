@@ -64,7 +64,7 @@ public final class Compression extends Experiment<CompressionSettings> {
   private static final String BOUNDED = "bounded-error both ways damped";
   private static final String DAMPED = " damped";
 
-  /** The recommended preset with the default {@code downlink.feedback}. */
+  /** Group STC with the default {@code downlink.feedback}. */
   private static final String AS_SHIPPED = RECOMMENDED + DAMPED;
 
   /** The presets that run on every split. */
@@ -297,7 +297,7 @@ public final class Compression extends Experiment<CompressionSettings> {
             differences.size());
   }
 
-  /** The bound on what the recommended preset loses on a split; empty with fewer than two seeds. */
+  /** The bound on what group STC loses on a split; empty with fewer than two seeds. */
   private static Optional<String> loss(Runs<CompressionSettings> runs, String split) {
     List<Double> differences = runs.differences(RECOMMENDED.name(), FEDAVG, split);
     return differences.size() < 2

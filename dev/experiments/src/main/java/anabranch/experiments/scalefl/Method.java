@@ -43,7 +43,7 @@ public enum Method {
    * cohort has made of it stays until then.
    */
   SCALEFL_MASKED("scalefl-masked", Part.STAGES, true, true, true, true),
-  /** SCALEFL with the encoding that is recommended, both ways. */
+  /** SCALEFL with the encoding of the least traffic, both ways. */
   SCALEFL_COMPRESSED("scalefl-compressed", Part.STAGES, true, true, true, true),
   /**
    * SCALEFL with both weights of the Mentor at 0. It keeps the projection heads and the memory
