@@ -22,7 +22,7 @@ RUN --mount=type=cache,target=/root/.m2 \
     mvn -q -B -ntp -Dmaven.test.skip=true -Dspotless.check.skip=true -Dcheckstyle.skip=true \
         -pl tools/cli,deploy -am package \
     && mkdir lib \
-    && cp $(tr ':' ' ' <tools/cli/target/launcher/classpath) tools/cli/target/cli-*.jar tools/cli/target/launcher/jvm.options lib/ \
+    && cp $(tr ':' ' ' <tools/cli/target/launcher/classpath) tools/cli/target/cli-*.jar tools/cli/target/launcher/jvm*.options lib/ \
     && rm lib/*-tests.jar
 
 FROM build AS build-training

@@ -43,3 +43,12 @@ def test_serve_keeps_both_compilers_and_accepts_another_collector(own, collector
     assert re.search(f"{collector} += true", said)
     assert "emulated-client" not in said
     assert set(jvm.OPTIMIZING[1:]) < set(SERVE.read_text().split())
+
+
+@pytest.mark.parametrize(("command", "own"), [
+    ("serve", ["serve"]), ("opener", ["serve"]), ("quickstart", ["quickstart"]), ("status", [])])
+def test_the_container_passes_the_flags_of_the_command(tmp_path, command, own):
+    (tmp_path / "java").symlink_to("/bin/echo")
+    script = pathlib.Path(__file__).parents[2] / "deploy/anabranch"
+    said = subprocess.check_output(["/bin/sh", script, command], env={"PATH": tmp_path}, text=True)
+    assert re.findall(r"@lib/jvm-(\w+)\.options", said) == own
