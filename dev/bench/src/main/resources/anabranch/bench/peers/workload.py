@@ -140,8 +140,10 @@ class Site:
             np.savez(FOLDER / "partial.npz", **model)
             (FOLDER / "partial.npz").replace(FOLDER / f"model-{round_number - 1}.npz")
         append(f"{self.number}.received", now, mean(model))
-        if round_number > LAST_ROUND:
-            threading.Event().wait()  # more training would delay the sites that are still downloading
+        # More training would delay the sites that are still downloading. Synthetic sites go on, because
+        # Flower serves only a few sites at a time, and the others would never get the last version.
+        if self.data and round_number > LAST_ROUND:
+            threading.Event().wait()
         began = time.thread_time()
         if self.data:
             random = np.random.default_rng([self.number, round_number, RUN["seed"] - 1])
