@@ -108,6 +108,11 @@ class SharedDownloadsTest(unittest.TestCase):
 
 
 class KeptJvmTest(unittest.TestCase):
+    def test_the_tests_of_a_pytest_run_share_a_jvm(self) -> None:
+        first = Launch.here([], ["-cp", ""])
+        with mock.patch.dict(os.environ, PYTEST_CURRENT_TEST="another"):
+            self.assertTrue(first == Launch.here([], ["-cp", ""]))
+
     def test_a_jvm_is_reused_only_if_it_would_be_started_alike(self) -> None:
         def launch(run_bytes: int = 0) -> Launch:
             return Launch.here(jvm.compiler_flags(run_bytes), ["-cp", os.path.join(folder, "*")])

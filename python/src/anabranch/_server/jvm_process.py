@@ -20,6 +20,7 @@ from anabranch.errors import AnabranchError
 END_SECONDS = 20.0
 # PyTorch's first optimizer and max_memory set these during a simulation. The JVM does not read them.
 TRAINING_VARIABLES = {"TORCHINDUCTOR_CACHE_DIR", "ONEDNN_PRIMITIVE_CACHE_CAPACITY", "LRU_CACHE_CAPACITY"}
+_IGNORED_VARIABLES = {*TRAINING_VARIABLES, "PYTEST_CURRENT_TEST"}  # pytest changes it for every test
 
 
 class Launch(NamedTuple):
@@ -44,7 +45,7 @@ class Launch(NamedTuple):
         entries = options[-1].split(os.pathsep)
         files = (file for entry in entries
                  for file in glob.glob(glob.escape(entry.removesuffix("*")) + "*" * entry.endswith("*")))
-        environment = {name: value for name, value in os.environ.items() if name not in TRAINING_VARIABLES}
+        environment = {name: value for name, value in os.environ.items() if name not in _IGNORED_VARIABLES}
         return cls(flags, options, environment, os.getcwd(), tempfile.gettempdir(),
                    {file: os.stat(file).st_mtime_ns for file in files if os.path.isfile(file)})
 
