@@ -12,6 +12,7 @@ from memory_cluster import INVITE, MemoryCluster
 from offline_site import needs, optional
 
 from anabranch import AnabranchError, follow, publish
+from anabranch._transport.download import Download
 
 torch = optional("torch")
 
@@ -56,6 +57,16 @@ class FollowTest(FollowCase):
             self.cluster.announce(state="FINISHED" if version.number == 2 else "PAUSED")
         self.assertEqual(seen, [(0, 1, [0, 1, 2]), (1, 5, [0, 1, 2]), (2, 6, [0, 1, 2])])
         self.assertEqual(self.cluster.producers, 1)  # that of publish
+
+    def test_deltas_are_read_from_after_the_held_version(self):
+        versions = self.follow(arrays())
+        next(versions)
+        held_at = self.cluster.latest["blocks"][0]["publishedAt"]
+        for value in 2, 3:
+            self.cluster.announce({0: np.full(3, value)})
+        with mock.patch.object(Download, "blocks", side_effect=InterruptedError) as blocks:
+            self.assertRaises(InterruptedError, next, versions)
+        self.assertGreater(blocks.call_args.args[1][0]["publishedAt"], held_at)
 
     def test_a_slow_caller_skips_to_the_latest_version(self):
         versions = self.follow(arrays())

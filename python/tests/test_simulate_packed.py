@@ -1,10 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """Packed values in both directions through Kafka and Flink, with changes whose sum is known."""
+from unittest import mock
+
 import numpy as np
 import pytest
 from test_simulate import built
 
 import anabranch
+from anabranch._transport.block_cache import BlockCache
 
 SHAPES = {"conv": (128, 64, 3, 3), "attention": (768, 256), "embedding": (2000, 48),
           "bias": (768,), "idle": (9, 9)}
@@ -34,7 +37,10 @@ def run(settings, rounds=ROUNDS):
 
 
 def test_error_feedback_keeps_bounded_error_within_one_step_of_the_sum():
-    model = run({"encoding.preset": "bounded-error(0.3)"})
+    with mock.patch.object(BlockCache, "_deltas_since", autospec=True,
+                           side_effect=BlockCache._deltas_since) as since:
+        model = run({"encoding.preset": "bounded-error(0.3)"})
+    assert any(call.args[1].is_last_of_its_time for call in since.call_args_list), "deltas are read twice"
     for name in "conv", "attention", "embedding", "bias":
         step = sum(rows * change(name, rows) for rows in ROWS) / sum(ROWS)
         assert 0.01 < np.linalg.norm(model[name] - 1 - ROUNDS * step) / np.linalg.norm(step) < 1, name

@@ -95,7 +95,7 @@ def _versions(topics: Topics, model: Any, lock: contextlib.AbstractContextManage
         folder = pathlib.Path(cache or stack.enter_context(tempfile.TemporaryDirectory(prefix="anabranch-")))
         folder.mkdir(parents=True, exist_ok=True)
         replica = Replica(topics, model, folder, lock)
-        feed = _Feed(topics, stack.enter_context(topics.announcements()))
+        feed = _Feed(topics, stack.enter_context(topics.announcements()), replica)
         while not stop.is_set():
             try:
                 latest = feed.latest()
@@ -116,8 +116,8 @@ def _versions(topics: Topics, model: Any, lock: contextlib.AbstractContextManage
 class _Feed:
     """The latest announcement of one run of a federation."""
 
-    def __init__(self, topics: Topics, plans: Announcements) -> None:
-        self._topics, self._plans = topics, plans
+    def __init__(self, topics: Topics, plans: Announcements, replica: Replica) -> None:
+        self._topics, self._plans, self._replica = topics, plans, replica
         self._latest: Fields | None = None
         self._run: Run | None = None
         self._doubted = False
@@ -130,6 +130,8 @@ class _Feed:
             for announcement in news:
                 if self._latest and announcement["sequence"] < self._latest["sequence"]:
                     self._doubted = True
+                elif self._latest:
+                    self._replica.follow(self._latest, announcement)
                 self._latest = announcement
             seconds = 0
         if self._latest is None:

@@ -34,6 +34,10 @@ class Replica:
         self._loaded: dict[int, bytes] = {}  # the digest of each block in the model
         self._number: int | None = None
 
+    def follow(self, previous: Fields, announcement: Fields) -> None:
+        """See `BlockCache.follow`."""
+        self._cache.follow(previous, announcement)
+
     def update(self, announcement: Fields) -> bool:
         """Loads a version and returns whether it is a new one. If Away is raised, the model is untouched."""
         if announcement["manifest"] != self._manifest_digest:

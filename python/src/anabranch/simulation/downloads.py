@@ -42,6 +42,10 @@ class SharedDownloads:
                 self._keep((block, each["digest"]), fetched[block])
             return {each["block"]: self._hold(site, (each["block"], each["digest"])) for each in named}
 
+    def follow(self, previous: Fields, announcement: Fields) -> None:
+        """See `BlockCache.follow`. It only marks an entry, so it need not wait for a download."""
+        self._cache.follow(previous, announcement)
+
     def _keep(self, content: Content, cached: VectorFile) -> None:
         """The cache deletes its file at the next version, when slower sites may still read it."""
         if content not in self._files:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 import pathlib
 import tempfile
 import threading
@@ -118,6 +119,8 @@ class Transport:
     def _read_plans(self) -> None:
         if announcements := self._plans.poll(POLL_SECONDS):
             self._has_draws |= any(each["plan"] and each["plan"]["draw"] for each in announcements)
+            for pair in itertools.pairwise([*self.feed.newest.announcements[-1:], *announcements]):
+                self.downloads.follow(*pair)
             self.feed.add(announcements, self._plans.notices.take())
 
     def _read_receipts(self) -> None:
