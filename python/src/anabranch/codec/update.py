@@ -12,14 +12,14 @@ import numpy.typing as npt
 
 from anabranch.codec import _bounded_error
 from anabranch.codec.hooks import SegmentHooks
-from anabranch.codec.indices import SEEDED
+from anabranch.codec.indices import DENSE, SEEDED
 from anabranch.codec.ranges import require_unclamped, saturated
-from anabranch.codec.segments import Encoded, encode_segment, place
+from anabranch.codec.segments import Encoded, encode_segment, place, require_finite
 from anabranch.codec.slices import Slices
 from anabranch.codec.sparse_sum import SparseSum, mode_of
 from anabranch.codec.splitmix import subset
 from anabranch.codec.transform import PLAIN, Transform, asked_for
-from anabranch.codec.values import Floats
+from anabranch.codec.values import F32, Floats
 from anabranch._base.vectors import Sliced
 
 Fields = dict[str, Any]
@@ -148,10 +148,13 @@ class UpdateEncoder:
             return ({"segment": index, "reference": "DELTA", "transform": transform.code,
                      **encode_segment(values[:0], OF_BUFFERS, 0).fields},
                     values if fed_back else None)
-        encoded = encode_segment(transform.forward(values), encoding, self.seed_of(segment))
         if error := _bounded_error.error_of(encoding):
+            require_finite(values)
             data, sent = _bounded_error.encode(values, _bounded_error.shapes(self.manifest, segment), error)
-            encoded = Encoded({**encoded.fields, "values": data}, encoded.elements, sent)
+            encoded = Encoded({"count": len(sent), "indexCode": (DENSE, {}), "index": b"",
+                               "valueCode": (F32, {}), "values": data, "group": 1}, slice(None), sent)
+        else:
+            encoded = encode_segment(transform.forward(values), encoding, self.seed_of(segment))
         coded = {"segment": index, "reference": encoding["reference"], "transform": transform.code,
                  **encoded.fields}
         if self._is_common and encoding["index"] == "SEEDED":

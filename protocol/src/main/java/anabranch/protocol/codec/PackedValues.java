@@ -158,17 +158,6 @@ public final class PackedValues {
   }
 
   private static SegmentUpdate ifShorter(SegmentUpdate plain, Bytes packed) {
-    return packed.length() >= plain.values().length()
-        ? plain
-        : new SegmentUpdate(
-            plain.segment(),
-            plain.reference(),
-            plain.count(),
-            plain.indexCode(),
-            plain.index(),
-            plain.valueCode(),
-            packed,
-            plain.transform(),
-            plain.group());
+    return packed.length() >= plain.values().length() ? plain : plain.withValues(packed);
   }
 }

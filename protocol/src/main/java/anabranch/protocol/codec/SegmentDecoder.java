@@ -53,17 +53,7 @@ public final class SegmentDecoder {
     if (buffer) {
       float[] values = new float[update.count()];
       update.values().floats().get(values);
-      finite =
-          new SegmentUpdate(
-              update.segment(),
-              update.reference(),
-              update.count(),
-              update.indexCode(),
-              update.index(),
-              update.valueCode(),
-              Bytes.ofFloats(InfiniteBuffers.saturated(values)),
-              update.transform(),
-              update.group());
+      finite = update.withValues(Bytes.ofFloats(InfiniteBuffers.saturated(values)));
     }
     check(finite, segment.length(), EVERY_FINITE, into);
     decodeValues(update, into);

@@ -2,6 +2,7 @@
 package anabranch.protocol.codec;
 
 import anabranch.protocol.Bytes;
+import anabranch.protocol.Internal;
 
 /**
  * One segment of a client's update, encoded. The segment's length is not on the wire: it comes from
@@ -61,5 +62,12 @@ public record SegmentUpdate(
   public SegmentUpdate grouped(int size) {
     return new SegmentUpdate(
         segment, reference, count, indexCode, index, valueCode, values, transform, size);
+  }
+
+  /** The same segment with other value bytes. */
+  @Internal
+  public SegmentUpdate withValues(Bytes other) {
+    return new SegmentUpdate(
+        segment, reference, count, indexCode, index, valueCode, other, transform, group);
   }
 }

@@ -153,14 +153,7 @@ public record EncodedRounds(List<String> sha256, List<Double> milliseconds) {
     } catch (MalformedUpdateException e) {
       throw new IllegalStateException("an update that was just encoded does not decode", e);
     }
-    return new SegmentUpdate(
-        update.segment(),
-        update.reference(),
-        update.count(),
-        update.indexCode(),
-        update.index(),
-        update.valueCode(),
-        Bytes.ofFloats(decoded.values(), 0, update.count()));
+    return update.withValues(Bytes.ofFloats(decoded.values(), 0, update.count()));
   }
 
   private static String digest(List<ClientUpdate> parts) {
