@@ -310,6 +310,13 @@ sealed interface ValueType<T> {
     }
 
     @Override
+    public Optional<String> explain(String text, IllegalArgumentException rejection) {
+      return text.endsWith(")") && !(rejection instanceof NumberFormatException)
+          ? Optional.of(rejection.getMessage())
+          : Optional.empty();
+    }
+
+    @Override
     public Optional<String> nearest(String text) {
       String name = text.replaceFirst("\\(.*", "").strip();
       return EncodingPresets.all().stream()
@@ -367,6 +374,11 @@ sealed interface ValueType<T> {
     @Override
     public Optional<String> nearest(String text) {
       return type.nearest(text);
+    }
+
+    @Override
+    public Optional<String> explain(String text, IllegalArgumentException rejection) {
+      return type.explain(text, rejection);
     }
 
     @Override

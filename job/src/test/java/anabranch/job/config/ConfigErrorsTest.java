@@ -98,6 +98,16 @@ class ConfigErrorsTest {
         .startsWith("--set: %s: found '%s', expected ".formatted(path, found));
   }
 
+  @ParameterizedTest
+  @CsvSource({
+    "encoding.preset=bounded-error(0.9), error must be 0.01 to 0.7",
+    "downlink.preset=bounded-error(0), error must be 0.01 to 0.7",
+    "encoding.preset=qsgd(1), bits must be 2 to 16"
+  })
+  void presetArgumentOutOfRangeIsAnsweredWithTheRange(String setting, String range) {
+    assertThat(Configurations.error(setting)).endsWith("; " + range);
+  }
+
   @Test
   void wrongValueOfOneKeyIsNotReportedAgainForThoseThatFollowIt() {
     assertThat(Configurations.wrongPaths("cohort.size=ten")).containsExactly("cohort.size");
