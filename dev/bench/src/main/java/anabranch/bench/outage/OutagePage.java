@@ -3,6 +3,7 @@ package anabranch.bench.outage;
 
 import com.fasterxml.jackson.databind.ObjectMapper;
 import com.fasterxml.jackson.databind.SerializationFeature;
+import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -10,13 +11,16 @@ import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Locale;
+import java.util.Map;
+import java.util.TreeMap;
 import java.util.stream.Stream;
 
 /**
  * What all runs have shown: a file for each, a picture for each, and a page that follows from them.
  *
  * @param output folder of the page
- * @param runs directory with one JSON file per run
+ * @param runs directory with one JSON file per run. The page repeats a {@code caveat} field that
+ *     was added to a file
  */
 public record OutagePage(Path output, Path runs) {
 
@@ -41,9 +45,18 @@ public record OutagePage(Path output, Path runs) {
   /** Writes page and pictures from the runs that are there. */
   public void write() throws IOException {
     List<OutageResult> results = new ArrayList<>();
+    Map<String, List<String>> caveats = new TreeMap<>();
     try (Stream<Path> files = Files.list(runs())) {
-      for (Path file : files.filter(found -> found.toString().endsWith(".json")).toList()) {
-        results.add(JSON.readValue(file.toFile(), OutageResult.class));
+      for (Path file :
+          files.filter(found -> found.toString().endsWith(".json")).sorted().toList()) {
+        ObjectNode stored = JSON.readValue(file.toFile(), ObjectNode.class);
+        String caveat = stored.path("caveat").asText();
+        stored.remove("caveat");
+        OutageResult result = JSON.treeToValue(stored, OutageResult.class);
+        results.add(result);
+        if (!caveat.isEmpty()) {
+          caveats.computeIfAbsent(caveat, any -> new ArrayList<>()).add(result.settings().name());
+        }
       }
     }
     results.sort(
@@ -60,6 +73,14 @@ public record OutagePage(Path output, Path runs) {
         no network is trained.** In the commands below, `--cut` is the outage and `--training` the training time
         per round, both in seconds.
 
+        """);
+    caveats.forEach(
+        (caveat, names) ->
+            page.append(names.size() == results.size() ? "" : String.join(", ", names) + ": ")
+                .append(caveat)
+                .append("\n\n"));
+    page.append(
+        """
         | System | Model | Rounds | Kills | Exactly once | Repeated epochs | Highest upload, in updates per round | Time |
         |---|---|---|---|---|---|---|---|
         """);

@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.bench.outage;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+class OutagePageTest {
+
+  @Test
+  void publishedRunsGiveThePublishedPage(@TempDir Path folder) throws IOException {
+    new OutagePage(folder, Path.of("../experiments/published/outage")).write();
+
+    assertThat(Files.readAllLines(folder.resolve("outage.md")))
+        .isEqualTo(Files.readAllLines(Path.of("../../docs/results/outage.md")));
+  }
+}
