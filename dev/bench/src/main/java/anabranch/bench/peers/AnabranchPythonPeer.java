@@ -50,7 +50,7 @@ final class AnabranchPythonPeer implements PythonPeer {
     return "Anabranch, Python sites";
   }
 
-  /** The presets that docs/choosing-settings.md recommends for accuracy and for traffic. */
+  /** A sparse preset that keeps the accuracy, and one that sends little. */
   @Override
   public List<String> compressions() {
     return List.of("top-k(0.1, f16)", "group-stc(1/25)");

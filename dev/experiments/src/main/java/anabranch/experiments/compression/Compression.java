@@ -271,7 +271,8 @@ public final class Compression extends Experiment<CompressionSettings> {
             .collect(Collectors.joining(", "));
     return Optional.of(
         Page.format(
-            "With `%s`, clients upload %.0f times less and download %.0f times less than"
+            "**On slow links, use [`bounded-error`](../presets.md#bounded-error).** The other presets are here for comparison and for special cases.\n\n"
+                + "`%s` sends the least, but it can diverge. Clients upload %.0f times less and download %.0f times less than"
                 + " without compression. With 95%% confidence, the model loses at most %s.\n\n"
                 + "`both ways` rows use `downlink.feedback: plain` unless they say `damped`, which is"
                 + " the [default](../aggregation.md#compressed-downlink). %s",
