@@ -40,8 +40,9 @@ import picocli.CommandLine.Spec;
           + " --metric adds others.",
       "The columns from folded (aggregated) to rejected count update records,"
           + " including the answers of unmasking servers."
-          + " seconds is the time from selecting the cohort to publishing the new version,"
-          + " and ratio is the compression ratio relative to dense float32. Block-wise"
+          + " seconds is the time from selecting the cohort to publishing the new version. "
+          + RoundsCommand.TRAFFIC
+          + " Block-wise"
           + " rounds add stage, lambda, gamma, the measured nHSIC values and the number of"
           + " eligible clients. Asynchronous rounds add staleness, the mean age of the"
           + " updates in versions, and at-work, the number of clients that are still"
@@ -52,6 +53,10 @@ import picocli.CommandLine.Spec;
       "A long note is printed once; later rows refer to its round."
     })
 final class RoundsCommand implements Callable<Integer> {
+
+  static final String TRAFFIC =
+      "MB is the upload of all clients, and ratio is its compression relative to dense float32."
+          + " Neither includes downloads.";
 
   /** Columns by metric, each shown if a round has it. */
   private static final Map<String, String> MEASURED = new LinkedHashMap<>();
@@ -105,6 +110,9 @@ final class RoundsCommand implements Callable<Integer> {
           .printf("federation '%s' has no round reports yet%n", config.federation());
     } else {
       table(reports, this::noteOf).print(spec.commandLine().getOut());
+      if (System.console() != null) {
+        advise(TRAFFIC);
+      }
       reports.forEach(this::explain);
       reports.stream().map(RoundsCommand::adviceOn).distinct().forEach(this::advise);
     }
