@@ -138,6 +138,11 @@ class ClientTest(TestCase):
         self.assertEqual([records.decode(part)["metrics"] for part in parts], [{"loss": 1.0}, {}])
         self.assertLess(max(map(len, parts)), 900_000)
 
+        packed = {**segment, "count": 131_072, "values": b"PF\1" + bytes(250_000)}
+        parts = split(update, [segment, packed, packed, packed, segment],
+                      lambda part: records.encode("ClientUpdate", part))
+        self.assertEqual([len(records.decode(part)["segments"]) for part in parts], [1, 2, 1, 1])
+
 
 if __name__ == "__main__":
     unittest.main()

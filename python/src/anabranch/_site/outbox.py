@@ -24,6 +24,8 @@ from anabranch.privacy.update import ProtectedUpdate
 
 COUNT_BYTES = 8  # covers the counts of a record's parts and segments, whose lengths vary
 SEGMENT_BYTES = 64  # covers the fields of an untransformed segment, except its index and values
+# One dense segment with its record's fields. A cut connection then loses no more than without compression.
+_PACKED_PART_BYTES = 530_000
 
 
 class DenseSegments:
@@ -163,25 +165,27 @@ def each_record(update: Fields, segments: Sequence[Fields] | Spool[Fields] | Den
     """Yields the fewest records that hold the segments in their order.
 
     Every record states the number of parts, so the segments are measured in a first pass. `DenseSegments`
-    count with their largest possible sizes instead.
+    count with their largest possible sizes instead. Records with packed values have a lower limit.
 
     leading: Entries that precede the segments.
     """
     head = {**update, "part": 0, "parts": len(leading) + len(segments), "segments": []}
     empty = len(encode(head))
 
-    def size_of(segment: Fields) -> int:
+    def size_and_limit(segment: Fields) -> tuple[int, int]:
         without_values = len(encode({**head, "segments": [{**segment, "values": b""}]})) - empty
-        return without_values - avro_size(b"") + avro_size(segment["values"])
+        return (without_values - avro_size(b"") + avro_size(segment["values"]),
+                _PACKED_PART_BYTES if _lossless.is_packed(segment) else max_bytes)
 
-    sizes = segments.max_sizes if isinstance(segments, DenseSegments) else map(size_of, segments)
-    counts, size = [0], empty + COUNT_BYTES
-    for more in itertools.chain(map(size_of, leading), sizes):
-        if counts[-1] and size + more > max_bytes:
+    sizes = (((each, max_bytes) for each in segments.max_sizes) if isinstance(segments, DenseSegments)
+             else map(size_and_limit, segments))
+    counts, size, limit = [0], empty + COUNT_BYTES, max_bytes
+    for more, own_limit in itertools.chain(map(size_and_limit, leading), sizes):
+        if counts[-1] and size + more > min(limit, own_limit):
             counts.append(0)
-            size = empty + COUNT_BYTES
+            size, limit = empty + COUNT_BYTES, max_bytes
         counts[-1] += 1
-        size += more
+        size, limit = size + more, min(limit, own_limit)
     remaining = itertools.chain(leading, segments)
     for part, count in enumerate(counts):
         yield encode({**update, "part": part, "parts": len(counts),

@@ -189,6 +189,8 @@ class Cluster:
         return Producer({
             **self._settings, "acks": "all", "enable.idempotence": True, "message.timeout.ms": 0,
             "partitioner": "murmur2_random", "linger.ms": 0,
+            # A batch is repeated as a whole after a cut, so large records travel alone.
+            "batch.size": 1 << 19,
             # One record of 900 kB has to get through within the timeout, or begins anew for ever.
             "max.in.flight.requests.per.connection": 1, "socket.timeout.ms": 1000 * MAX_TRANSFER_SECONDS,
             **more}, logger=LOG)

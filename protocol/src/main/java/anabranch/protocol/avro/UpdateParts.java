@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.protocol.avro;
 
+import anabranch.protocol.codec.PackedValues;
 import anabranch.protocol.codec.SegmentUpdate;
 import anabranch.protocol.message.ClientUpdate;
 import java.util.ArrayList;
@@ -13,11 +14,17 @@ import java.util.stream.IntStream;
 /** Cuts a client's update into records that each stay under {@link Records#MAX_BYTES}. */
 public final class UpdateParts {
 
+  /**
+   * One dense segment with its record's fields. A cut connection then loses no more than without
+   * compression.
+   */
+  private static final int PACKED_PART_BYTES = 530_000;
+
   private UpdateParts() {}
 
   /**
    * As few parts as the segments fill in their order, a segment never cut. The metrics go with part
-   * 0, since only those count.
+   * 0, since only those count. Parts with packed values have a lower limit.
    *
    * @param whole the update as if it fitted one record, part 0 of 1
    * @return the parts in order; {@code whole} itself when it fits
@@ -34,7 +41,7 @@ public final class UpdateParts {
           "only a whole update with segments can be split, not part %d of %d with %d segments"
               .formatted(whole.part(), whole.parts(), whole.segments().size()));
     }
-    if (Records.UPDATE.size(whole) <= limit) {
+    if (fits(whole, limit)) {
       return List.of(whole);
     }
     List<ClientUpdate> parts = new ArrayList<>();
@@ -61,7 +68,7 @@ public final class UpdateParts {
     if (runs.size() <= 2) {
       // Numbers of one digit less may make the difference.
       ClientUpdate whole = part(head, 0, 1, List.copyOf(segments));
-      if (Records.UPDATE.size(whole) <= limit) {
+      if (fits(whole, limit)) {
         return List.of(whole);
       }
     }
@@ -71,6 +78,16 @@ public final class UpdateParts {
           .mapToObj(part -> part(head, part, runs.size(), take(runs.get(part), next)))
           .iterator();
     };
+  }
+
+  private static boolean fits(ClientUpdate whole, int limit) {
+    boolean packed = whole.segments().stream().anyMatch(PackedValues::isPacked);
+    return Records.UPDATE.size(whole) <= limit - headroom(packed, limit);
+  }
+
+  /** The bytes below the limit that a part of several segments leaves unused. */
+  private static int headroom(boolean packed, int limit) {
+    return packed ? Math.max(0, limit - PACKED_PART_BYTES) : 0;
   }
 
   private static List<SegmentUpdate> take(int count, Iterator<SegmentUpdate> segments) {
@@ -89,10 +106,13 @@ public final class UpdateParts {
     long others = Records.UPDATE.size(part(head, most, most, List.of()));
     List<Integer> runs = new ArrayList<>();
     int run = 0;
+    boolean packed = false;
     long room = limit - Records.UPDATE.size(part(head, 0, most, List.of()));
     for (SegmentUpdate segment : segments) {
       long cost = Records.UPDATE.size(part(head, most, most, List.of(segment))) - others;
-      if (run > 0 && cost > room) {
+      packed |= PackedValues.isPacked(segment);
+      if (run > 0 && cost > room - headroom(packed, limit)) {
+        packed = PackedValues.isPacked(segment);
         runs.add(run);
         run = 0;
         room = limit - others;

@@ -11,6 +11,7 @@ import anabranch.protocol.codec.Reference;
 import anabranch.protocol.codec.SegmentUpdate;
 import anabranch.protocol.message.ClientUpdate;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.SplittableRandom;
@@ -61,6 +62,21 @@ class UpdatePartsTest {
     assertThat(UpdateParts.split(SampleRecords.update(0, 1, METRICS, segments)))
         .extracting(part -> part.segments().size())
         .containsExactly(1, 1);
+  }
+
+  @Test
+  void packedPartsAreNoLargerThanAFullSegment() {
+    SegmentUpdate full = dense(0, 524_288);
+    SegmentUpdate packed =
+        full.withValues(Bytes.of(Arrays.copyOf(new byte[] {'P', 'F', 1}, 250_000)));
+    assertThat(segmentsPerPart(packed, packed, packed)).containsExactly(2, 1);
+    assertThat(segmentsPerPart(full, packed, packed, packed, full)).containsExactly(1, 2, 1, 1);
+  }
+
+  private static List<Integer> segmentsPerPart(SegmentUpdate... segments) {
+    return UpdateParts.split(SampleRecords.update(0, 1, METRICS, List.of(segments))).stream()
+        .map(part -> part.segments().size())
+        .toList();
   }
 
   @Test

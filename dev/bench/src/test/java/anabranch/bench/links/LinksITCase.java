@@ -80,7 +80,12 @@ class LinksITCase {
   /** Java and Python sites must also fit the same factors for the digests to agree. */
   @Tag("full")
   @ParameterizedTest
-  @ValueSource(strings = {"encoding.preset=bounded-error(0.01)", "encoding.lossless=auto"})
+  @ValueSource(
+      strings = {
+        "encoding.preset=bounded-error(0.01)",
+        "encoding.lossless=auto",
+        "encoding.lossless=always"
+      })
   void packedValuesGiveTheFastLinksModel(String setting) throws Exception {
     List<LinkCase> cases =
         Stream.of(
