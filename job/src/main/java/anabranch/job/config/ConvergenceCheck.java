@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.job.config;
 
+import anabranch.protocol.codec.BoundedError;
 import anabranch.protocol.codec.EncodingSettings;
 import anabranch.protocol.codec.Sparsification;
 import anabranch.protocol.codec.Transformation;
@@ -39,6 +40,9 @@ public final class ConvergenceCheck {
 
   /** A tenth converges on the convex test problems without lookahead, and a 25th does not. */
   private static final double SMALLEST_STABLE_SHARE = 0.1;
+
+  /** With a momentum of 0.9, this converges on the convex test problem, and 0.5 does not. */
+  private static final double LARGEST_ERROR_WITH_MOMENTUM = 0.25;
 
   private final FederationConfig config;
   private final TrainingMethod method;
@@ -226,6 +230,17 @@ public final class ConvergenceCheck {
           "a momentum of %s can diverge with %s. Use sgd, or lower the optimizer's learning rate",
           serverMomentum(),
           cause);
+    } else if (encoding.errorFeedback()
+        && BoundedError.of(encoding).map(BoundedError::error).orElse(0.0)
+            > LARGEST_ERROR_WITH_MOMENTUM) {
+      add(
+          "aggregation.optimizer",
+          false,
+          "a momentum of %s can diverge with %s, which delays part of each update. Use sgd, or set"
+              + " encoding.preset to bounded-error(%s)",
+          serverMomentum(),
+          encoding.preset(),
+          LARGEST_ERROR_WITH_MOMENTUM);
     }
   }
 

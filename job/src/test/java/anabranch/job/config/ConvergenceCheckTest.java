@@ -51,6 +51,8 @@ class ConvergenceCheckTest {
           encoding.preset=group-stc(1/25)                          | Set encoding.lookahead to true
           encoding.preset=top-k(0.02); training.method=ditto       | 50 rounds, so training can diverge. Send
           aggregation.rule=coordinate-count-mean; encoding.preset=stc(0.1) | Use weighted-mean
+          aggregation.optimizer=momentum; encoding.preset=bounded-error | to bounded-error(0.25)
+          aggregation.optimizer=adam; encoding.preset=bounded-error(0.4) | to bounded-error(0.25)
           """)
   void whatMayWorkGetsAWarningWithItsRemedy(String settings, String remedy) throws ConfigException {
     FederationConfig config = load(settings);
@@ -71,6 +73,8 @@ class ConvergenceCheckTest {
         "encoding.preset=subsample(0.5); noise.by=job",
         "encoding.preset=stc(1/100); encoding.lookahead=true",
         "encoding.preset=top-k(0.1, f16)",
+        "encoding.preset=bounded-error",
+        "encoding.preset=bounded-error(0.25); aggregation.optimizer=momentum",
         "aggregation.optimizer=momentum"
       })
   void remediesGetNoWarning(String settings) throws ConfigException {

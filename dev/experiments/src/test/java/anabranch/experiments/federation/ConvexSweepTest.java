@@ -30,6 +30,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 class ConvexSweepTest {
 
   private static final String CLIENTS = "clients=";
+  private static final String WIDTH = "width=";
   private static final int SAMPLED_PAIRS = 12;
 
   private final List<String> unwarned = new ArrayList<>();
@@ -64,6 +65,43 @@ class ConvexSweepTest {
       judge(pairs.get(i));
     }
 
+    assertThat(unwarned).isEmpty();
+  }
+
+  @Test
+  void pairsWithBoundedError() throws Exception {
+    for (String settings : SweepCases.pairs()) {
+      if (settings.contains("bounded-error")) {
+        judge(settings);
+      }
+    }
+
+    assertThat(accepted).isPositive();
+    assertThat(unwarned).isEmpty();
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {"momentum", "adam"})
+  void theErrorThatIsAdvisedWithMomentumConverges(String optimizer) throws Exception {
+    Result result =
+        run(
+            "encoding.preset=bounded-error(0.25);width=256;clients=5;aggregation.optimizer="
+                + optimizer);
+
+    assertThat(result.error()).isLessThan(0.1);
+    assertThat(isWarned(result)).isFalse();
+  }
+
+  /** Only large matrices get the preset's full error, which methods with a memory may amplify. */
+  @Test
+  void boundedErrorOnLargeTensors() throws Exception {
+    for (String settings : SweepCases.singles()) {
+      if (settings.matches("(training.method|aggregation.optimizer|round.trigger)=.*")) {
+        judge(settings + ";encoding.preset=bounded-error;width=256;clients=5");
+      }
+    }
+
+    assertThat(accepted).isPositive();
     assertThat(unwarned).isEmpty();
   }
 
@@ -144,14 +182,19 @@ class ConvexSweepTest {
 
   private static Result run(String settings) throws Exception {
     List<String> all = List.of(settings.split(";"));
-    int clients =
-        all.stream()
-            .filter(each -> each.startsWith(CLIENTS))
-            .mapToInt(each -> Integer.parseInt(each.substring(CLIENTS.length())))
-            .findAny()
-            .orElse(8);
-    return new ConvexProblem(clients)
-        .run(all.stream().filter(each -> !each.startsWith(CLIENTS)).toArray(String[]::new));
+    return new ConvexProblem(size(all, CLIENTS, 8), size(all, WIDTH, 16))
+        .run(
+            all.stream()
+                .filter(each -> !each.startsWith(CLIENTS) && !each.startsWith(WIDTH))
+                .toArray(String[]::new));
+  }
+
+  private static int size(List<String> settings, String prefix, int fallback) {
+    return settings.stream()
+        .filter(each -> each.startsWith(prefix))
+        .mapToInt(each -> Integer.parseInt(each.substring(prefix.length())))
+        .findAny()
+        .orElse(fallback);
   }
 
   /** The run failed, ended no closer than it began, or lost most of its progress. */
