@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.protocol.message;
 
+import anabranch.protocol.Internal;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -36,7 +37,9 @@ public enum ClientFeature {
   /** Reads and writes packed float32 values. */
   PACKED,
   /** Reports a slow network link in its updates, if the plan says that the job understands that. */
-  LINK_RATES;
+  LINK_RATES,
+  /** Only evaluates: it is never selected for training, and counts in no training quorum. */
+  EVALUATOR;
 
   private static final String MARKER = " features=";
   private static final int MAX_AGENT_LENGTH = 256;
@@ -65,7 +68,8 @@ public enum ClientFeature {
         agentOf(
             ~(1 << TENSOR_LISTS.ordinal()
                 | 1 << PROVISIONAL_COUNT.ordinal()
-                | 1 << LINK_RATES.ordinal()));
+                | 1 << LINK_RATES.ordinal()
+                | 1 << EVALUATOR.ordinal()));
     return agent.substring(0, Math.min(agent.length(), MAX_AGENT_LENGTH - list.length())) + list;
   }
 
@@ -92,6 +96,19 @@ public enum ClientFeature {
             .filter(feature -> (mask >> feature.ordinal() & 1) == 1)
             .map(ClientFeature::keyword)
             .collect(Collectors.joining(",", MARKER, ""));
+  }
+
+  /** Returns the check-in with this feature too. */
+  @Internal
+  public ClientCheckIn addedTo(ClientCheckIn checkIn) {
+    String agent = checkIn.agent() + (checkIn.agent().contains(MARKER) ? "," : MARKER) + keyword();
+    return new ClientCheckIn(
+        checkIn.clientId(),
+        checkIn.session(),
+        checkIn.status(),
+        checkIn.samples(),
+        checkIn.memoryBytes(),
+        agent);
   }
 
   /** Whether the client that sent this check-in supports the feature. */

@@ -15,13 +15,15 @@ import java.util.regex.Pattern;
  * @param enrolledAt when an operator enrolled it
  * @param revokedAt since when it counts no more, or null while it does
  * @param maxSamples the most samples that count for this client, at least 1; null for no bound
+ * @param evaluator whether it only evaluates, whatever its check-in says
  */
 public record Enrolment(
     String clientId,
     Bytes key,
     Instant enrolledAt,
     Instant revokedAt,
-    @JsonInclude(JsonInclude.Include.NON_NULL) Long maxSamples) {
+    @JsonInclude(JsonInclude.Include.NON_NULL) Long maxSamples,
+    @JsonInclude(JsonInclude.Include.NON_DEFAULT) boolean evaluator) {
 
   private static final Pattern CLIENT_ID = Pattern.compile("[A-Za-z0-9._-]{1,128}");
 
@@ -45,6 +47,12 @@ public record Enrolment(
     }
   }
 
+  /** A client that trains. */
+  public Enrolment(
+      String clientId, Bytes key, Instant enrolledAt, Instant revokedAt, Long maxSamples) {
+    this(clientId, key, enrolledAt, revokedAt, maxSamples, false);
+  }
+
   /** Without a bound on the client's samples. */
   public Enrolment(String clientId, Bytes key, Instant enrolledAt, Instant revokedAt) {
     this(clientId, key, enrolledAt, revokedAt, null);
@@ -52,6 +60,6 @@ public record Enrolment(
 
   /** The same client, which may take part no more. */
   public Enrolment revoked(Instant at) {
-    return new Enrolment(clientId, key, enrolledAt, at, maxSamples);
+    return new Enrolment(clientId, key, enrolledAt, at, maxSamples, evaluator);
   }
 }

@@ -2,6 +2,7 @@
 package anabranch.udf.roster;
 
 import anabranch.protocol.Bytes;
+import anabranch.protocol.message.ClientFeature;
 import anabranch.protocol.message.Enrolment;
 import anabranch.udf.message.RecordHeader;
 import anabranch.udf.message.RecordHeader.CheckIn;
@@ -28,11 +29,17 @@ public final class Roster {
    * @param revoked whether it counts no more
    * @param number of its newest check-in, or 0
    * @param maxSamples the most samples that count for it, or null
+   * @param evaluator whether it is enrolled only to evaluate
    */
-  public record Member(Bytes key, boolean revoked, long number, Long maxSamples) {
+  public record Member(
+      Bytes key, boolean revoked, long number, Long maxSamples, boolean evaluator) {
     /** No enrolment has the bound 0. Some releases stored it for a member of 42278f1d. */
     public Member {
       maxSamples = maxSamples != null && maxSamples == 0 ? null : maxSamples;
+    }
+
+    public Member(Bytes key, boolean revoked, long number, Long maxSamples) {
+      this(key, revoked, number, maxSamples, false);
     }
 
     public Member(Bytes key, boolean revoked, long number) {
@@ -121,7 +128,8 @@ public final class Roster {
       long number = sameKey ? before.number() : 0;
       members.put(
           enrolled.clientId(),
-          new Member(enrolment.key(), revoked, number, enrolment.maxSamples()));
+          new Member(
+              enrolment.key(), revoked, number, enrolment.maxSamples(), enrolment.evaluator()));
       goesOn = sameKey && !revoked;
     }
     if (goesOn || before == null || before.revoked()) {
@@ -153,8 +161,14 @@ public final class Roster {
           member.number(),
           "sequence number %d, but its latest is %d".formatted(signed.number(), member.number()));
     }
-    if (header instanceof CheckIn) {
-      members.put(clientId, new Member(member.key(), false, signed.number(), member.maxSamples()));
+    if (header instanceof CheckIn checkIn) {
+      members.put(
+          clientId,
+          new Member(
+              member.key(), false, signed.number(), member.maxSamples(), member.evaluator()));
+      if (member.evaluator()) {
+        return new CheckIn(checkIn.id(), ClientFeature.EVALUATOR.addedTo(checkIn.checkIn()));
+      }
     }
     return header;
   }

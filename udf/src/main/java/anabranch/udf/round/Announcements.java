@@ -56,18 +56,18 @@ final class Announcements {
   }
 
   private static String whyWaiting(CoordinatorState state, FederationPolicy policy) {
-    if (state.registry.size() < policy.leastClients()) {
+    if (state.registry.trainers() < policy.leastClients()) {
       return tooFewClients(state, policy);
     }
     return state.rounds.number() > 0 || state.rounds.whyWaiting().isEmpty()
         ? ""
         : "no round can open with these %d clients: %s"
-            .formatted(state.registry.size(), state.rounds.whyWaiting());
+            .formatted(state.registry.trainers(), state.rounds.whyWaiting());
   }
 
   /** Python's {@code simulate} reads the two numbers at the start. */
   static String tooFewClients(CoordinatorState state, FederationPolicy policy) {
     return "%d of %d clients are here, and a round needs %2$d (cohort.min-available)"
-        .formatted(state.registry.size(), policy.leastClients());
+        .formatted(state.registry.trainers(), policy.leastClients());
   }
 }

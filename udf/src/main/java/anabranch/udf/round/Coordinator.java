@@ -281,7 +281,7 @@ public final class Coordinator {
           state.stages().giveUpDecision(state.modelVersion());
           openIfPossible(now);
         }
-        if (firstClients.tells(state.registry.size(), now) && state.rounds.number() == 0) {
+        if (firstClients.tells(state.registry.trainers(), now) && state.rounds.number() == 0) {
           state.rounds.explainWaiting(
               eligibility.awaitsFirstClients() ? "" : eligibility.whyNone());
           announcer.announce(null);
@@ -479,7 +479,7 @@ public final class Coordinator {
       announcer.announce(null);
     } else if (state.rounds.phase() == Phase.WAITING && state.rounds.number() == 0) {
       // Here, and not at a check-in: all of them may arrive while the model is still loading.
-      firstClients.counted(state.registry.size(), now);
+      firstClients.counted(state.registry.trainers(), now);
     }
   }
 

@@ -67,7 +67,7 @@ final class Eligibility {
 
   /** Whether no round was ever begun, and too few clients have checked in for the first. */
   boolean awaitsFirstClients() {
-    return state.rounds.number() == 0 && state.registry.size() < policy.leastClients();
+    return state.rounds.number() == 0 && state.registry.trainers() < policy.leastClients();
   }
 
   /**
@@ -76,7 +76,7 @@ final class Eligibility {
    */
   Fit next() {
     stages.followOrder(state.modelVersion());
-    if (state.registry.size() < policy.leastClients()
+    if (state.registry.trainers() < policy.leastClients()
         || stages.awaitsDecision(state.modelVersion())) {
       return null;
     }
@@ -135,20 +135,22 @@ final class Eligibility {
 
   /** Why no round could be opened, if it is for too few clients, memory or the privacy budget. */
   String whyNone() {
-    if (state.registry.size() < policy.leastClients()) {
+    if (state.registry.trainers() < policy.leastClients()) {
       return Announcements.tooFewClients(state, policy);
     }
     int stage = stages.current();
     long least = cohort.leastRequiredMemoryBytes();
-    if (least > 0 && available() < policy.leastClients() && available() < state.registry.size()) {
+    if (least > 0
+        && available() < policy.leastClients()
+        && available() < state.registry.trainers()) {
       return ("%d of %d clients have the samples and the %d bytes of memory that training"
               + " needs, and %d are required")
-          .formatted(available(), state.registry.size(), least, policy.leastClients());
+          .formatted(available(), state.registry.trainers(), least, policy.leastClients());
     }
-    if (available() < policy.leastClients() && available() < state.registry.size()) {
+    if (available() < policy.leastClients() && available() < state.registry.trainers()) {
       return "%d of %d clients have the %d samples of cohort.min-samples, and %d are needed"
           .formatted(
-              available(), state.registry.size(), cohort.minSamples(), policy.leastClients());
+              available(), state.registry.trainers(), cohort.minSamples(), policy.leastClients());
     }
     boolean unfit = available() >= policy.round().quorum() && !isFit(stage);
     return unfit ? "stage %d waits: %s".formatted(stage, want(stage)) : "";
@@ -169,7 +171,7 @@ final class Eligibility {
     return "%d of %d clients have the %d bytes of memory that it needs, round.quorum is %d"
         .formatted(
             withMemory,
-            state.registry.size(),
+            state.registry.trainers(),
             cohort.requiredMemoryBytes(stage),
             policy.round().quorum());
   }

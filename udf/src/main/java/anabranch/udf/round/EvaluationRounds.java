@@ -83,14 +83,16 @@ record EvaluationRounds(
   }
 
   private Stream<String> able() {
-    return state.registry.eligible(requiredMemoryBytes()).stream()
+    return Stream.concat(
+            state.registry.eligible(requiredMemoryBytes()).stream(),
+            state.registry.evaluators(requiredMemoryBytes()))
         .map(ClientCheckIn::clientId)
         .filter(client -> !state.registry.silent().isDoubted(client));
   }
 
   /** Nothing trains then either; a job without state may not have read all check-ins yet. */
   private boolean lacksClients() {
-    return state.registry.size() < policy.leastClients();
+    return state.registry.trainers() < policy.leastClients();
   }
 
   private boolean isDue() {

@@ -7,6 +7,7 @@ import anabranch.protocol.Bytes;
 import anabranch.protocol.Topic;
 import anabranch.protocol.codec.Reference;
 import anabranch.protocol.codec.TransformCode;
+import anabranch.protocol.message.ClientFeature;
 import anabranch.protocol.message.Enrolment;
 import anabranch.udf.message.Layout;
 import anabranch.udf.message.RecordHeader;
@@ -65,6 +66,22 @@ class RosterTest {
     assertThat(layout.read(in).maxSamples()).isNull();
     assertThat(layout.read(in).maxSamples()).isNull();
     assertThat(layout.read(in).maxSamples()).isEqualTo(1);
+  }
+
+  @Test
+  void evaluatorCannotCheckInToTrain() throws IOException {
+    change(new Enrolment("anna", ANNAS, NOW, null, null, true));
+    for (int number = 5; number < 7; number++) {
+      var admitted = (RecordHeader.CheckIn) admit(checkIn("anna"), ANNAS, number);
+      assertThat(ClientFeature.EVALUATOR.isDeclaredBy(admitted.checkIn())).isTrue();
+    }
+    ByteArrayOutputStream bytes = new ByteArrayOutputStream();
+    Layout.of(MisreadMember.class)
+        .write(new MisreadMember(ANNAS, false, 7, 1L), new DataOutputStream(bytes));
+    assertThat(
+            Layout.of(Roster.Member.class)
+                .read(new DataInputStream(new ByteArrayInputStream(bytes.toByteArray()))))
+        .isEqualTo(new Roster.Member(ANNAS, false, 7, 1L, false));
   }
 
   @Test

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import anabranch.protocol.Topic;
 import anabranch.protocol.message.Announcement;
+import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.Contribution;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.RejectedRecord;
@@ -58,6 +59,27 @@ class EvaluationRoundTest {
     ControlPlane plane = ControlPlane.running(policy.evaluation(1, 100).build(), clients);
     train(plane);
     return plane;
+  }
+
+  @Test
+  void evaluatorTakesNoTrainingSlotAndCountsInNoQuorumThroughARestart() {
+    ControlPlane plane =
+        ControlPlane.running(
+            PolicyBuilder.policy().minAvailable(2).evaluation(1, 100).build(), "a");
+    plane.receive(
+        new RecordHeader.CheckIn(
+            new RecordId(Topic.CLIENTS, 0, 99, 0),
+            new ClientCheckIn(
+                "judge", 1, ClientCheckIn.Status.READY, 10, 0, "any features=evaluator")));
+    plane.restart(Duration.ofMinutes(1));
+    assertThat(plane.announcement().plan()).isNull();
+    assertThat(plane.announcement().stateReason()).contains("1 of 2");
+
+    plane.checkIn("b");
+    assertThat(plane.plan().cohort()).containsExactly("a", "b");
+    train(plane);
+    assertThat(plane.plan().evaluates()).isTrue();
+    assertThat(plane.plan().cohort()).containsExactly("a", "b", "judge");
   }
 
   @Test

@@ -41,7 +41,7 @@ final class SchemaConflicts implements RoundFeature {
   Optional<String> objection(String site) {
     return conflicts(site).stream()
         .filter(conflict -> conflict.outvotes(site))
-        .filter(each -> digests.hasFailedRound(site) || 2 * each.largest() > registry.size())
+        .filter(each -> digests.hasFailedRound(site) || 2 * each.largest() > registry.trainers())
         .findFirst()
         .map(conflict -> "%s. Correct it and join again: %s".formatted(conflict.of(site), ADVICE));
   }

@@ -13,6 +13,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.function.ToLongFunction;
+import java.util.stream.Stream;
 
 /**
  * The clients that have checked in, in the order of their ids. There may be millions, so they are
@@ -34,6 +35,8 @@ public final class ClientRegistry {
 
   /** Counted as clients come and go, because the coordinator asks after every record. */
   private int packing;
+
+  private int evaluators;
 
   /** Check-ins since the job started, repeated ones included. Not stored. */
   private long checkIns;
@@ -89,7 +92,8 @@ public final class ClientRegistry {
       // Whoever says the same a thousand times costs no snapshot anything.
       return false;
     }
-    eligible.add(checkIn);
+    eligible.add(kept);
+    evaluators += evaluates(kept) - evaluates(before);
     packing += packs(kept) - packs(before);
     if (before == null) {
       size++;
@@ -163,6 +167,7 @@ public final class ClientRegistry {
     }
     size--;
     packing -= packs(before);
+    evaluators -= evaluates(before);
     silent.remove(clientId);
     eligible.remove(before);
     changed.put(page.number(), page);
@@ -209,7 +214,7 @@ public final class ClientRegistry {
       return;
     }
     changed.put(page.number(), page);
-    if (silent.letPass(clientId, hadTime) >= SilentClients.FORGOTTEN_AFTER && size > least) {
+    if (silent.letPass(clientId, hadTime) >= SilentClients.FORGOTTEN_AFTER && trainers() > least) {
       remove(clientId);
     }
   }
@@ -233,6 +238,26 @@ public final class ClientRegistry {
 
   private static int packs(ClientCheckIn client) {
     return client != null && ClientFeature.PACKED.isDeclaredBy(client) ? 1 : 0;
+  }
+
+  private static int evaluates(ClientCheckIn client) {
+    return client != null && ClientFeature.EVALUATOR.isDeclaredBy(client) ? 1 : 0;
+  }
+
+  /** The number of clients, without those that only evaluate. */
+  @Internal
+  public int trainers() {
+    return size - evaluators;
+  }
+
+  /** The clients that only evaluate, and have this much memory. */
+  @Internal
+  public Stream<ClientCheckIn> evaluators(long requiredMemoryBytes) {
+    return pages.values().stream()
+        .flatMap(page -> page.clients().stream())
+        .filter(
+            client ->
+                evaluates(client) > 0 && EligibleClients.hasMemory(client, requiredMemoryBytes));
   }
 
   public int size() {
@@ -281,6 +306,7 @@ public final class ClientRegistry {
       pages.put(size == 0 ? "" : page.clients().get(0).clientId(), page);
       nextPage = Math.max(nextPage, page.number() + 1);
       size += page.clients().size();
+      evaluators += page.clients().stream().mapToInt(ClientRegistry::evaluates).sum();
       packing += page.clients().stream().mapToInt(ClientRegistry::packs).sum();
       page.clients().forEach(eligible::add);
     }

@@ -2,6 +2,7 @@
 package anabranch.udf.round.registry;
 
 import anabranch.protocol.message.ClientCheckIn;
+import anabranch.protocol.message.ClientFeature;
 import java.util.Arrays;
 import java.util.List;
 
@@ -30,7 +31,12 @@ final class EligibleClients {
 
   boolean includes(ClientCheckIn client, long memoryBytes) {
     return client.samples() >= minSamples
-        && (client.memoryBytes() == 0 || client.memoryBytes() >= memoryBytes);
+        && hasMemory(client, memoryBytes)
+        && !ClientFeature.EVALUATOR.isDeclaredBy(client);
+  }
+
+  static boolean hasMemory(ClientCheckIn client, long memoryBytes) {
+    return client.memoryBytes() == 0 || client.memoryBytes() >= memoryBytes;
   }
 
   void add(ClientCheckIn client) {
