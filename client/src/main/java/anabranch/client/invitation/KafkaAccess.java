@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.client.invitation;
 
+import anabranch.protocol.Internal;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.Set;
@@ -140,6 +141,12 @@ public record KafkaAccess(Map<String, String> settings) {
    */
   public static KafkaAccess ofSite(Map<String, String> inviting, Map<String, String> site) {
     return SiteAccess.find(inviting, site);
+  }
+
+  /** Translates the properties of a Java client, including its own login. */
+  @Internal
+  public static KafkaAccess ofJavaClient(Map<String, String> properties) {
+    return SiteAccess.own(properties);
   }
 
   /** Whether brokers are told who somebody is. */

@@ -115,6 +115,12 @@ final class SiteAccess {
     return new KafkaAccess(access.found);
   }
 
+  static KafkaAccess own(Map<String, String> properties) {
+    Map<String, String> login = new HashMap<>(properties);
+    login.keySet().retainAll(LOGIN);
+    return find(properties, login);
+  }
+
   private static void requireKnown(Set<String> names) {
     Set<String> known = new TreeSet<>(LOGIN);
     known.addAll(AUTHORITIES_OF_JAVA);

@@ -33,7 +33,7 @@ import java.util.function.Supplier;
 
 /**
  * One of the parties who together take the masks off a round's sum. It sees public keys alone. Its
- * refusals, and not the job's promises, are what protects clients. Not safe for several threads.
+ * refusals, and not the job's promises, are what protects clients.
  */
 public final class Opener {
 
@@ -73,7 +73,7 @@ public final class Opener {
    *
    * @throws Refused if the answer could show more of this round than one sum of enough real clients
    */
-  public List<byte[]> answer(Announcement asking, ModelManifest manifest) {
+  public synchronized List<byte[]> answer(Announcement asking, ModelManifest manifest) {
     Plan plan = asking.plan();
     Refused.unless(
         plan != null && key.openers().equals(plan.protectionOrPlain().openers()),
