@@ -27,7 +27,7 @@ final class UpdateAllowance {
   private record Use(long period, long bytes) {}
 
   private final BrokerServer broker;
-  private final Map<String, Use> byUser = new HashMap<>();
+  private final Map<String, Map<String, Use>> byTopic = new HashMap<>();
   private final Map<String, Use> checkInsByUser = new HashMap<>();
   private final long startNanos = System.nanoTime();
 
@@ -37,7 +37,7 @@ final class UpdateAllowance {
 
   /** Counts the bytes if they are allowed. Other topics have no allowance. */
   synchronized boolean take(String user, String topic, int bytes) {
-    if (topic.endsWith("." + Topic.CLIENTS.suffix())) {
+    if (topic.endsWith("." + Topic.CLIENTS.suffix()) || topic.contains("-runs.outbox-")) {
       return takeCheckIn(user, bytes);
     }
     String suffix = Topic.UPDATES.suffix();
@@ -46,6 +46,11 @@ final class UpdateAllowance {
     }
     String prefix = topic.substring(0, topic.length() - suffix.length());
     long reportsEnd = sum(prefix + Topic.ROUNDS.suffix(), UnifiedLog::logEndOffset);
+    if (!byTopic.containsKey(topic)) {
+      // Each run has a topic of its own, which is deleted when the run ends.
+      byTopic.keySet().removeIf(name -> !broker.metadataCache().contains(name));
+    }
+    Map<String, Use> byUser = byTopic.computeIfAbsent(topic, name -> new HashMap<>());
     Use before = byUser.get(user);
     long used = bytes + (before != null && before.period() == reportsEnd ? before.bytes() : 0);
     if (used > BASE_BYTES

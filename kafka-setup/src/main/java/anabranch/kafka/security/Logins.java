@@ -120,6 +120,8 @@ public final class Logins implements AutoCloseable {
     Pattern ours = Pattern.compile(Pattern.quote(topics.federation()) + "\\.(.+)\\.\\p{XDigit}+");
     Map<String, Set<AclBinding>> byPrincipal =
         await(admin.describeAcls(AclBindingFilter.ANY).values()).stream()
+            // The rights on runs follow from the role, so they must not decide it.
+            .filter(acl -> !acl.pattern().name().startsWith(topics.federation() + "-run"))
             .collect(Collectors.groupingBy(acl -> acl.entry().principal(), Collectors.toSet()));
     List<Login> logins = new ArrayList<>();
     for (String user : await(admin.describeUserScramCredentials().users())) {

@@ -3,6 +3,7 @@ package anabranch.kafka.security;
 
 import anabranch.kafka.topics.Right;
 import anabranch.kafka.topics.RightsTable;
+import anabranch.protocol.Internal;
 import anabranch.protocol.Topic.Party;
 import anabranch.protocol.Topics;
 import java.util.List;
@@ -16,11 +17,20 @@ public enum Role {
   /** An unmasking server: reads the model and answers on the updates topic. */
   OPENER,
   /** Only reads the model. */
-  FOLLOWER;
+  FOLLOWER,
+  /** A site that only evaluates. It has a site's ACLs, and the roster tells the two apart. */
+  EVALUATOR;
 
-  List<Right> rights(Topics topics) {
+  /** Whether it has data, and therefore a signing key. */
+  @Internal
+  public boolean isSite() {
+    return this == SITE || this == EVALUATOR;
+  }
+
+  @Internal
+  public List<Right> rights(Topics topics) {
     return RightsTable.of(topics, Party.CLIENT).stream()
-        .filter(right -> this == SITE || allows(right, topics))
+        .filter(right -> isSite() || allows(right, topics))
         .toList();
   }
 

@@ -10,6 +10,7 @@ import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.stream.Collectors;
 import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.common.acl.AclBinding;
 import org.apache.kafka.common.acl.AclBindingFilter;
@@ -98,5 +99,28 @@ final class RightsInspection {
     }
     return wide.name().equals(ResourcePattern.WILDCARD_RESOURCE)
         || narrow.patternType() == PatternType.LITERAL && narrow.name().equals(wide.name());
+  }
+
+  /** Returns once the broker allows exactly these rights on the resources. */
+  void set(Set<ResourcePattern> resources, Map<String, List<Right>> byUser) {
+    Set<AclBinding> wanted = new HashSet<>();
+    byUser.forEach((user, rights) -> rights.forEach(right -> wanted.add(right.ruleFor(user))));
+    Set<AclBinding> found = allowedOn(resources);
+    List<AclBindingFilter> excess =
+        found.stream().filter(rule -> !wanted.contains(rule)).map(AclBinding::toFilter).toList();
+    if (!excess.isEmpty()) {
+      calls.await(admin.deleteAcls(excess).all(), "deleting ACLs");
+    }
+    if (!found.containsAll(wanted)) {
+      calls.await(admin.createAcls(wanted).all(), "creating ACLs");
+      calls.awaitUntil(() -> allowedOn(resources).containsAll(wanted), "creating ACLs");
+    }
+  }
+
+  private Set<AclBinding> allowedOn(Set<ResourcePattern> resources) {
+    return calls.await(admin.describeAcls(AclBindingFilter.ANY).values(), "listing ACLs").stream()
+        .filter(rule -> rule.entry().permissionType() == AclPermissionType.ALLOW)
+        .filter(rule -> resources.contains(rule.pattern()))
+        .collect(Collectors.toSet());
   }
 }

@@ -2,6 +2,7 @@
 package anabranch.kafka.topics;
 
 import anabranch.kafka.topics.TopicState.Condition;
+import anabranch.protocol.Internal;
 import anabranch.protocol.Topic.Party;
 import anabranch.protocol.Topics;
 import java.util.HashMap;
@@ -17,13 +18,16 @@ import org.apache.kafka.clients.admin.AdminClientConfig;
 import org.apache.kafka.clients.admin.AlterConfigOp;
 import org.apache.kafka.clients.admin.ConfigEntry;
 import org.apache.kafka.clients.admin.NewTopic;
+import org.apache.kafka.clients.admin.OffsetSpec;
 import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.KafkaFuture;
+import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.acl.AclBinding;
 import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.errors.ApiException;
 import org.apache.kafka.common.errors.TopicExistsException;
 import org.apache.kafka.common.errors.UnknownTopicOrPartitionException;
+import org.apache.kafka.common.resource.ResourcePattern;
 
 /**
  * Creates a federation's topics on a cluster, compares those that exist with the {@link
@@ -121,10 +125,51 @@ public final class TopicSetup implements AutoCloseable {
 
   /** Deletes the federation's topics with all their records. Returns when they are gone. */
   public List<TopicState> delete(Topics topics) {
-    List<String> names =
+    return deleteNamed(
         TopicTable.of(topics, TopicParameters.singleBroker()).stream()
             .map(TopicSettings::name)
-            .toList();
+            .toList());
+  }
+
+  /** Returns those of the topics that exist. */
+  @Internal
+  public Set<String> existing(List<String> names) {
+    return inspection.existing(names);
+  }
+
+  /** Whether a topic exists and its first partition has ever been written to. */
+  @Internal
+  public boolean hasRecords(String name) {
+    TopicPartition first = new TopicPartition(name, 0);
+    return !existing(List.of(name)).isEmpty()
+        && calls
+                .await(
+                    admin.listOffsets(Map.of(first, OffsetSpec.latest())).partitionResult(first),
+                    "reading " + name)
+                .offset()
+            > 0;
+  }
+
+  /** Creates the topics that are missing, without comparing the others. */
+  @Internal
+  public void createMissing(List<TopicSettings> table) {
+    Set<String> existing = existing(table.stream().map(TopicSettings::name).toList());
+    createAll(table.stream().filter(topic -> !existing.contains(topic.name())).toList());
+  }
+
+  /**
+   * Gives these principals their rights, and takes all other rights on the resources away.
+   *
+   * @param byUser by principal, as {@code User:name}
+   */
+  @Internal
+  public void setRights(Set<ResourcePattern> resources, Map<String, List<Right>> byUser) {
+    rights.set(resources, byUser);
+  }
+
+  /** Deletes topics with all their records. Returns when they are gone. */
+  @Internal
+  public List<TopicState> deleteNamed(List<String> names) {
     Set<String> existing = inspection.existing(names);
     Set<String> deleted =
         obeyed(
