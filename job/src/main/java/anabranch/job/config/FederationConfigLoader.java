@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.job.config;
 
+import anabranch.protocol.Internal;
 import anabranch.protocol.message.Protection;
 import anabranch.protocol.text.TextFile;
 import anabranch.udf.choice.PluginException;
@@ -12,6 +13,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.TreeMap;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import org.slf4j.Logger;
@@ -91,6 +93,24 @@ public final class FederationConfigLoader {
         : Optional.empty();
   }
 
+  /**
+   * Returns the keys that a file and settings state, by their current names, without validation.
+   */
+  @Internal
+  public static Map<String, String> given(Path file, List<String> settings) throws ConfigException {
+    ConfigErrors errors = new ConfigErrors();
+    Map<String, String> texts = new TreeMap<>();
+    entries(file, settings, errors, warning -> {}).values().stream()
+        .filter(entry -> entry.text() != null)
+        .forEach(entry -> texts.put(entry.path(), entry.text()));
+    errors.throwIfAny(source(file));
+    return texts;
+  }
+
+  private static String source(Path file) {
+    return file == null ? "configuration" : file.toString();
+  }
+
   /** Validation calls the methods of plug-ins, so a failure may have to name one. */
   private static <T> T evaluate(
       Path file,
@@ -107,11 +127,10 @@ public final class FederationConfigLoader {
     }
   }
 
-  private static ConfigValues values(
-      Path file, List<String> settings, List<HostDefault> defaults, Consumer<String> warnings)
+  private static Map<String, ConfigEntry> entries(
+      Path file, List<String> settings, ConfigErrors errors, Consumer<String> warnings)
       throws ConfigException {
-    String source = file == null ? "configuration" : file.toString();
-    ConfigErrors errors = new ConfigErrors();
+    String source = source(file);
     GivenEntries given =
         new GivenEntries(errors, warning -> warnings.accept(source + ": " + warning));
     if (file != null) {
@@ -131,7 +150,15 @@ public final class FederationConfigLoader {
         given.add(new ConfigEntry(path, setting.substring(equals + 1), "--set"));
       }
     }
-    Map<String, ConfigEntry> entries = given.translate();
+    return given.translate();
+  }
+
+  private static ConfigValues values(
+      Path file, List<String> settings, List<HostDefault> defaults, Consumer<String> warnings)
+      throws ConfigException {
+    String source = source(file);
+    ConfigErrors errors = new ConfigErrors();
+    Map<String, ConfigEntry> entries = entries(file, settings, errors, warnings);
     defaults.forEach(each -> each.addTo(entries));
     ConfigValues values = new ConfigValues(entries, errors);
     ConfigValidation.find(values, errors);

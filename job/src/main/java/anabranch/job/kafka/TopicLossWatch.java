@@ -10,7 +10,9 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Properties;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.locks.ReentrantLock;
 import java.util.stream.Stream;
 import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.ListOffsetsResult.ListOffsetsResultInfo;
@@ -38,6 +40,10 @@ final class TopicLossWatch implements AutoCloseable {
   private final Properties clientProperties;
   private final Thread thread;
   private final AtomicBoolean lost = new AtomicBoolean();
+
+  /** Held while a consumer is open, because one that is interrupted logs a stack trace. */
+  private final ReentrantLock reading = new ReentrantLock();
+
   private volatile Sequences job;
   private volatile IllegalStateException refusal;
   private volatile boolean closed;
@@ -152,7 +158,16 @@ final class TopicLossWatch implements AutoCloseable {
     }
   }
 
-  private Optional<String> missing() {
+  private Optional<String> missing() throws InterruptedException {
+    reading.lockInterruptibly();
+    try {
+      return readMissing();
+    } finally {
+      reading.unlock();
+    }
+  }
+
+  private Optional<String> readMissing() {
     long proven = job.proven();
     TopicSnapshot snapshot = TopicSnapshot.read(topics, clientProperties);
     if (snapshot.announcements().isEmpty()) {
@@ -180,10 +195,15 @@ final class TopicLossWatch implements AutoCloseable {
   @Override
   public void close() {
     closed = true;
-    thread.interrupt();
     try {
+      boolean isIdle = reading.tryLock(PERIOD_MILLIS, TimeUnit.MILLISECONDS);
+      thread.interrupt();
+      if (isIdle) {
+        reading.unlock();
+      }
       thread.join(CONFIRMATION_MILLIS);
     } catch (InterruptedException e) {
+      thread.interrupt();
       Thread.currentThread().interrupt();
     }
   }

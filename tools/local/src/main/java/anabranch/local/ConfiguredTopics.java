@@ -7,6 +7,7 @@ import anabranch.job.config.TopicsConfig;
 import anabranch.kafka.topics.TopicParameters;
 import anabranch.kafka.topics.TopicSettings;
 import anabranch.kafka.topics.TopicTable;
+import anabranch.protocol.Internal;
 import anabranch.protocol.Topics;
 import java.util.List;
 
@@ -19,7 +20,9 @@ public final class ConfiguredTopics {
     return of(config, config.topics(), config.kafka().replicationFactor());
   }
 
-  static List<TopicSettings> of(FederationConfig config, Topics names, int replicationFactor) {
+  @Internal
+  public static List<TopicSettings> of(
+      FederationConfig config, Topics names, int replicationFactor) {
     KafkaConfig.Partitions partitions = config.kafka().partitions();
     TopicsConfig topics = config.kafka().topics();
     return TopicTable.of(

@@ -19,6 +19,7 @@ import anabranch.kafka.broker.LocalBrokerSettings;
 import anabranch.kafka.topics.Difference;
 import anabranch.kafka.topics.TopicSetup;
 import anabranch.kafka.topics.TopicState;
+import anabranch.protocol.Internal;
 import anabranch.protocol.Topics;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.privacy.EncryptedSlices;
@@ -87,6 +88,10 @@ public final class LocalFederation implements AutoCloseable {
   private LocalFlink flink;
   private JobID job;
   private LogCleanup cleanup;
+
+  /** Null for the directory of the cluster. */
+  private String checkpoints;
+
   private final List<Thread> openers = new ArrayList<>();
 
   private LocalFederation(Builder how) {
@@ -317,6 +322,34 @@ public final class LocalFederation implements AutoCloseable {
     }
   }
 
+  /** Starts the Flink cluster unless it is running. May be called from any thread. */
+  @Internal
+  public synchronized LocalFlink startFlink() throws Exception {
+    if (flink == null) {
+      listener.accept("the Flink cluster");
+      flink = LocalFlink.start(flinkSettings);
+    }
+    return flink;
+  }
+
+  /**
+   * Returns another federation on the same broker and cluster. May be called from any thread.
+   *
+   * @param other its configuration; its topics must exist
+   * @param checkpointDirectory as Flink names it
+   */
+  @Internal
+  public LocalFederation sibling(FederationConfig other, String checkpointDirectory)
+      throws Exception {
+    LocalFederation sibling =
+        of(servers -> other).on(other.kafka().bootstrapServers()).on(startFlink()).prepare();
+    sibling.checkpoints = checkpointDirectory;
+    if (broker != null && !other.kafka().topics().keepUpdates()) {
+      sibling.cleanup = LogCleanup.start(new BrokerLogs(broker), other, connection());
+    }
+    return sibling;
+  }
+
   /** Submits the job and returns once it is there. */
   public void submit(JobStart start) throws Exception {
     submit(start, env -> {});
@@ -330,13 +363,12 @@ public final class LocalFederation implements AutoCloseable {
    *     job runs the federation
    */
   public void submit(JobStart start, Consumer<StreamExecutionEnvironment> beside) throws Exception {
-    if (flink == null) {
-      listener.accept("the Flink cluster");
-      flink = LocalFlink.start(flinkSettings);
-    }
+    startFlink();
     Configuration settings = new Configuration();
     settings.set(StateBackendOptions.STATE_BACKEND, start.stateBackend());
-    settings.set(CheckpointingOptions.CHECKPOINTS_DIRECTORY, flink.checkpoints());
+    settings.set(
+        CheckpointingOptions.CHECKPOINTS_DIRECTORY,
+        checkpoints == null ? flink.checkpoints() : checkpoints);
     if (flink.isKept()) {
       SyncedCheckpoints.enable(settings);
     }

@@ -129,6 +129,18 @@ public final class StoredVersions {
    */
   public GlobalModel read(String name, ModelKey key) {
     Optional<Located> byJob = bestOfJob();
+    return find(name, key, byJob).orElseThrow(() -> notHeld(name, byJob));
+  }
+
+  /** Reads the best version of an unencrypted model, if the topics hold one. */
+  public Optional<GlobalModel> best() {
+    Optional<Located> byJob = bestOfJob();
+    return byJob.isEmpty() && keptBest == null
+        ? Optional.empty()
+        : find(BEST, ModelKey.NONE, byJob);
+  }
+
+  private Optional<GlobalModel> find(String name, ModelKey key, Optional<Located> byJob) {
     long number = resolve(name, byJob);
     Optional<GlobalModel> model = rebuild(number, manifest.deployedBlocks(), key);
     if (model.isEmpty() && byJob.filter(best -> best.number() == number).isPresent()) {
@@ -137,7 +149,7 @@ public final class StoredVersions {
             reader.best().filter(best -> name.equalsIgnoreCase(BEST) || best.version() == number);
       }
     }
-    return model.orElseThrow(() -> notHeld(name, byJob));
+    return model;
   }
 
   /**

@@ -53,7 +53,7 @@ public final class VersionKeeper implements AutoCloseable {
   private final boolean onlyBest;
   private long closedRound;
   private long judgedRound;
-  private long markedSequence = -1;
+  private volatile long markedSequence = -1;
 
   private VersionKeeper(
       KafkaConnection connection,
@@ -84,6 +84,11 @@ public final class VersionKeeper implements AutoCloseable {
     keeper.thread.setDaemon(true);
     keeper.thread.start();
     return keeper;
+  }
+
+  /** Whether the best version is final for this announcement of a finished run. */
+  public boolean hasJudged(Announcement end) {
+    return markedSequence >= end.sequence();
   }
 
   private void run() {
