@@ -74,6 +74,18 @@ class FederationCommandsTest {
   }
 
   @Test
+  void deletingTheTopicsKeepsEnrolledSites() {
+    run("again", "topics", "create");
+    run("again", "clients", "enrol", "north", "--key=" + ClientKey.generate());
+
+    assertThat(run("again", "topics", "delete", "--yes=again").out())
+        .containsPattern("again.model +deleted");
+    assertThat(run("again", "clients", "list").out()).contains("north");
+    assertThat(run("again", "topics", "delete", "--yes=again", "--roster").out())
+        .containsPattern("again.roster +deleted");
+  }
+
+  @Test
   void modelIsInitializedOnceAndToldAndExported(@TempDir Path folder) {
     run("model", "topics", "create");
     CommandRun absent = run("model", "model", "info");
