@@ -3,6 +3,7 @@ package anabranch.quickstart.page;
 
 import anabranch.client.topic.KafkaConnection;
 import anabranch.local.RemoteControl;
+import anabranch.protocol.Internal;
 import anabranch.protocol.Topics;
 import anabranch.protocol.message.RunCommand;
 import anabranch.protocol.privacy.KeyStream;
@@ -14,6 +15,7 @@ import java.io.IOException;
 import java.io.InputStream;
 import java.net.HttpURLConnection;
 import java.net.InetSocketAddress;
+import java.net.URI;
 import java.net.URLDecoder;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -62,6 +64,18 @@ public final class FederationPage implements AutoCloseable {
   private final HttpServer server;
   private final String host;
 
+  /** Null unless the server has a queue of runs. */
+  private volatile RunSource runs;
+
+  /** Answers the requests below {@code /runs/}. */
+  @Internal
+  public interface RunSource {
+    /** An HTTP status with a body. */
+    record Answer(int status, String json) {}
+
+    Answer answer(String route, HttpExchange request);
+  }
+
   /**
    * @param where it listens; port 0 is a free one
    * @throws IOException if it cannot
@@ -89,6 +103,22 @@ public final class FederationPage implements AutoCloseable {
   /** With the token. */
   public String address() {
     return "http://%s:%d/#%s".formatted(host, server.getAddress().getPort(), token);
+  }
+
+  /** Where a process on this machine reaches the dashboard, without the token. */
+  @Internal
+  public URI localAddress() {
+    InetSocketAddress bound = server.getAddress();
+    String ip =
+        bound.getAddress().isAnyLocalAddress() ? "127.0.0.1" : bound.getAddress().getHostAddress();
+    return URI.create(
+        "http://%s:%s".formatted(ip.contains(":") ? "[" + ip + "]" : ip, bound.getPort()));
+  }
+
+  /** Adds the page that lists and compares runs. */
+  @Internal
+  public void showRuns(RunSource source) {
+    runs = source;
   }
 
   /** Counts a local folder of checkpoints as part of the federation's disk use. */
@@ -146,7 +176,23 @@ public final class FederationPage implements AutoCloseable {
           "text/plain",
           "open the dashboard as localhost");
     } else if (path.equals("/")) {
-      send(exchange, HttpURLConnection.HTTP_OK, "text/html", html("null"));
+      send(
+          exchange,
+          HttpURLConnection.HTTP_OK,
+          "text/html",
+          runs == null ? html("null") : html("null").replace("id=\"runs\" hidden", "id=\"runs\""));
+    } else if (runs != null && path.equals("/runs")) {
+      send(
+          exchange,
+          HttpURLConnection.HTTP_OK,
+          "text/html",
+          resource("runs.html")
+              .replace("/* page.css */", resource("page.css"))
+              .replace(
+                  "/* runs.js */", resource(D3) + resource("results.js") + resource("runs.js")));
+    } else if (runs != null && path.startsWith("/runs/")) {
+      RunSource.Answer answer = runs.answer(path.substring("/runs/".length()), exchange);
+      send(exchange, answer.status(), "application/json", answer.json());
     } else if (state.matches()) {
       send(
           exchange,
