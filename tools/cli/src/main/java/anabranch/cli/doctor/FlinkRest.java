@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cli.doctor;
 
+import anabranch.protocol.Internal;
 import com.fasterxml.jackson.core.JsonProcessingException;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.net.ConnectException;
+import java.net.HttpURLConnection;
 import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
@@ -24,7 +26,8 @@ import java.util.Map;
  *
  * @param address of the JobManager, without a path
  */
-record FlinkRest(URI address) {
+@Internal
+public record FlinkRest(URI address) {
 
   private static final Duration CONNECT_PATIENCE = Duration.ofSeconds(5);
   private static final Duration PATIENCE = Duration.ofSeconds(20);
@@ -42,12 +45,28 @@ record FlinkRest(URI address) {
    *
    * @throws IOException if nothing answers, or not with what was asked for; the message says what
    */
-  JsonNode get(String path) throws IOException {
+  public JsonNode get(String path) throws IOException {
     return send(request(path, PATIENCE).GET());
   }
 
+  /** Flink has answered with an error. */
+  public static final class RefusedException extends IOException {
+    private static final long serialVersionUID = 1;
+    private final int status;
+
+    RefusedException(int status, String cause) {
+      super("Flink answers %d: %s".formatted(status, cause));
+      this.status = status;
+    }
+
+    /** Whether the request was at fault, as opposed to the cluster. */
+    public boolean isBadRequest() {
+      return status == HttpURLConnection.HTTP_BAD_REQUEST;
+    }
+  }
+
   /** Uploads a jar and returns its id. */
-  String upload(Path jar) throws IOException {
+  public String upload(Path jar) throws IOException {
     String head =
         "--%s\r\nContent-Disposition: form-data; name=\"jarfile\"; filename=\"%s\"\r\n"
                 .formatted(BOUNDARY, jar.getFileName())
@@ -69,8 +88,13 @@ record FlinkRest(URI address) {
   /** Runs a class of an uploaded jar and returns the job's id. */
   String run(String jar, String entryClass, int parallelism, List<String> arguments)
       throws IOException {
-    Map<String, Object> body =
-        Map.of("entryClass", entryClass, "parallelism", parallelism, "programArgsList", arguments);
+    return run(
+        jar,
+        Map.of("entryClass", entryClass, "parallelism", parallelism, "programArgsList", arguments));
+  }
+
+  /** Runs an uploaded jar with this request body and returns the job's id. */
+  public String run(String jar, Map<String, Object> body) throws IOException {
     return send(request("/jars/" + jar + "/run", LONG_PATIENCE)
             .header("Content-Type", "application/json")
             .POST(BodyPublishers.ofString(JSON.writeValueAsString(body))))
@@ -79,12 +103,12 @@ record FlinkRest(URI address) {
   }
 
   /** Removes an uploaded jar. */
-  void delete(String jar) throws IOException {
+  public void delete(String jar) throws IOException {
     send(request("/jars/" + jar, PATIENCE).DELETE());
   }
 
   /** Asks for the end of a job. */
-  void cancel(String job) throws IOException {
+  public void cancel(String job) throws IOException {
     send(
         request("/jobs/" + job + "?mode=cancel", PATIENCE)
             .method("PATCH", BodyPublishers.noBody()));
@@ -111,7 +135,7 @@ record FlinkRest(URI address) {
       throw new IOException("the server at %s is not Flink".formatted(address), e);
     }
     if (answer.statusCode() / 100 != 2) {
-      throw new IOException("Flink answers %d: %s".formatted(answer.statusCode(), cause(content)));
+      throw new RefusedException(answer.statusCode(), cause(content));
     }
     return content;
   }
@@ -124,7 +148,7 @@ record FlinkRest(URI address) {
   }
 
   /** The message of the last cause in a stack trace, or the first line where there is none. */
-  static String rootCause(String trace) {
+  public static String rootCause(String trace) {
     String first = trace.lines().filter(line -> !line.isBlank()).findFirst().orElse("no reason");
     return trace
         .lines()

@@ -1,0 +1,307 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.cli.queue;
+
+import anabranch.cli.queue.RunStatus.State;
+import anabranch.job.config.ConfigException;
+import anabranch.protocol.message.Announcement;
+import java.io.IOException;
+import java.io.PrintWriter;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Objects;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Future;
+import java.util.stream.Collectors;
+import org.apache.kafka.common.KafkaException;
+
+/**
+ * Moves a run that still has topics through its states. Each step can be repeated, and a state is
+ * stored before anything rests on it, so a restarted manager continues where the last one stopped.
+ */
+final class ActiveRun {
+  private static final Duration RETRY = Duration.ofSeconds(5);
+  private static final Duration STALLED = Duration.ofMinutes(1);
+
+  /** For the initial model to be published, and for an offline site to fetch the final one. */
+  private static final Duration PATIENCE = Duration.ofDays(1);
+
+  /** Of the job, without a new version in between. */
+  private static final int MAX_FAILURES = 3;
+
+  private static final int MAX_NAMES = 5;
+
+  /** What all runs share. */
+  record Context(
+      RunHost host,
+      RunSettings settings,
+      KeyGroups keys,
+      ExecutorService threads,
+      PrintWriter out) {}
+
+  private final Run run;
+  private final RunStatus status;
+  private final Context context;
+
+  private JobWatch watch;
+  private Future<JobWatch.End> watching;
+  private Future<RunArchive.Result> archiving;
+  private String stored;
+  private String printed = "";
+  private String awaited = "";
+  private long retryAt = System.nanoTime();
+  private long completeAt = System.nanoTime();
+  private long version = -1;
+  private int failures;
+
+  ActiveRun(Run run, Context context) {
+    this.run = run;
+    this.status = run.status();
+    this.context = context;
+    this.stored = Documents.encode(status);
+  }
+
+  Run run() {
+    return run;
+  }
+
+  /** An error delays only this run. */
+  void advance(RunTopics topics) {
+    if (isDelayed()) {
+      return;
+    }
+    try {
+      topics.admit(run);
+      if (status.outcome == null || status.outcome == State.FINISHED) {
+        run.definition().sites().forEach(site -> status.sites.put(site, topics.stateOf(site, run)));
+      }
+      if (status.outcome == null) {
+        checkMembers(topics);
+      }
+      switch (status.state) {
+        case SUBMITTING -> expireSubmission();
+        case QUEUED -> status.problem = "";
+        case RUNNING -> followJob();
+        case ENDING -> archive();
+        default -> {}
+      }
+    } catch (ConfigException e) {
+      // A plug-in may be missing after a restart. The run keeps its state but not its slot.
+      status.enqueue("");
+      retryLater(e);
+    } catch (IOException | ExecutionException | RuntimeException e) {
+      retryLater(e instanceof ExecutionException ? e.getCause() : e);
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    }
+  }
+
+  private boolean isDelayed() {
+    return System.nanoTime() - retryAt < 0;
+  }
+
+  void retryLater(Throwable problem) {
+    status.problem = message(problem);
+    retryAt = System.nanoTime() + RETRY.toNanos();
+  }
+
+  static String message(Throwable problem) {
+    return Objects.requireNonNullElse(problem.getMessage(), problem.toString());
+  }
+
+  private void expireSubmission() {
+    if (isOld(run.definition().submittedAt())) {
+      status.end(State.FAILED, "the initial model was never published: submit the run again");
+    }
+  }
+
+  private static boolean isOld(String time) {
+    return Instant.parse(time).plus(PATIENCE).isBefore(Instant.now());
+  }
+
+  private void checkMembers(RunTopics topics) throws IOException {
+    List<String> absent = new ArrayList<>(run.definition().sites());
+    int spare = absent.size() - run.definition().neededSites();
+    List<String> lost = run.sitesIn(Outbox.Entry.FAILED, Outbox.Entry.REVOKED);
+    boolean isOver =
+        watch != null
+            && watch.head().filter(head -> head.state() == Announcement.State.FINISHED).isPresent();
+    if (lost.size() > spare && !isOver) {
+      status.end(State.FAILED, "too few sites are left: " + describe(lost));
+      return;
+    }
+    absent.removeAll(run.sitesIn(Outbox.Entry.READY, Outbox.Entry.RUNNING, Outbox.Entry.FINISHED));
+    awaited =
+        context
+            .keys()
+            .advance(run, topics)
+            .orElse(absent.size() > spare ? "waiting for " + describe(absent) : "");
+    if (awaited.isEmpty()) {
+      completeAt = System.nanoTime();
+    } else if (status.state == State.QUEUED) {
+      status.reason = awaited;
+    }
+  }
+
+  private String describe(List<String> sites) {
+    Map<Outbox.Entry, List<String>> alike =
+        sites.stream()
+            .limit(MAX_NAMES)
+            .collect(
+                Collectors.groupingBy(status.sites::get, LinkedHashMap::new, Collectors.toList()));
+    return alike.entrySet().stream()
+            .map(each -> "%s (%s)".formatted(String.join(", ", each.getValue()), each.getKey()))
+            .collect(Collectors.joining(", "))
+        + (sites.size() > MAX_NAMES ? " and %d more".formatted(sites.size() - MAX_NAMES) : "");
+  }
+
+  /** Whether it lacks only a slot. */
+  boolean isReady() {
+    return status.state == State.QUEUED && awaited.isEmpty() && !isDelayed();
+  }
+
+  boolean hasSlot() {
+    return status.state == State.RUNNING || watching != null;
+  }
+
+  void start() {
+    status.state = State.RUNNING;
+    status.reason = "";
+    status.startedAt = Objects.requireNonNullElse(status.startedAt, Instant.now().toString());
+  }
+
+  /** Gives up the slot if the run cannot use it. It resumes from its checkpoint later. */
+  void yieldIfStalled() {
+    if (watch != null
+        && status.state == State.RUNNING
+        && (watch.idle().compareTo(STALLED) > 0
+            || System.nanoTime() - completeAt > STALLED.toNanos())) {
+      watch.request(State.QUEUED, "suspended while it makes no progress");
+    }
+  }
+
+  private void followJob() throws IOException, ConfigException, InterruptedException {
+    if (watching == null) {
+      Map<String, String> settings =
+          context.settings().ofJob(run.definition(), context.keys().openers(run));
+      watch =
+          new JobWatch(
+              run,
+              context.host(),
+              settings,
+              text -> context.out().printf("warning  run %d: %s%n", run.id(), text));
+      watching = context.threads().submit(watch);
+    }
+    watch.head().ifPresent(this::take);
+    if (!watching.isDone()) {
+      return;
+    }
+    try {
+      JobWatch.End end = watching.get();
+      if (end.state() == State.QUEUED) {
+        status.enqueue(end.reason());
+      } else {
+        status.end(end.state(), end.reason());
+      }
+    } catch (ExecutionException e) {
+      boolean isOutage =
+          e.getCause() instanceof IOException || e.getCause() instanceof KafkaException;
+      failures += isOutage ? 0 : 1;
+      if (failures >= MAX_FAILURES) {
+        status.end(State.FAILED, message(e.getCause()));
+      } else {
+        retryLater(e.getCause());
+      }
+    } finally {
+      watch = null;
+      watching = null;
+    }
+  }
+
+  private void take(Announcement head) {
+    failures = head.modelVersion() > version ? 0 : failures;
+    version = head.modelVersion();
+    status.problem = "";
+    // The job waits briefly before most rounds, which is not worth a line.
+    status.reason =
+        awaited.isEmpty() && watch.idle().compareTo(RETRY) > 0 ? head.displayedReason() : awaited;
+  }
+
+  private void archive() throws ExecutionException, InterruptedException {
+    if (watching != null && !watching.isDone()) {
+      watch.request(status.outcome, status.reason);
+      return;
+    }
+    watch = null;
+    watching = null;
+    if (archiving == null) {
+      boolean started = status.startedAt != null;
+      boolean wanted = started && !status.deleted;
+      archiving =
+          context
+              .threads()
+              .submit(
+                  () -> {
+                    if (started) {
+                      context
+                          .host()
+                          .jobs()
+                          .cancel(run.definition().federation(), run.checkpoints());
+                    }
+                    return wanted ? new RunArchive(run, context.host().admin()).store() : null;
+                  });
+    }
+    if (archiving.isDone()) {
+      Future<RunArchive.Result> done = archiving;
+      archiving = null;
+      status.result = done.get();
+      status.state = status.outcome;
+      status.problem = "";
+      status.endedAt = Instant.now().toString();
+      if (status.state != State.FINISHED) {
+        run.sitesIn(Outbox.Entry.READY, Outbox.Entry.RUNNING)
+            .forEach(site -> status.sites.put(site, new Outbox.Entry("stopped", "")));
+      }
+    }
+  }
+
+  /** Whether nobody needs its topics any more. */
+  boolean canBeReleased() {
+    return status.hasEnded()
+        && !isDelayed()
+        && (status.deleted
+            || status.state != State.FINISHED
+            || isOld(status.endedAt)
+            || run.sitesIn(Outbox.Entry.READY, Outbox.Entry.RUNNING, Outbox.Entry.OFFLINE)
+                .isEmpty());
+  }
+
+  /** Stores and prints the status if it has changed. */
+  void save() throws IOException {
+    String current = Documents.encode(status);
+    if (!current.equals(stored)) {
+      run.save();
+      stored = current;
+    }
+    String detail = status.problem.isEmpty() ? status.reason : status.problem + "; retrying";
+    String line =
+        status.state.name().toLowerCase(Locale.ROOT) + (detail.isEmpty() ? "" : ": " + detail);
+    boolean isBrief = status.state == State.SUBMITTING || status.state == State.ENDING;
+    if (!line.equals(printed) && !(isBrief && status.problem.isEmpty())) {
+      context.out().printf("run %-4d %s%n", run.id(), line.replaceAll("\\p{C}", " "));
+      printed = line;
+    }
+  }
+
+  /** Stops watching without changing the stored state. */
+  void detach() {
+    if (watch != null) {
+      watch.request(State.RUNNING, "");
+    }
+  }
+}
