@@ -25,6 +25,7 @@ public final class Anabranch {
   private static final List<Class<?>> COMMANDS =
       List.of(
           ServeCommand.class,
+          RunManagerCommand.class,
           ConfigCommand.class,
           TopicsCommand.class,
           ModelCommand.class,
@@ -75,6 +76,7 @@ public final class Anabranch {
         new ContributedCommands(ServiceLoader.load(CommandProvider.class));
     contributed.addTo(commands, OptionalCommand.QUICKSTART);
     COMMANDS.forEach(commands::addSubcommand);
+    PythonCommand.addAllTo(commands);
     contributed.addRemainingTo(commands);
     commands.addSubcommand(HelpCommand.class);
     return commands

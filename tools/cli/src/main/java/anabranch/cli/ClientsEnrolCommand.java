@@ -74,6 +74,9 @@ final class ClientsEnrolCommand implements Callable<Integer> {
     out.printf(
         "%s is enrolled%s%n",
         enrolment.clientId(), replaces ? ", and its previous key is no longer valid" : "");
+    if (before != null && before.evaluator() && !enrolment.evaluator()) {
+      out.println("It was an evaluator, and may train from now on");
+    }
     if (enrolment.maxSamples() != null) {
       out.printf("At most %d of its samples count%n", enrolment.maxSamples());
     } else if (before != null && before.maxSamples() != null) {

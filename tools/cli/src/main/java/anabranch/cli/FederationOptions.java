@@ -19,6 +19,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.function.Consumer;
 import picocli.CommandLine.Option;
@@ -121,12 +122,22 @@ public final class FederationOptions {
    */
   FederationConfig reloadWith(List<HostDefault> defaults, Optional<LocalLogin> login)
       throws ConfigException {
+    return FederationConfigLoader.loadWithDefaults(
+        file(), settingsWith(login), defaults, warning -> {});
+  }
+
+  /** The keys that the file, the options and the login state. */
+  Map<String, String> given(Optional<LocalLogin> login) throws ConfigException {
+    return FederationConfigLoader.given(file(), settingsWith(login));
+  }
+
+  private List<String> settingsWith(Optional<LocalLogin> login) {
     List<String> all = new ArrayList<>(settings);
     if (login.isPresent()) {
       all.add("auth=signed");
       login.get().kafkaProperties().forEach((k, v) -> all.add("kafka.properties." + k + "=" + v));
     }
-    return FederationConfigLoader.loadWithDefaults(file(), all, defaults, warning -> {});
+    return all;
   }
 
   /**

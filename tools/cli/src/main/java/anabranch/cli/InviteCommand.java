@@ -65,8 +65,8 @@ final class InviteCommand implements Callable<Integer> {
       names = "--role",
       paramLabel = "ROLE",
       description =
-          "site (default) trains, follower only reads the model, opener is an unmasking server."
-              + " Only a site gets a signing key.")
+          "site (default) trains, evaluator only evaluates, follower only reads the model, opener is an unmasking server."
+              + " Only the first two get a signing key.")
   private Role role = Role.SITE;
 
   @Option(
@@ -166,6 +166,10 @@ final class InviteCommand implements Callable<Integer> {
     if (role != Role.SITE && sampleBound.value(config, spec.commandLine()) != null) {
       throw usage("--max-samples has no effect with --role %s, which does not train", role);
     }
+    if (role == Role.EVALUATOR && (withoutKey || !config.signed())) {
+      throw usage(
+          "--role evaluator is stored with the site's key, so it needs 'auth: signed' and no --without-key. Otherwise the site passes fit=None to join");
+    }
     if (serve == null && maxUpload != null) {
       throw usage(
           "--max-upload requires a running 'serve --address'. On other brokers, set a quota as"
@@ -183,7 +187,7 @@ final class InviteCommand implements Callable<Integer> {
           "%s is already invited: --force writes a new invitation and revokes the previous one",
           name);
     }
-    if (role != Role.SITE) {
+    if (!role.isSite()) {
       Enrolment site =
           new RosterTopic(FederationOptions.reach(config), config.topics()).read().get(name);
       if (site != null && site.revokedAt() == null) {
@@ -231,7 +235,7 @@ final class InviteCommand implements Callable<Integer> {
           serve == null
               ? KafkaAccess.ofSite(config.kafka().properties(), site)
               : new SiteLogin(config, name).generate(serve),
-          config.signed() && !withoutKey && role == Role.SITE ? ClientKey.generate() : null);
+          config.signed() && !withoutKey && role.isSite() ? ClientKey.generate() : null);
     } catch (IllegalArgumentException e) {
       throw new ParameterException(spec.commandLine(), e.getMessage(), e);
     }
@@ -252,7 +256,8 @@ final class InviteCommand implements Callable<Integer> {
             key.publicKey(),
             Instant.now(),
             null,
-            sampleBound.value(config, spec.commandLine())),
+            sampleBound.value(config, spec.commandLine()),
+            role == Role.EVALUATOR),
         roster,
         before,
         out);
@@ -280,7 +285,7 @@ final class InviteCommand implements Callable<Integer> {
           "remote sites cannot reach localhost: start serve with --address, or pass a cluster's"
               + " address with --brokers");
     }
-    if (role != Role.SITE) {
+    if (!role.isSite()) {
       out.println("--role only omits the key here: the brokers' ACLs decide what it may do");
     }
     List<String> clients = config.kafka().users().get(Party.CLIENT);
@@ -301,13 +306,19 @@ final class InviteCommand implements Callable<Integer> {
       out.printf("In Python: anabranch.follow(\"%s\", model)%n", file);
     } else if (role == Role.OPENER) {
       out.printf(
-          "At the server: anabranch opener --invitation %s --key KEY --members FILE%n", file);
+          "At the server: anabranch opener --invitation %s%n  for a directly published model, add --key KEY --members FILE%n",
+          file);
     } else {
       boolean ownKey = config.signed() && withoutKey;
       String invitation =
           ownKey
               ? "anabranch.Invitation.read(\"%s\", key=\"%s.pem\")".formatted(file, name)
               : "\"%s\"".formatted(file);
+      if (config.signed()) {
+        out.printf(
+            "At the site, for submitted runs: anabranch site %s%s%n",
+            file, ownKey ? " --key %s.pem".formatted(name) : "");
+      }
       out.printf("At the site, in Python: anabranch.join(%s, ...)%n", invitation);
       out.printf(
           "  or from a checkout: ./anabranch client --invitation %s%s%n",

@@ -30,12 +30,7 @@ final class JarCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws IOException {
-    Path jar = JobJar.find();
-    if (!Files.isRegularFile(jar)) {
-      throw new IOException(
-          "the job jar %s is missing: build it with 'mvn -DskipTests -pl job -am package'"
-              .formatted(jar));
-    }
+    Path jar = JobJar.require();
     if (Files.isDirectory(output) || !Files.isDirectory(output.toAbsolutePath().getParent())) {
       throw usage("%s cannot be written: --output must name a file in an existing folder");
     }

@@ -13,6 +13,17 @@ final class JobJar {
 
   private JobJar() {}
 
+  /** Like {@link #find}, but the file must exist. */
+  static Path require() throws IOException {
+    Path jar = find();
+    if (!Files.isRegularFile(jar)) {
+      throw new IOException(
+          "the job jar %s is missing: build it with 'mvn -DskipTests -pl job -am package'"
+              .formatted(jar));
+    }
+    return jar;
+  }
+
   /**
    * The jar of the installed package, or else the newest one that Maven built. The file may be
    * missing.

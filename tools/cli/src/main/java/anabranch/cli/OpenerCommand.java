@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cli;
 
+import anabranch.cli.queue.StandingOpener;
 import anabranch.client.invitation.Invitation;
 import anabranch.client.protection.Opener;
 import anabranch.client.protection.OpenerService;
@@ -50,9 +51,16 @@ final class OpenerCommand implements Callable<Integer> {
   @Option(
       names = "--key",
       paramLabel = "FILE",
-      required = true,
-      description = "This server's key from 'anabranch keys openers'.")
+      description =
+          "This server's key from 'anabranch keys openers', for a directly published model. Without it, the server generates its own keys and answers in submitted runs.")
   private Path key;
+
+  @Option(
+      names = "--state",
+      paramLabel = "DIR",
+      description =
+          "Without --key: the folder for its keys and answers (default: NAME.state beside the invitation).")
+  private Path state;
 
   @Option(
       names = "--members",
@@ -73,10 +81,17 @@ final class OpenerCommand implements Callable<Integer> {
   private List<String> reported = List.of();
 
   @Override
-  public Integer call() throws IOException, ConfigException {
+  public Integer call() throws IOException, ConfigException, InterruptedException {
     if (fewest < Masks.FEWEST_CONTRIBUTORS) {
       throw new ParameterException(
           spec.commandLine(), "--min-contributors must be at least 3, not " + fewest);
+    }
+    if (key == null) {
+      serveRuns();
+      return 0;
+    }
+    if (state != null) {
+      throw new ParameterException(spec.commandLine(), "pass either --key or --state");
     }
     OpenerKey own = OpenerKey.read(key);
     ParticipantSettings where =
@@ -105,6 +120,19 @@ final class OpenerCommand implements Callable<Integer> {
       new OpenerService(opener, where.connection(), where.topics(), out::println).run();
     }
     return 0;
+  }
+
+  private void serveRuns() throws IOException, InterruptedException {
+    if (invitation == null || members != null) {
+      throw new ParameterException(
+          spec.commandLine(),
+          "pass --key for a directly published model, or --invitation without --members for submitted runs");
+    }
+    Invitation invited = Invitation.read(invitation);
+    Path folder = state == null ? invitation.resolveSibling(invited.clientId() + ".state") : state;
+    new StandingOpener(
+            invited, folder.toAbsolutePath(), fewest, spec.commandLine().getOut()::println)
+        .run();
   }
 
   private ParticipantSettings configured() throws ConfigException {

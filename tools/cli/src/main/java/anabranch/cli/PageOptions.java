@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cli;
 
+import anabranch.client.topic.KafkaConnection;
 import anabranch.job.config.FederationConfig;
+import anabranch.protocol.Topics;
 import anabranch.quickstart.page.FederationPage;
 import java.io.IOException;
 import java.io.PrintWriter;
@@ -27,9 +29,12 @@ final class PageOptions {
   private int port;
 
   FederationPage open(FederationConfig config, PrintWriter out) throws IOException {
-    FederationPage page =
-        new FederationPage(
-            FederationOptions.reach(config), config.topics(), new InetSocketAddress(host, port));
+    return open(FederationOptions.reach(config), config.topics(), out);
+  }
+
+  FederationPage open(KafkaConnection connection, Topics topics, PrintWriter out)
+      throws IOException {
+    FederationPage page = new FederationPage(connection, topics, new InetSocketAddress(host, port));
     out.println("page     " + page.address());
     return page;
   }

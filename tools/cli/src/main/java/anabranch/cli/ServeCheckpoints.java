@@ -98,7 +98,6 @@ final class ServeCheckpoints {
   void submit() throws Exception {
     requireStateOrConsent();
     if (federation.job() == null) {
-      StaleFiles.delete(flink);
       // Folders of earlier releases keep the checkpoints of every start, as they always have.
       ServeFolder folder = new ServeFolder(flink.getParent());
       superseding = !replacing && folder.flink().equals(flink) && !folder.defaults().isEmpty();

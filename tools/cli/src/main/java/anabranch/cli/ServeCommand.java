@@ -1,9 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cli;
 
+import anabranch.cli.queue.EmbeddedJobs;
+import anabranch.cli.queue.RunHost;
+import anabranch.cli.queue.RunManager;
+import anabranch.cli.queue.RunStore;
 import anabranch.client.invitation.LocalLogin;
 import anabranch.client.topic.AnnouncementReader;
 import anabranch.client.topic.RoundReportReader;
+import anabranch.job.config.ConfigException;
 import anabranch.job.config.FederationConfig;
 import anabranch.job.kafka.CheckInTerms;
 import anabranch.kafka.broker.LocalBrokerSettings;
@@ -19,7 +24,9 @@ import java.io.IOException;
 import java.io.PrintWriter;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.Callable;
 import java.util.regex.Matcher;
@@ -59,11 +66,15 @@ final class ServeCommand implements Callable<Integer> {
   @Mixin private AddressOptions address;
   @Mixin private ServeStart how;
 
+  @Mixin private MaxRunsOption maxRuns;
+
   /** Null until the job is submitted. */
   private ServeCheckpoints job;
 
   @Override
   public Integer call() throws Exception {
+    // The federation that is published directly has a slot of its own.
+    int slots = 1 + maxRuns.value();
     FederationConfig given = options.loadOrCreate(state, spec.commandLine().getOut());
     if (!how.withoutJob()) {
       given.policy().needsNd4j().ifPresent(Nd4jCheck::require);
@@ -100,7 +111,10 @@ final class ServeCommand implements Callable<Integer> {
                 .withoutModel()
                 .broker(security.broker(LocalBrokerSettings.keptIn(folder.broker()).withPort(port)))
                 .flink(
-                    security.flink(LocalFlinkSettings.keptIn(folder.flink()).withWebPort(webPort)))
+                    security.flink(
+                        LocalFlinkSettings.keptIn(folder.flink())
+                            .withWebPort(webPort)
+                            .withTaskManagers(1, slots)))
                 .prepare()) {
       out.printf("state    %s%nbroker   %s%n", folder.path(), broker.group());
       security.started(config, out);
@@ -120,7 +134,12 @@ final class ServeCommand implements Callable<Integer> {
           out.println("job      not started (--without-job)");
           Thread.sleep(Long.MAX_VALUE);
         }
-        follow(federation, folder, start, out);
+        StaleFiles.delete(folder.flink());
+        RunManager runs =
+            RunManager.start(folder.path(), runHost(federation, folder, login), page, out);
+        try (runs) {
+          follow(federation, folder, start, out);
+        }
       }
     } catch (Exception e) {
       if (!stop.caught()) {
@@ -131,6 +150,23 @@ final class ServeCommand implements Callable<Integer> {
       finish();
     }
     return stop.exitCode();
+  }
+
+  private RunHost runHost(
+      LocalFederation federation, ServeFolder folder, Optional<LocalLogin> login)
+      throws ConfigException {
+    Map<String, String> settings = new HashMap<>(options.given(login));
+    // Each partition delays the start of a run, and one subtask reads them all here.
+    settings.putIfAbsent("kafka.partitions.updates", "1");
+    settings.putIfAbsent("kafka.partitions.model", "1");
+    return new RunHost(
+        settings,
+        federation.connection(),
+        login.isPresent(),
+        List.of(),
+        new EmbeddedJobs(federation, spec.commandLine().getOut()),
+        folder.path().resolve(RunStore.NAME).resolve("job.key"),
+        maxRuns.value());
   }
 
   /** A full disk here must not hide why the job has ended. */

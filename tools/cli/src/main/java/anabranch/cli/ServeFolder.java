@@ -36,7 +36,7 @@ record ServeFolder(Path path) {
 
   private static final Pattern OWN =
       Pattern.compile(
-          "broker|flink|(serve\\.json|security\\.json|operator\\.invite)(\\.unfinished)?");
+          "broker|flink|run-store|(serve\\.json|security\\.json|operator\\.invite)(\\.unfinished)?");
 
   Path broker() {
     return path.resolve("broker");

@@ -1,0 +1,153 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.cli;
+
+import anabranch.cli.doctor.FlinkRest;
+import anabranch.cli.queue.ClusterJobs;
+import anabranch.cli.queue.RunHost;
+import anabranch.cli.queue.RunJobs;
+import anabranch.cli.queue.RunManager;
+import anabranch.client.invitation.TokenEndpoints;
+import anabranch.client.topic.KafkaConnection;
+import anabranch.client.topic.RosterTopic;
+import anabranch.job.config.ConfigException;
+import anabranch.job.config.FederationConfig;
+import anabranch.protocol.text.TextFile;
+import anabranch.quickstart.page.FederationPage;
+import anabranch.udf.choice.Plugins;
+import java.io.IOException;
+import java.io.PrintWriter;
+import java.io.StringReader;
+import java.net.URI;
+import java.nio.file.LinkOption;
+import java.nio.file.Path;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Properties;
+import java.util.TreeSet;
+import java.util.concurrent.Callable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.ParameterException;
+import picocli.CommandLine.Spec;
+
+/** {@code anabranch run-manager}. */
+@Command(
+    name = "run-manager",
+    sortOptions = false,
+    description = {
+      "Queue runs for your own Kafka and Flink session cluster until Ctrl-C. serve does this by itself.",
+      "Jobs continue while it is stopped. See docs/runs.md."
+    })
+final class RunManagerCommand implements Callable<Integer> {
+  @Spec private CommandSpec spec;
+  @Mixin private FederationOptions options;
+
+  @Option(
+      names = "--flink",
+      paramLabel = "URL",
+      required = true,
+      description = "Flink's REST address, such as http://localhost:8081.")
+  private URI flink;
+
+  @Option(
+      names = "--state",
+      paramLabel = "DIR",
+      description = "Directory for the queue and the results (default: runs/FEDERATION).")
+  private Path state;
+
+  @Option(
+      names = "--admin-properties",
+      paramLabel = "FILE",
+      description =
+          "Kafka client properties with a login that may create topics and ACLs. They override kafka.properties here, but not in the jobs.")
+  private Path adminProperties;
+
+  @Option(
+      names = "--openers",
+      paramLabel = "NAME",
+      split = ",",
+      description = "Comma-separated names of the unmasking servers for masked runs.")
+  private List<String> openers = List.of();
+
+  @Option(
+      names = "--job-key",
+      paramLabel = "FILE",
+      description =
+          "Key from 'keys new' for masked runs. Every TaskManager needs it at the same path.")
+  private Path jobKey;
+
+  @Mixin private MaxRunsOption maxRuns;
+  @Mixin private PageOptions where;
+
+  @Override
+  public Integer call() throws ConfigException, IOException {
+    FederationConfig config = options.load();
+    RunJobs jobs = jobs(config);
+    RunHost host =
+        new RunHost(
+            options.given(Optional.empty()),
+            admin(config),
+            false,
+            List.copyOf(new TreeSet<>(openers)),
+            jobs,
+            jobKey == null ? null : jobKey.toRealPath(LinkOption.NOFOLLOW_LINKS),
+            maxRuns.value());
+    // Fails now if the login is wrong or the topics have not been created.
+    new RosterTopic(host.admin(), config.topics()).read();
+    Path folder = (state == null ? Path.of("runs", config.federation()) : state).toAbsolutePath();
+    PrintWriter out = spec.commandLine().getOut();
+    out.printf("state    %s%n", folder);
+    StopSignal stop = StopSignal.interruptCurrentThread();
+    try (FederationPage page = where.open(host.admin(), config.topics(), out)) {
+      RunManager manager = RunManager.start(folder, host, page, out);
+      try (manager) {
+        Thread.currentThread().join();
+      }
+    } catch (InterruptedException e) {
+      out.println("stopped  the jobs continue on the cluster");
+    }
+    return stop.exitCode();
+  }
+
+  private RunJobs jobs(FederationConfig config) throws IOException {
+    if (flink.getHost() == null || !String.valueOf(flink.getScheme()).matches("https?")) {
+      throw new ParameterException(
+          spec.commandLine(), "--flink must be a URL such as http://localhost:8081, not " + flink);
+    }
+    String checkpoints =
+        config
+            .checkpoint()
+            .directory()
+            .orElseThrow(
+                () ->
+                    new ParameterException(
+                        spec.commandLine(),
+                        "runs resume from their checkpoints: set checkpoint.dir to a directory that all Flink processes share"));
+    FlinkRest rest = new FlinkRest(URI.create(flink.toString().replaceFirst("/+$", "")));
+    if (!rest.get("/config").at("/features/web-submit").asBoolean()) {
+      throw new IOException(
+          "the cluster at %s takes no jars: use a session cluster with web.submit.enable"
+              .formatted(flink));
+    }
+    return new ClusterJobs(
+        rest,
+        JobJar.require(),
+        checkpoints,
+        Plugins.jars().stream().map(jar -> "--plugin=" + jar.toAbsolutePath()).toList());
+  }
+
+  private KafkaConnection admin(FederationConfig config) throws IOException {
+    Map<String, String> properties = new HashMap<>(FederationOptions.reach(config).properties());
+    if (adminProperties != null) {
+      Properties read = new Properties();
+      read.load(new StringReader(TextFile.read(adminProperties, TextFile.SHORT_FILE_MIB).text()));
+      read.forEach((key, value) -> properties.put(key.toString(), value.toString()));
+      TokenEndpoints.allow(properties);
+    }
+    return new KafkaConnection(config.kafka().bootstrapServers(), properties);
+  }
+}
