@@ -14,7 +14,7 @@ from anabranch._memory.errors import TrainAgain
 from anabranch.codec import UpdateEncoder
 from anabranch.codec.hooks import SegmentHooks
 from anabranch.errors import AnabranchError, Away, SitOut
-from anabranch._wire.features import PROVISIONAL, declare_all, transferring
+from anabranch._wire.features import _EVALUATOR, PROVISIONAL, declare_all, transferring
 from anabranch.invitation import Invitation
 from anabranch._methods.method_run import MethodRun, needs_run, requested
 from anabranch._methods.method_store import MethodStore
@@ -29,6 +29,7 @@ from anabranch._transport.runs import RunStart, follows_restore
 from anabranch._base.schedule import Backoff, CheckIns
 from anabranch._model.spans import within
 from anabranch._site import server_facts
+from anabranch._site.sent_log import SentLog
 from anabranch._site.state import State
 from anabranch._site.cohort import earlier_outcome, listed_outcome, ticket as ticket
 from anabranch._site.trainer import (
@@ -78,6 +79,8 @@ class Client:
         self.me, self.topics, self.state = invitation.client, topics, state
         self.trainer, self.listener = trainer, listener
         self.uplink = Uplink(invitation, topics.cluster, topics.records)
+        self.uplink._log = SentLog(state.folder)
+        self._only_evaluates = False
         self._transfers = Transfers(self._report_transfer, lambda text: self.listener.say(text),
                                     getattr(listener, "now", None))
         topics.observer = self.uplink.observer = self._transfers
@@ -238,8 +241,13 @@ class Client:
     def _check_in(self, status: str, agent: str) -> Fields:
         agent += f" digests={self.digests}" if self.digests else ""
         samples = self.state.samples
+        if status == "READY" and not self._only_evaluates:
+            self._protector._require_rows(samples)
+        elif samples < self._protector._floor.min_rows:  # leaving must not reveal the count either
+            samples = min(samples, 1)
+        role = f",{_EVALUATOR}" if self._only_evaluates else "" if samples else f",{PROVISIONAL}"
         return {"clientId": self.me, "session": self.state.session, "status": status, "samples": samples or 1,
-                "memoryBytes": self._declared(), "agent": declare_all(agent) + ("" if samples else f",{PROVISIONAL}")}
+                "memoryBytes": self._declared(), "agent": declare_all(agent) + role}
 
     def _count_if_needed(self, announcement: Fields) -> None:
         if not self.state.samples and (reason := server_facts.count_needed_by(self.topics, announcement)):
@@ -292,6 +300,8 @@ class Client:
         draw, samples = plan["draw"], self.state.samples or 1
         if not draw:
             return self.me in plan["cohort"]
+        if self._only_evaluates:
+            return False
         share = samples if draw["share"] == "SAMPLES" else 1
         return (self._older is not None and plan["planId"] != self._older
                 and not 0 < self._declared() < plan["assignment"]["requiredMemoryBytes"]
@@ -428,6 +438,8 @@ class Client:
         plan, manifest = announcement["plan"], self.manifest(announcement)
         again = False
         try:
+            if self._only_evaluates and plan["assignment"]["trainBlocks"]:
+                raise SitOut("this site only evaluates, which the server does not know: upgrade the server")
             method, parameters = requested(plan, self._methods)
             self._protector.admit(plan, self.state.samples)
             if self._reusable and self._reusable.first_plan != frozen.first_plan(plan):

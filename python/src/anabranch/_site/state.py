@@ -17,6 +17,7 @@ import numpy as np
 
 from anabranch._wire import features
 from anabranch._base._durable import make_private_folder, replacing
+from anabranch._base.file_lock import locked as locked
 from anabranch._storage.archive import archive, complete_archiving
 from anabranch.errors import AnabranchError
 from anabranch._base.formats import require_format, require_known
@@ -463,24 +464,6 @@ class State:
     def close(self) -> None:
         """Gives the folder free; what is in it stays."""
         self._lock.close()
-
-
-def locked(file: Any) -> bool:
-    """Locks a file for this process, until it is closed."""
-    try:
-        import fcntl
-    except ImportError:  # Windows
-        import msvcrt
-        try:
-            msvcrt.locking(file.fileno(), msvcrt.LK_NBLCK, 1)  # type: ignore[attr-defined]
-            return True
-        except OSError:
-            return False
-    try:
-        fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        return True
-    except OSError:
-        return False
 
 
 def default_folder(federation: str, client: str) -> pathlib.Path:

@@ -9,6 +9,7 @@ from anabranch._methods.method_run import MethodRun
 from anabranch._methods.method_store import MethodStore
 from anabranch._site import slow_link
 from anabranch._site.outbox import Outbox, each_record
+from anabranch._site.sent_log import SentLog
 from anabranch._site.state import State
 from anabranch._site.trainer import Trained
 from anabranch._transport.topics import Topics
@@ -17,6 +18,7 @@ from anabranch._wire.signature import Signer
 from anabranch.codec import UpdateEncoder, frozen
 from anabranch.codec.innovation import Novelty, is_asked
 from anabranch.codec.update import has_common_positions
+from anabranch.privacy.floor import kind_of
 from anabranch.privacy.protector import Protector
 from anabranch.privacy.update import ProtectedUpdate
 
@@ -36,12 +38,15 @@ class UpdateWriter:
         """Forgets which segments the earlier updates had."""
         self._uploads = frozen.Uploads()
 
-    def _head(self, plan: Fields, samples: int, metrics: dict[str, float]) -> Fields:
-        return {"clientId": self._me, "session": self._state.session, "planId": plan["planId"],
+    def _head(self, plan: Fields, samples: int, metrics: dict[str, float], **described: object) -> Fields:
+        head = {"clientId": self._me, "session": self._state.session, "planId": plan["planId"],
                 "round": plan["round"], "samples": samples, "metrics": metrics}
+        SentLog(self._state.folder)("update", **head, protection=kind_of(plan), **described)
+        return head
 
     def write_evaluation(self, announcement: Fields, metrics: dict[str, float]) -> None:
         """Writes the answer to an evaluation round."""
+        metrics = self._protector._permitted(metrics, evaluates=True)
         samples = max(1, int(metrics.get("heldOutSamples", self._state.samples)))
         self._write_without_values(announcement, samples, metrics, [], evaluates=True)
 
@@ -62,6 +67,7 @@ class UpdateWriter:
         pending = {index for index, values in expected.vectors.items() if values.any()} if expected else ()
         upload = self._uploads.choose(announcement, plan, encoder.manifest, tensors, pending)
         if upload.is_request:
+            self._protector._require_rows(self._state.samples)
             self._write_without_values(announcement, self._state.samples, {}, upload.entries)
             return None
         metrics = self._protector.release(plan, self._state.samples, dict(trained.metrics))
@@ -82,7 +88,9 @@ class UpdateWriter:
                 self._method_store.stage(run.method, announcement, state)
             # A round may have trained on fewer than were checked in, which bound what counts.
             samples = min(self._state.samples, max(1, int(metrics.pop("samples", self._state.samples))))
-            update = self._head(plan, samples, slow_link.with_rates(metrics, plan, rates))
+            update = self._head(plan, samples, slow_link.with_rates(metrics, plan, rates),
+                                values=sum(segment["length"] for segment in encoder.segments),
+                                encoding=plan["encoding"].get("preset"), noise=plan["training"]["noise"])
             protected = ProtectedUpdate(announcement, update, self._topics, self._signer)
             # The job adds masked changes to the published values, not to their copies in the model's dtype.
             outbox.protect(protected, received)

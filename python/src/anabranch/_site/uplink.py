@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from confluent_kafka import KafkaError, KafkaException
@@ -59,6 +59,11 @@ class Uplink:
         self._stalled = STALLED
         self._lock = threading.RLock()  # for what may run beside `keep_alive`
         self.observer = Observer()  # of uploads
+        self._log: Callable[..., None] = lambda record, **fields: None
+
+    def _logged(self, schema: str, fields: Fields) -> bytes:
+        self._log("skip" if schema == "ClientSkip" else "check-in", **fields)
+        return self._records.encode(schema, fields)
 
     def _hand_over(self, topic: str, value: bytes) -> Sent:
         topic, sent = f"{self._federation}.{topic}", Sent()
@@ -119,7 +124,7 @@ class Uplink:
         """Returns when the cluster has the check-in. After Away, calling again waits on."""
         with self._lock:
             if self._checking_in is None:
-                self._checking_in = self._hand_over("clients", self._records.encode("ClientCheckIn", check_in))
+                self._checking_in = self._hand_over("clients", self._logged("ClientCheckIn", check_in))
             while not self._checking_in.answered:
                 self._poll(0.1)
                 self._cluster.require_access()
@@ -133,7 +138,7 @@ class Uplink:
         with self._lock:
             self._poll(0)
             if self._reporting is None or self._reporting.answered:
-                self._reporting = self._hand_over("clients", self._records.encode("ClientCheckIn", check_in))
+                self._reporting = self._hand_over("clients", self._logged("ClientCheckIn", check_in))
 
     def keep_alive(self, check_in: Fields) -> None:
         """Like `report`, but replaces a dead connection. Another thread may call it during training."""
@@ -148,14 +153,14 @@ class Uplink:
         """Tells the job that a plan is skipped. On a slow link the producer keeps trying in the background."""
         with self._lock:
             try:
-                self._await(self._hand_over("updates", self._records.encode("ClientSkip", skip)), 1)
+                self._await(self._hand_over("updates", self._logged("ClientSkip", skip)), 1)
             except Away:
                 pass
 
     def leave(self, check_in: Fields) -> None:
         """Says good-bye, if that can be done in a moment."""
         try:
-            self._await(self._hand_over("clients", self._records.encode("ClientCheckIn", check_in)), 2)
+            self._await(self._hand_over("clients", self._logged("ClientCheckIn", check_in)), 2)
         except Away:
             pass
 
@@ -183,6 +188,7 @@ class Uplink:
                 if not self._has_room():
                     break
                 if part not in self._under_way:
+                    self._log("update part", planId=state.pending.plan_id, part=part, bytes=missing[part])
                     self._under_way[part] = self._hand_over("updates", state.record(part))
             self._poll(0.1)
             self._take_answers(state, missing)

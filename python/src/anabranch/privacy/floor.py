@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import dataclasses
+import numbers
 import os
+from collections.abc import Collection
 
 from anabranch.codec.sparse_sum import SIGNS, mode_of
 from anabranch.errors import AnabranchError, SitOut
@@ -35,6 +37,8 @@ class PrivacyFloor:
     epsilon, delta: this client's privacy budget, tracked in its state folder; 0 means no limit.
         With noise by "clients" or "training" the ε is self-declared; see caveats().
     allow_signs: whether "masked" also accepts the top-binary encoding, whose sum shows single signs
+    min_rows: the fewest rows that an update or a held-out score may rest on
+    metrics: the names of the only metrics that may be sent, such as ["heldOutAuc"]; None permits all
     """
 
     protection: str = "plain"
@@ -45,8 +49,15 @@ class PrivacyFloor:
     epsilon: float = 0
     delta: float = 1e-5
     allow_signs: bool = False
+    min_rows: int = 1
+    metrics: Collection[str] | None = None
 
     def __post_init__(self) -> None:
+        if not isinstance(self.min_rows, numbers.Integral) or self.min_rows < 1:
+            raise AnabranchError(f"min_rows is {self.min_rows!r}: it must be a whole number from 1")
+        if self.metrics is not None:
+            names = (self.metrics,) if isinstance(self.metrics, str) else tuple(self.metrics)
+            object.__setattr__(self, "metrics", names)
         if self.protection not in KINDS or self.noise not in (None, *NOISES):
             raise AnabranchError(f"protection is one of {KINDS}, and noise None or one of {NOISES}")
         if not (self.epsilon >= 0 and 0 < self.delta < 1) or self.epsilon and not self.noise:
@@ -84,6 +95,10 @@ class PrivacyFloor:
             raise SitOut(f"the plan's unmasking servers differ from {self.openers}")
         if self.noise and not (noise and noise["by"].lower() == self.noise):
             raise SitOut(f"the plan has no noise by {self.noise}")
+        if self.min_rows > 1 and plan["assignment"]["trainBlocks"] and (
+                0 < plan["training"]["steps"] * plan["training"]["batchSize"] < self.min_rows):
+            raise SitOut(f"the plan's steps and batch size cover fewer than {self.min_rows} rows, which is "
+                         "this site's min_rows")
 
 
 def kind_of(plan: Fields) -> str:

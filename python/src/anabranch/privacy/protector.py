@@ -8,7 +8,8 @@ import pathlib
 
 import numpy as np
 
-from anabranch._base._durable import append
+from anabranch._base._durable import append, writing_to
+from anabranch._base.file_lock import holding
 from anabranch.codec.slices import Slices
 from anabranch.codec.sparse_sum import SIGNS, mode_of
 from anabranch.codec.update import has_common_positions
@@ -16,6 +17,8 @@ from anabranch.errors import SitOut
 from anabranch._wire.features import PREFIX
 from anabranch._base.formats import read_journal
 from anabranch.codec.innovation import is_asked
+from anabranch.privacy._disclosure import permitted, require_rows
+from anabranch.privacy._shared_floor import SharedFloor
 from anabranch.privacy.floor import BASES, NOISES, PrivacyFloor, kind_of
 from anabranch.privacy.loss import Release, is_within
 from anabranch._wire.records import Fields
@@ -29,8 +32,9 @@ class Protector:
     """Of one client; folder: of its state."""
 
     def __init__(self, floor: PrivacyFloor, folder: pathlib.Path) -> None:
-        self._floor, self._file = floor, folder / "releases"
-        self._spent = read_journal(self._file, lambda line: Release(*map(float, line.split())))
+        self._floor = floor
+        self._file = floor.journal if isinstance(floor, SharedFloor) else folder / "releases"
+        self._spent()  # refuses a damaged journal before the site joins
         self._warned: set[str] = set()
 
     def admit(self, plan: Fields, samples: int) -> None:
@@ -67,11 +71,24 @@ class Protector:
         if noise and not is_sound(noise) or kind_of(plan) == "masked" and not (
                 8 <= plan["protection"]["bits"] < 32):
             raise SitOut("the plan's noise or masks are out of range")
-        if floor.epsilon and not is_within(
-                [*self._spent, self._release(plan, samples, steps_of(plan, samples))], floor.epsilon,
-                floor.delta):
+        if floor.epsilon:
+            self._require_budget(plan, self._release(plan, samples, steps_of(plan, samples)))
+
+    def _spent(self) -> list[Release]:
+        return read_journal(self._file, lambda line: Release(*map(float, line.split())))
+
+    def _require_budget(self, plan: Fields, release: Release) -> None:
+        floor, withdrawal = self._floor, plan["training"]["extra"].get(PREFIX + "epsilon-withdrawn")
+        if floor.epsilon and not is_within([*self._spent(), release], floor.epsilon, floor.delta):
             label = "withdrawn" if withdrawal else BASES[str(floor.noise)].partition(":")[0]
             raise SitOut(f"it would take this client beyond its ε of {floor.epsilon} ({label})")
+
+    def _require_rows(self, samples: int) -> None:
+        if samples:  # 0 while they are being counted
+            require_rows(samples, self._floor.min_rows, "the training data")
+
+    def _permitted(self, metrics: dict[str, float], evaluates: bool = False) -> dict[str, float]:
+        return permitted(metrics, self._floor, evaluates, self._warn_once)
 
     def _warn_once(self, text: str) -> None:
         if text not in self._warned:
@@ -81,13 +98,20 @@ class Protector:
     def release(self, plan: Fields, samples: int, metrics: dict[str, float]) -> dict[str, float]:
         """Counts a training that is about to be sent; returns the metrics that may go with it."""
         noise, steps = plan["training"]["noise"], metrics.get(STEPS, 0)
+        self._require_rows(samples)
+        # With noise, a skip would reveal more than the update does.
+        if not noise and max(1, metrics.get("samples", samples)) < self._floor.min_rows:
+            raise SitOut(f"fit reports fewer than {self._floor.min_rows} samples, this site's min_rows")
+        metrics = self._permitted(metrics)
         if not noise:
             return metrics
         if noise["by"] == "TRAINING" and not 1 <= steps <= steps_of(plan, samples):
             raise SitOut(f"the plan requires DP-SGD (see Ask), but fit does not return from 1 "
                          f"to ask.steps '{STEPS}'")
-        self._spent.append(self._release(plan, samples, steps))
-        append(self._file, f"\n{' '.join(map(str, self._spent[-1]))};".encode("ascii"))
+        release = self._release(plan, samples, steps)
+        with writing_to(self._file.parent), holding(self._file.with_suffix(".lock")):
+            self._require_budget(plan, release)  # another run may have spent it during the training
+            append(self._file, f"\n{' '.join(map(str, release))};".encode("ascii"))
         if noise["by"] == "JOB":  # the update carries the declared sample count, not the one that fit reports
             return {name: value for name, value in metrics.items() if name != "samples"}
         return {STEPS: steps} if noise["by"] == "TRAINING" else {}
