@@ -22,6 +22,7 @@ from anabranch._transport.console import Console
 from anabranch._transport.idle_readers import IdleReaders
 from anabranch._transport.topics import Topics
 from anabranch._wire.notices import Notice
+from anabranch.errors import AnabranchError
 from anabranch.invitation import Invitation, invitation
 from anabranch.methods import ClientMethod
 from anabranch.privacy.floor import PrivacyFloor
@@ -33,7 +34,7 @@ from anabranch._join.site import behind_ask, declare_memory
 from anabranch._site.trial import TRIAL, count_samples
 
 
-def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, data: Any = None,
+def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit | None, *, data: Any = None,
          test: Any = None, samples: int | None = None, alone: bool | Literal["live"] | None = None,
          evaluate: Fit | None = None, rounds: int | None = None,
          state: str | os.PathLike[str] | None = None, quiet: bool = False,
@@ -48,7 +49,8 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
     model: a torch.nn.Module or a dict of NumPy arrays with the operator's architecture, or a function that
         returns one. It receives the federation's weights before each round and at the end
     fit: fit(model, ask) trains the model with the settings in `ask` (see Ask). It may return a dict of
-        metrics, which round reports average over the clients
+        metrics, which round reports average over the clients. With None the site only answers evaluation
+        rounds, and counts in no training quorum
     data: further arguments of fit: with data=(x, y) it is called as fit(model, ask, x, y)
     test: held-out data, as (x, y), a Dataset, a DataLoader or a dict with "labels"; or a function that takes
         the model and returns its score, higher is better
@@ -86,6 +88,8 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit, *, d
     folder = pathlib.Path(state) if state else default_folder(invited.federation, invited.client)
     opening = _backend(invited, folder, options)
     with meeting(invited, Console(quiet).say) as channel:
+        if channel and fit is None:
+            raise AnabranchError("a site that only evaluates is one process: start it without torchrun")
         if channel and channel.position:
             return Follower(channel, model, fit, data, options).run()
         if channel:

@@ -14,6 +14,7 @@ from anabranch.errors import Away
 def take_part(client: Client, training: Training, console: Console, rounds: int | None) -> bool:
     """Answers plans to the end, then gives the model the newest weights; returns whether it was the end."""
     rows = f" with {client.state.samples} samples" if client.state.samples else ""
+    rows = " to evaluate" if client._only_evaluates else rows
     console.say(f"{client.me} joins '{client.topics.federation}'{rows}")
     try:
         try:

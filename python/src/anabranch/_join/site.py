@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import dataclasses
 import functools
 import shutil
 import sys
@@ -43,6 +44,7 @@ from anabranch.budget import build, site_budget
 from anabranch.errors import AnabranchError, Away
 from anabranch.invitation import Invitation
 from anabranch.methods import BUILT_IN, by_name
+from anabranch.privacy._disclosure import require_rows
 from anabranch.stages.extension import Stages
 
 
@@ -61,9 +63,13 @@ class Backend(NamedTuple):
 class Site:
     """One site for one run. The constructor checks the arguments, and creates no file or connection."""
 
-    def __init__(self, invited: Invitation, model: Any, fit: Fit, data: Any, options: SiteOptions) -> None:
+    def __init__(self, invited: Invitation, model: Any, fit: Fit | None, data: Any, options: SiteOptions
+                 ) -> None:
         if not invited.client:
             raise AnabranchError("this invitation has no client name")
+        self._only_evaluates = fit is None
+        if fit is None:
+            fit, options = _never_called, _of_evaluator(options, data)
         if not callable(fit):
             raise AnabranchError("fit must be a function: def fit(model, ask)")
         options.validate()
@@ -82,6 +88,8 @@ class Site:
                 raise AnabranchError("`data` has no rows: a site needs at least one to take part")
             self._readings = None if self._samples else possible_rows(given)
             self._fit = behind_ask(fit, given)
+        if self._samples and not self._only_evaluates:
+            require_rows(self._samples, options.floor.min_rows, "the training data")
         if self._memory and not self._samples and not self._readings:
             raise AnabranchError("with `memory`, pass `data` or `samples`: counting would train the whole "
                                  "model")
@@ -102,7 +110,7 @@ class Site:
             stack.callback(self._alone.close)
             client = backend.client(self._invited, topics, self._state, training, console, self._memory,
                                     options.floor, self._methods)
-            client.on_notice = self._on_notice
+            client.on_notice, client._only_evaluates = self._on_notice, self._only_evaluates
             self._digests = SchemaDigests(self._schema, self._invited.federation, bool(options.floor.noise),
                                           functools.partial(declare_digests, client))
             if not self.peers:
@@ -194,6 +202,18 @@ class Site:
             if self._budget:
                 stack.enter_context(self._budget.resumed())
             return self._baseline()
+
+
+def _of_evaluator(options: SiteOptions, data: Any) -> SiteOptions:
+    if options.test is None and options.evaluate is None or data is not None or options.alone:
+        raise AnabranchError("fit must be a function: def fit(model, ask). With fit=None the site only "
+                             "evaluates, which needs `test` or `evaluate`, and neither `data` nor `alone`")
+    samples = options.samples if (options.samples or 0) >= options.floor.min_rows else 1
+    return dataclasses.replace(options, samples=samples, alone=False)
+
+
+def _never_called(model: Any, ask: Any) -> None:
+    raise AssertionError("an evaluator skips every training plan")
 
 
 def declare_memory(client: Client, size: int) -> None:
