@@ -67,8 +67,11 @@ def publish(model: Any, where: str | os.PathLike[str] | Invitation, *, local: Co
 
 def write(model: Model, manifest: Fields, where: Invitation) -> None:
     """Writes the manifest and version 0 in one transaction. model: the one that `describe` was given."""
+    _write_vectors(model, manifest, first_version(model, manifest, where.federation), where)
+
+
+def _write_vectors(model: Model, manifest: Fields, vectors: dict[int, Sliced], where: Invitation) -> None:
     topics = Topics(where)
-    vectors = first_version(model, manifest, topics.federation)
     name, now, encode = topics.name, int(time.time() * 1000), topics.records.encode
     raw = encoded_manifest(topics, manifest)
     # A download starts at its block's timestamp. Stages need blocks at different times, and with one

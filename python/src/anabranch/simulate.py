@@ -45,7 +45,7 @@ from anabranch.publish import describe, write
 from anabranch._base.randomness import exclusive, secret, seeded
 from anabranch._wire.records import Fields
 from anabranch._loop.score import Metric, verdict
-from anabranch.simulation.simulated_sites import Budgets, RepeatedFactory, budgets
+from anabranch.simulation.simulated_sites import Budgets, RepeatedFactory, _TestsBySite, budgets
 from anabranch.simulation.site import simulated_link
 from anabranch.simulation.transport import Transport
 from anabranch._transport.topics import Announcements
@@ -116,7 +116,7 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
     methods = tuple(methods) if isinstance(methods, Iterable) else methods
     by_name(methods)  # rejects duplicates before the JVM starts
     counts = site_samples(samples, data)
-    tests: Sites = dict.fromkeys(data, reusable(test))
+    tests: Sites = test if isinstance(test, _TestsBySite) else dict.fromkeys(data, reusable(test))
     if test is None:
         data, tests = held_out(data)
     limits = {"memory": budgets("memory", memory, data),
@@ -181,7 +181,8 @@ def _with_keys(floor: PrivacyFloor, simulated: PrivacyFloor) -> PrivacyFloor:
     """A floor that names no protection gets that of the simulation, whose keys the user may not have."""
     if floor.protection != "plain":
         return floor
-    return dataclasses.replace(simulated, noise=floor.noise, epsilon=floor.epsilon, delta=floor.delta)
+    return dataclasses.replace(simulated, noise=floor.noise, epsilon=floor.epsilon, delta=floor.delta,
+                               min_rows=floor.min_rows, metrics=floor.metrics)
 
 
 def site_samples(samples: Mapping[str, int] | Sequence[int] | None, sites: Collection[str]) -> dict[str, int]:

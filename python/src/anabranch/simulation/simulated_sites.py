@@ -65,3 +65,7 @@ def _tensors(model: Any) -> set[int]:
     if isinstance(model, Mapping):
         return set(map(id, model.values()))
     return set(map(id, [*model.parameters(), *model.buffers()])) if hasattr(model, "buffers") else set()
+
+
+class _TestsBySite(dict[str, Any]):
+    """Each site's own test data. A plain dict would be the columns of one test set."""

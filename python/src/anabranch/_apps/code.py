@@ -1,0 +1,134 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Imports an app, and turns its functions into the arguments of `publish`, `join` and `simulate`."""
+
+from __future__ import annotations
+
+import contextlib
+import importlib
+import inspect
+import linecache
+import pathlib
+import sys
+import tempfile
+import threading
+import types
+from collections.abc import Collection, Iterator, Mapping
+from typing import Any
+
+from anabranch._apps.archive import MAIN, Archive
+from anabranch._apps.requirements import require_installed
+from anabranch._base.documents import Document
+from anabranch._base.randomness import seeded
+from anabranch._loop.ask import Ask
+from anabranch._totals.summary import as_frame
+from anabranch.errors import AnabranchError
+
+FUNCTIONS = "make_model(extra)", "load_data(paths, extra)", "fit(model, ask, ...)"
+DATA_OPTIONS = "data", "test", "samples", "metric", "evaluate", "methods"
+PUBLISH_OPTIONS = "local", "example", "micro_batches", "base", "stages", "blocks", "rounding"
+
+_importing = threading.Lock()  # all threads share sys.modules
+
+
+class MissingDataPath(AnabranchError):
+    """The app has asked for data that the site does not offer."""
+
+
+class _Paths(dict[str, pathlib.Path]):
+    def __missing__(self, name: str) -> pathlib.Path:
+        raise MissingDataPath(f"the app needs data.{name} in site.yaml, which has {sorted(self)}")
+
+
+class AppCode:
+    """An imported app with the settings of one run."""
+
+    def __init__(self, module: types.ModuleType, extra: Mapping[str, str], seed: int,
+                 statistics: Document | None = None) -> None:
+        for function in FUNCTIONS:
+            if not callable(getattr(module, function.partition("(")[0], None)):
+                raise AnabranchError(f"{MAIN} must define {function}; see docs/apps.md")
+        self._module, self._extra, self._seed = module, dict(extra), seed
+        self._statistics = statistics
+        declared = [each for name in ("make_model", "load_data") if (each := self._parameter(name))]
+        if statistics and not declared:
+            raise AnabranchError("the app does not use statistics: give load_data or make_model a parameter "
+                                 "named statistics")
+        if not statistics and any(each.default is each.empty for each in declared):
+            raise AnabranchError("the app needs the result of a statistics run: pass it with --statistics")
+
+    def _parameter(self, function: str) -> inspect.Parameter | None:
+        try:
+            return inspect.signature(getattr(self._module, function)).parameters.get("statistics")
+        except (AttributeError, ValueError):
+            return None
+
+    def _call(self, function: str, *arguments: Any) -> Any:
+        more = {}
+        if self._statistics and self._parameter(function):
+            more["statistics"] = as_frame(self._statistics)
+        return getattr(self._module, function)(*arguments, dict(self._extra), **more)
+
+    def make_model(self) -> Any:
+        with seeded(self._seed):
+            return self._call("make_model")
+
+    def load_data(self, paths: Mapping[str, pathlib.Path], trains: bool = True) -> dict[str, Any]:
+        # Not the run's seed: a random split must hold out the same rows in all runs.
+        with seeded(0):
+            options = self._call("load_data", _Paths(paths))
+        _require_options("load_data", options, DATA_OPTIONS)
+        if not trains:
+            if options.get("test") is None and options.get("evaluate") is None:
+                raise AnabranchError('load_data must return test data to evaluate, as in {"test": (x, y)}')
+            return {key: options.get(key) for key in ("test", "metric", "evaluate")}
+        if options.get("data") is None:
+            raise AnabranchError('load_data must return the training data, as in {"data": (x, y)}')
+        return dict(options)
+
+    def publish_options(self) -> dict[str, Any]:
+        with seeded(self._seed):
+            options = self._call("publish_options") if hasattr(self._module, "publish_options") else {}
+        _require_options("publish_options", options, PUBLISH_OPTIONS)
+        return dict(options)
+
+    def fit(self, model: Any, ask: Ask, *data: Any) -> Any:
+        """Seeds each round, so that a restarted site trains as it would have. DP-SGD needs secret seeds."""
+        with contextlib.nullcontext() if ask.noise_multiplier else seeded(ask.seed):
+            return self._module.fit(model, ask, *data)
+
+
+def _require_options(function: str, options: object, known: Collection[str]) -> None:
+    if not isinstance(options, Mapping) or not set(options) <= set(known):
+        found = sorted(map(str, options)) if isinstance(options, Mapping) else f"a {type(options).__name__}"
+        raise AnabranchError(f"{function} must return a dict with some of the keys {', '.join(known)}, but "
+                             f"has returned {found}")
+
+
+def import_app(folder: pathlib.Path) -> types.ModuleType:
+    sys.path.insert(0, str(folder))
+    importlib.invalidate_caches()
+    return importlib.import_module(MAIN.removesuffix(".py"))
+
+
+@contextlib.contextmanager
+def imported(archive: Archive) -> Iterator[types.ModuleType]:
+    """Imports exactly what the sites will get. Afterwards, another app can use the same module names."""
+    require_installed(archive.files)
+    own = {name.split("/")[0].removesuffix(".py") for name in archive.files if name.endswith(".py")}
+    own -= {"anabranch", "__main__", *sys.stdlib_module_names}
+
+    def unload() -> dict[str, types.ModuleType]:
+        return {name: sys.modules.pop(name) for name in list(sys.modules) if name.split(".")[0] in own}
+
+    with _importing, tempfile.TemporaryDirectory(prefix="anabranch-") as temporary:
+        folder = pathlib.Path(temporary, "app")
+        archive.unpack(folder)
+        for name, text in archive.files.items():  # a traceback is printed after the folder is gone
+            linecache.cache[str(folder / name)] = len(text), None, text.splitlines(True), str(folder / name)
+        hidden = unload()
+        try:
+            yield import_app(folder)
+        finally:
+            sys.path.remove(str(folder))
+            unload()
+            sys.modules.update(hidden)

@@ -1,0 +1,143 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A site's own settings in site.yaml, which the operator can neither read nor change."""
+
+from __future__ import annotations
+
+import dataclasses
+import math
+import os
+import pathlib
+import re
+import shlex
+from collections.abc import Callable, Sequence
+from typing import Any, TypeVar
+
+from anabranch._apps.yaml_file import read_yaml
+from anabranch._model.spans import bytes_of
+from anabranch.errors import AnabranchError
+from anabranch.privacy.floor import NOISES
+
+FILE = "site.yaml"
+PROTECTIONS = "plain", "masked"
+SECTIONS = "data", "privacy", "statistics"
+T = TypeVar("T")
+
+
+@dataclasses.dataclass(frozen=True)
+class SiteConfig:
+    """The keys of docs/sites.md, with absolute paths.
+
+    privacy: the arguments of PrivacyFloor other than the protection and its keys
+    """
+
+    file: pathlib.Path
+    state: pathlib.Path
+    data: dict[str, pathlib.Path]
+    max_memory: int | None
+    max_runs: int
+    launch: list[str]
+    reviewers: list[str]
+    share_errors: bool
+    protection: str
+    privacy: dict[str, Any]
+    statistics: dict[str, list[str]]
+
+    @staticmethod
+    def read(path: str | os.PathLike[str]) -> SiteConfig:
+        file = pathlib.Path(path).expanduser().absolute()
+        if not file.is_file():
+            raise AnabranchError(f"there is no {file}. Write one that names this site's data, such as\n"
+                                 "data:\n  train: /data/train.csv\n  test: /data/test.csv")
+        keys = _Keys(file)
+        max_memory = keys.one("max_memory", bytes_of, "a size such as 2gb", None)
+        launch = keys.many("launch", lambda text: shlex.split(text, posix=os.name == "posix"))
+        metrics = keys.many("privacy.metrics", _names)
+        config = SiteConfig(
+            file, keys.path("state", "site-state"),
+            {key.removeprefix("data."): keys.path(key, "") for key in keys.starting_with("data.")},
+            max_memory,
+            # Two runs would each take the whole budget, or the same GPUs and port.
+            keys.one("max_runs", _count, "a whole number from 1", 1 if max_memory or launch else 2),
+            launch, [key.lower() for key in keys.many("reviewers", re.compile(r"[^\s,]+").findall)],
+            keys.flag("share_errors"), keys.word("privacy.protection", PROTECTIONS) or "plain",
+            {"noise": keys.word("privacy.noise", NOISES), "allow_signs": keys.flag("privacy.allow_signs"),
+             "epsilon": keys.one("privacy.epsilon", _between(0, math.inf), "a number above 0", 0.0),
+             "delta": keys.one("privacy.delta", _between(0, 1), "a number between 0 and 1", 1e-5),
+             "min_rows": keys.one("privacy.min_rows", _count, "a whole number from 1", 1),
+             "metrics": metrics if keys.starting_with("privacy.metrics") else None},
+            {key.removeprefix("statistics."): keys.many(key, _names)
+             for key in keys.starting_with("statistics.")})
+        keys.require_all_used()
+        if not all(re.fullmatch("[0-9a-f]{64}", key) for key in config.reviewers):
+            raise AnabranchError(f"{file}: each of the reviewers is a public key of 64 hexadecimal digits")
+        if config.privacy["epsilon"] and not config.privacy["noise"]:
+            raise AnabranchError(f"{file}: privacy.epsilon needs privacy.noise, one of {', '.join(NOISES)}")
+        if unknown := config.statistics.keys() - config.data.keys():
+            raise AnabranchError(f"{file}: statistics.{min(unknown)} needs the path data.{min(unknown)}")
+        return config
+
+    def require_data(self) -> None:
+        for name, path in self.data.items():
+            if not path.exists():
+                raise AnabranchError(f"{self.file}: data.{name} is {path}, which does not exist")
+
+
+class _Keys:
+    """Converts the file's values, and remembers which keys were asked for."""
+
+    def __init__(self, file: pathlib.Path) -> None:
+        self._file, self._entries, self._known = file, read_yaml(file, keep_empty=True), ["data.NAME"]
+        self._known.append("statistics.NAME")
+
+    def starting_with(self, prefix: str) -> list[str]:
+        return [key for key in self._entries if key.startswith(prefix)]
+
+    def one(self, key: str, convert: Callable[[str], T], expected: str, default: T) -> T:
+        self._known.append(key)
+        value = self._entries.get(key)
+        try:
+            if isinstance(value, list):
+                raise ValueError(value)
+            return default if value is None else convert(value)
+        except ValueError:
+            raise AnabranchError(f"{self._file}: {key} is {value!r}, but must be {expected}") from None
+
+    def many(self, key: str, split: Callable[[str], list[str]]) -> list[str]:
+        if isinstance(value := self._entries.get(key), list):
+            self._known.append(key)
+            return value
+        return self.one(key, split, "a list", [])
+
+    def path(self, key: str, default: str) -> pathlib.Path:
+        return self._file.parent / os.path.expanduser(self.one(key, str, "one path", default))
+
+    def word(self, key: str, allowed: Sequence[str]) -> str | None:
+        return self.one(key, lambda text: allowed[allowed.index(text.lower())], " or ".join(allowed), None)
+
+    def flag(self, key: str) -> bool:
+        return self.word(key, ("true", "false", "yes", "no")) in ("true", "yes")
+
+    def require_all_used(self) -> None:
+        """A misspelled key could silently turn a protection off."""
+        for key in self._entries:
+            if key not in self._known and (self._entries[key] or key not in SECTIONS):
+                known = [each for each in self._known if each not in self.starting_with("data.")]
+                raise AnabranchError(f"{self._file}: unknown key {key!r}. The keys are {', '.join(known)}")
+
+
+def _between(low: float, high: float) -> Callable[[str], float]:
+    def convert(text: str) -> float:
+        if not low < float(text) < high:
+            raise ValueError(text)
+        return float(text)
+
+    return convert
+
+
+def _names(text: str) -> list[str]:
+    return [name.strip() for name in text.split(",")]
+
+
+def _count(text: str) -> int:
+    _between(0, 2**31)(text)
+    return int(text)
