@@ -1,0 +1,84 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Turns a table's cells into numbers and categories."""
+
+from __future__ import annotations
+
+import collections
+import math
+import re
+from collections.abc import Sequence
+
+import numpy as np
+
+from anabranch._base.vectors import Array
+from anabranch._totals.query import MAX_MAGNITUDE
+from anabranch._totals.tables import Cells, TableError, normalized
+
+MISSING = frozenset(("", "na", "n/a", "#n/a", "<na>", "nan", "null", "none"))
+_WORDS = {"true": "1", "false": "0", **dict.fromkeys(MISSING, "nan")}
+# A comma that is not followed by exactly three digits, or follows a lone 0, cannot group thousands.
+_SURELY_DECIMAL = re.compile(r",(?!\d{3}\b)|\b0,|\d{4},")
+
+
+class Numbers:
+    """Reads the numeric columns of one table, which has one decimal mark."""
+
+    def __init__(self) -> None:
+        self._marks: dict[str, str] = {}  # the first column with each
+        self._comma_is_decimal = False
+
+    def read(self, name: str, cells: Cells) -> Array:
+        """Returns the values that are not missing."""
+        values = cells if isinstance(cells, np.ndarray) else self._parse(name, cells)
+        values = values[~np.isnan(values)]
+        if not (np.abs(values) <= MAX_MAGNITUDE).all():
+            raise TableError(f"the column {name!r} has a value that is infinite or beyond {MAX_MAGNITUDE:g}")
+        return np.asarray(values)
+
+    def _parse(self, name: str, cells: Sequence[str]) -> Array:
+        text = "\0".join(cells)
+        if "," in text and not self._comma_is_decimal:
+            self._comma_is_decimal = bool(_SURELY_DECIMAL.search(text))
+        self._marks |= {mark: name for mark in ".," if mark in text and mark not in self._marks}
+        # Python would take 1_000 for a number.
+        plain = text.lower().replace(",", ".").replace("\u2212", "-").replace("_", "?").split("\0")
+        try:
+            return np.array([float(_WORDS.get(each, each)) for each in map(str.strip, plain)])
+        except ValueError as problem:
+            raise TableError(f"the column {name!r} is not numeric", str(problem)[:200]) from None
+
+    def require_one_meaning(self, separator: str) -> None:
+        """1,234 and 1.234 can each mean a thousand times more. Call this after the last chunk."""
+        if len(self._marks) > 1:
+            raise TableError(f"the column {self._marks[',']!r} has commas and {self._marks['.']!r} has "
+                             "points: save the numbers with one decimal mark and no thousands separator")
+        if "," in self._marks and separator != ";" and not self._comma_is_decimal:
+            raise TableError(f"the commas in the column {self._marks[',']!r} could be decimal marks or "
+                             "thousands separators: save the numbers with decimal points")
+
+
+def count_categories(cells: Cells, categories: Sequence[str]) -> Array:
+    """Returns the count of each category, and then that of all other values that are not missing."""
+    exact = {normalized(name): place for place, name in enumerate(categories)}
+    # A column with missing values is often saved with 1.0 for 1.
+    by_value = {_number(name): place for name, place in exact.items()}
+    if isinstance(cells, np.ndarray):
+        values, times = np.unique(cells[~np.isnan(cells)], return_counts=True)
+        found = dict(zip(map(repr, values.tolist()), times.tolist(), strict=True))
+    else:
+        found = collections.Counter(cells)
+    counts = np.zeros(len(categories) + 1, np.int64)
+    for cell, count in found.items():
+        text = normalized(cell)
+        if text in exact:
+            counts[exact[text]] += count
+        elif text.lower() not in MISSING:
+            counts[-1 if math.isnan(number := _number(text)) else by_value.get(number, -1)] += count
+    return counts
+
+
+def _number(text: str) -> float:
+    try:
+        return float(_WORDS.get(text.lower(), text.replace(",", ".")))
+    except ValueError:
+        return math.nan

@@ -1,0 +1,122 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Sends a site's integers as the update of a model's last block."""
+
+from __future__ import annotations
+
+import contextlib
+import dataclasses
+import pathlib
+from collections.abc import Callable, Mapping
+from typing import Any
+
+import numpy as np
+
+from anabranch._base.vectors import Sliced
+from anabranch._model.manifest import cuts
+from anabranch._model.model import model_of
+from anabranch._site.client import Client
+from anabranch._site.sent_log import SentLog
+from anabranch._site.state import State
+from anabranch._site.trainer import Trained
+from anabranch._totals import digits
+from anabranch._totals.digits import Layout, Totals
+from anabranch._transport.console import Console
+from anabranch._transport.topics import Topics
+from anabranch._wire.records import Fields
+from anabranch.errors import AnabranchError, SitOut
+from anabranch.invitation import Invitation
+from anabranch.privacy.floor import PrivacyFloor
+from anabranch.publish import _write_vectors, describe, first_version, publish
+
+TENSOR = "anabranch.totals"
+# The settings that cannot change a sum.
+ALLOWED = ("protection.kind", "protection.opening-deadline", "round.deadline", "round.max-deadline",
+           "round.quorum", "cohort.min-available", "kafka.keep-updates")
+
+
+def settings_for(layout: Layout, given: Mapping[str, object]) -> dict[str, str]:
+    for key in given:
+        if key not in ALLOWED:
+            raise AnabranchError(f"{key} cannot be set for exact totals. These can: {', '.join(ALLOWED)}")
+    return {**{key: str(value).lower() for key, value in given.items()}, **digits.SETTINGS,
+            "round.limit": str(len(layout)), "schedule.blocks": "sequential"}
+
+
+def publish_totals(layout: Layout, where: Invitation, module: Any = None, base: str = "kafka") -> None:
+    """Publishes empty totals. module: a model that sites download and do not upload"""
+    zeros = np.zeros(layout.size, np.float32)
+    if module is None:
+        publish({TENSOR: zeros}, where)
+        return
+    model = model_of(module)
+    manifest = describe(model, base=base)
+    vectors, block = first_version(model, manifest, where.federation), len(manifest["blocks"])
+    tensor = {"name": TENSOR, "shape": [layout.size], "role": "PARAMETER", "offset": 0, "dtype": "F32",
+              "aliases": []}
+    manifest["blocks"].append({"index": block, "name": TENSOR, "tensors": [tensor]})
+    for offset, length in cuts([tensor]):
+        manifest["segments"].append({"index": len(manifest["segments"]), "block": block, "role": "PARAMETER",
+                                     "offset": offset, "length": length})
+    manifest["stages"] = [{"trainBlocks": [block], "holdBlocks": list(range(block))}]
+    _write_vectors(model, manifest, {**vectors, block: zeros}, where)
+
+
+def without_totals(manifest: Fields) -> Fields:
+    """The manifest of the model that `publish_totals` was given."""
+    *blocks, last = manifest["blocks"]
+    return {**manifest, "blocks": blocks, "stages": [],
+            "segments": [each for each in manifest["segments"] if each["block"] != last["index"]]}
+
+
+class TotalsTrainer:
+    """Answers training plans with integers.
+
+    compute: returns the site's values for a round, given the totals of the rounds before it
+    """
+
+    streams = True
+
+    def __init__(self, site: str, folder: pathlib.Path, layout: Layout,
+                 compute: Callable[[list[Totals]], Totals]) -> None:
+        self._site, self._log, self._layout, self._compute = site, SentLog(folder), layout, compute
+
+    def require_fit(self, manifest: Fields) -> None:
+        if [each["name"] for each in manifest["blocks"][-1]["tensors"]] != [TENSOR]:
+            raise AnabranchError("the run's model has no place for totals")
+
+    def evaluate(self, plan: Fields, received: Mapping[int, Sliced]) -> dict[str, float]:
+        return {}
+
+    def train(self, announcement: Fields, manifest: Fields, received: Mapping[int, Sliced], encoder: object
+              ) -> Trained:
+        plan, block = announcement["plan"], len(manifest["blocks"]) - 1
+        if plan["assignment"]["trainBlocks"] != [block] or self._site not in plan["cohort"]:
+            raise SitOut("the plan asks for something other than totals")
+        old = received[block][:]
+        earlier = self._layout.decode(old)
+        if len(earlier) == len(self._layout):
+            raise SitOut("the totals are complete")
+        metrics = self.evaluate(plan, {index: each for index, each in received.items() if index != block})
+        values, cohort = self._compute(earlier), plan["cohort"]
+        self._log("totals", round=plan["round"], values=values)
+        change = self._layout.encode(len(earlier), values, cohort.index(self._site), len(cohort))
+        return Trained({block: old}, {block: old + change}, metrics)
+
+
+def of_totals(floor: PrivacyFloor) -> PrivacyFloor:
+    """Every site declares one sample here, and the code that counts the rows checks their minimum."""
+    if floor.noise:
+        raise AnabranchError("exact totals have no noise, which this site's privacy floor requires")
+    return dataclasses.replace(floor, min_rows=1)
+
+
+def contribute(invitation: Invitation, folder: pathlib.Path, layout: Layout,
+               compute: Callable[[list[Totals]], Totals], floor: PrivacyFloor, console: Console
+               ) -> list[Totals]:
+    """Takes part until the run ends, and returns its totals."""
+    with contextlib.closing(State(folder, invitation.federation, invitation.client)) as state:
+        state.samples = 1
+        trainer = TotalsTrainer(invitation.client, folder, layout, compute)
+        client = Client(invitation, Topics(invitation), state, trainer, console, floor=of_totals(floor))
+        with contextlib.closing(client):
+            return layout.decode(client.bring_up_to_date(client.take_part(), [0])[0])

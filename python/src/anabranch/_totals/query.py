@@ -1,0 +1,92 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The columns that a statistics run summarizes. A query is data, not code."""
+
+from __future__ import annotations
+
+import dataclasses
+import math
+import numbers
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
+
+from anabranch.errors import AnabranchError
+
+DEFAULT_BINS = 100
+MAX_BINS = 1_000  # of a column, and as many categories
+MAX_COUNTS = 30_000  # of all columns
+MAX_MAGNITUDE = 1e30
+
+Numeric = Iterable[str] | Mapping[str, Sequence[float] | None]
+Categories = Mapping[str, Iterable[object]] | None
+
+
+@dataclasses.dataclass(frozen=True)
+class Column:
+    """low, high: the range of the histogram; None derives it from the pooled mean and deviation"""
+
+    name: str
+    categories: Sequence[str] | None = None
+    low: float | None = None
+    high: float | None = None
+    bins: int = DEFAULT_BINS
+
+    def __post_init__(self) -> None:
+        if not isinstance(self.name, str) or not self.name.strip():
+            raise AnabranchError(f"{self.name!r} is not the name of a column")
+        if self.categories is not None and not (
+                all(isinstance(each, str) and each for each in self.categories)
+                and 0 < len(set(self.categories)) == len(self.categories) <= MAX_BINS):
+            raise AnabranchError(f"the column {self.name!r} needs 1 to {MAX_BINS:,} different categories")
+        low, high = (math.nan if each is None else each for each in (self.low, self.high))
+        if not (isinstance(self.bins, int) and 0 < self.bins <= MAX_BINS and (
+                self.low is self.high is None or -MAX_MAGNITUDE <= low < high <= MAX_MAGNITUDE)):
+            raise AnabranchError(f"the histogram of {self.name!r} needs a low end below its high end, and 1 "
+                                 f"to {MAX_BINS:,} bins")
+
+    @property
+    def is_automatic(self) -> bool:
+        return self.categories is None and self.low is None
+
+
+@dataclasses.dataclass(frozen=True)
+class Query:
+    dataset: str
+    columns: Sequence[Column]
+
+    def __post_init__(self) -> None:
+        names = [column.name for column in self.columns]
+        if not names:
+            raise AnabranchError("name at least one numeric or categorical column")
+        if sum(len(each.categories or ()) or max(each.bins, 20) for each in self.columns) > MAX_COUNTS:
+            raise AnabranchError(f"a run has at most {MAX_COUNTS:,} bins and categories: split the columns")
+        if len(set(names)) < len(names):
+            raise AnabranchError(f"the column {max(names, key=names.count)!r} is named twice")
+
+    @staticmethod
+    def of(dataset: str, numeric: Numeric, categories: Categories) -> Query:
+        if not isinstance(numeric, Mapping):
+            numeric = dict.fromkeys([numeric] if isinstance(numeric, str) else numeric)
+        if not isinstance(categories or {}, Mapping) or any(
+                isinstance(each, str) for each in (categories or {}).values()):
+            raise AnabranchError('categories must list the values of each column, as in {"sex": ["F", "M"]}')
+        return Query(dataset, [
+            *(_numeric(name, bins) for name, bins in numeric.items()),
+            *(Column(name, [str(value).strip() for value in values])
+              for name, values in (categories or {}).items())])
+
+    @staticmethod
+    def read(fields: Any) -> Query:
+        """Reads what `dataclasses.asdict` gives."""
+        try:
+            return Query(str(fields["dataset"]), [Column(**each) for each in fields["columns"]])
+        except (KeyError, TypeError):
+            raise AnabranchError("the run's list of columns is invalid, or from a newer release") from None
+
+
+def _numeric(name: str, bins: Any) -> Column:
+    if bins is None:
+        return Column(name)
+    if not (isinstance(bins, Sequence) and len(bins) in (2, 3)
+            and all(isinstance(each, numbers.Real) for each in bins) and not sum(bins[2:]) % 1):
+        raise AnabranchError(f"the histogram of {name!r} must be (low, high) or (low, high, bins)")
+    return Column(name, None, float(bins[0]), float(bins[1]), int(bins[2]) if bins[2:] else DEFAULT_BINS)

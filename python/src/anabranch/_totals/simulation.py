@@ -1,0 +1,97 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Federated statistics on one machine."""
+
+from __future__ import annotations
+
+import concurrent.futures
+import pathlib
+import tempfile
+import threading
+import warnings
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from anabranch._base._durable import without_syncing
+from anabranch._base.optional import optional
+from anabranch._server.jvm import Jvm
+from anabranch._totals.digits import MAX_SITES, Totals
+from anabranch._totals.exchange import contribute, publish_totals, settings_for
+from anabranch._totals.query import Categories, Numeric, Query
+from anabranch._totals.statistics import SiteStatistics, layout_of
+from anabranch._totals.summary import as_frame, summarize
+from anabranch._transport.console import Console
+from anabranch.errors import AnabranchError, AnabranchWarning
+from anabranch.invitation import Invitation
+from anabranch.simulate import NAME, named
+
+
+def simulate_statistics(tables: Mapping[str, Any] | Iterable[Any], numeric: Numeric = (),
+                        categories: Categories = None, *, masked: bool = False) -> Any:
+    """Computes pooled statistics with the broker, the Flink job and a site for each table on this machine.
+
+    tables: by site name or in a list; each is a pandas DataFrame, or the path of a CSV or Parquet file
+    numeric, categories: as in `Runs.submit_statistics`
+    masked: whether to use secure aggregation, which needs three sites
+
+    Returns the DataFrame that `Runs.statistics` would.
+    """
+    optional("pandas", "tables")
+    query, sites = Query.of(NAME, numeric, categories), {}
+    for name, table in named(tables):
+        try:
+            sites[name] = SiteStatistics(table, query)
+        except AnabranchError as problem:
+            raise AnabranchError(f"{name}: {problem}") from None
+    if not 0 < len(sites) <= MAX_SITES:
+        raise AnabranchError(f"statistics need the tables of 1 to {MAX_SITES} sites")
+    result = summarize(query, sum_over(sites, query, {"protection.kind": "masked" if masked else "plain"}))
+    for note in result["notes"]:
+        warnings.warn(note, AnabranchWarning, stacklevel=2)
+    return as_frame({**result, "sites": list(sites)})
+
+
+class _Listener(Console):
+    """A client reports that it has lost the broker. After a failure, that ends its thread."""
+
+    def __init__(self, ended: threading.Event) -> None:
+        super().__init__(quiet=True)
+        self._ended = ended
+
+    def say(self, text: str) -> None:
+        if self._ended.is_set():
+            raise AnabranchError("the simulation has ended")
+
+    now = say
+
+
+def sum_over(sites: Mapping[str, Any], query: Query, settings: Mapping[str, object]) -> list[Totals]:
+    """sites: the function that computes each one's values"""
+    layout, ended = layout_of(query), threading.Event()
+    config = {"round.deadline": "30d", **settings_for(layout, settings), "federation": NAME,
+              "cohort.size": len(sites)}
+    outcomes: dict[str, concurrent.futures.Future[list[Totals]]] = {
+        name: concurrent.futures.Future() for name in sites}
+
+    def take_part(name: str) -> None:
+        try:
+            with without_syncing(), tempfile.TemporaryDirectory(dir=jvm.folder) as folder:
+                totals = contribute(Invitation(jvm.federation, [jvm.brokers], name), pathlib.Path(folder),
+                                    layout, sites[name], jvm.floor, _Listener(ended))
+            outcomes[name].set_result(totals)
+        except Exception as problem:
+            outcomes[name].set_exception(problem)
+
+    with Jvm(config, sites=len(sites), reuse=True) as jvm:
+        publish_totals(layout, Invitation(jvm.federation, [jvm.brokers]))
+        jvm.submit()
+        try:
+            for name in sites:
+                threading.Thread(target=take_part, args=(name,), daemon=True).start()
+            while True:
+                done, waiting = concurrent.futures.wait(outcomes.values(), 0.2)
+                results = [each.result() for each in done]
+                if not waiting:
+                    return results[0]
+                jvm.require_health()
+        finally:
+            ended.set()

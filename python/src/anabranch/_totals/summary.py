@@ -1,0 +1,65 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Turns the totals of a statistics run into its result."""
+
+from __future__ import annotations
+
+import bisect
+import itertools
+import math
+from collections.abc import Sequence
+from typing import Any
+
+from anabranch._base.documents import Document
+from anabranch._base.optional import optional
+from anabranch._totals.digits import Totals
+from anabranch._totals.query import Column, Query
+from anabranch._totals.statistics import edges_of, moments
+
+PERCENTILES = 5, 25, 50, 75, 95
+NUMBERS = "mean", "variance", "std", *(f"{percent}%" for percent in PERCENTILES)
+
+
+def summarize(query: Query, rounds: Sequence[Totals]) -> Document:
+    totals = {name: values for each in rounds for name, values in each.items()}
+    rows, = totals["rows"]
+    columns = [_numeric(each, totals) if each.categories is None else _categorical(each, totals)
+               for each in query.columns]
+    notes = [f"{each['other']:,} values of {each['column']!r} are in none of its categories"
+             for each in columns if each.get("other")]
+    return {"rows": rows, "notes": notes,
+            "columns": [{"column": each["column"], "count": each["count"], "missing": rows - each["count"],
+                         **each} for each in columns]}
+
+
+def _categorical(column: Column, totals: Totals) -> Document:
+    *counts, other = totals[f"{column.name}: categories"]
+    return {"column": column.name, "count": sum(counts) + other,
+            "categories": dict(zip(column.categories or (), counts, strict=True)), "other": other}
+
+
+def _numeric(column: Column, totals: Totals) -> Document:
+    count, mean, variance = moments(totals, column.name)
+    edges, histogram = edges_of(column, totals).tolist(), totals[f"{column.name}: histogram"]
+    return {"column": column.name, "count": count, "mean": mean, "variance": variance,
+            "std": None if variance is None else math.sqrt(variance),
+            **{f"{percent}%": mean if variance == 0 else _quantile(edges, histogram, percent)
+               for percent in PERCENTILES},
+            "edges": edges, "counts": histogram[1:-1], "below": histogram[0], "above": histogram[-1]}
+
+
+def _quantile(edges: list[float], histogram: list[int], percent: int) -> float | None:
+    """Interpolates within the quantile's bin. Returns None if it lies outside the bins."""
+    ends = list(itertools.accumulate(histogram))
+    rank = ends[-1] * percent / 100
+    place = bisect.bisect_left(ends, rank)
+    if not 0 < place < len(edges):
+        return None
+    return edges[place] - (edges[place] - edges[place - 1]) * (ends[place] - rank) / histogram[place]
+
+
+def as_frame(result: Document) -> Any:
+    """A pandas DataFrame with a row for each column."""
+    frame = optional("pandas", "tables").DataFrame(result["columns"]).set_index("column")
+    frame = frame.astype({name: float for name in NUMBERS if name in frame})
+    frame.attrs.update(rows=result["rows"], sites=result["sites"])
+    return frame
