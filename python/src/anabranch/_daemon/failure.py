@@ -1,0 +1,46 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Describes an exception for the operator. Its message may quote the site's data, so it is left out."""
+
+from __future__ import annotations
+
+import pathlib
+import traceback
+
+from anabranch._base.optional import MissingPackages
+from anabranch._totals.tables import TableError
+from anabranch.errors import AnabranchError, Away
+from anabranch.privacy._disclosure import TooFewRows
+
+MAX_CHARACTERS = 500
+PACKAGE = pathlib.Path(__file__).parents[1]
+
+
+def describe(problem: BaseException, code: pathlib.Path, with_message: bool) -> str:
+    """Returns the type, and the innermost line of the app, or else of any code.
+
+    code: the folder of the app
+    """
+    if isinstance(problem, TableError):
+        return (str(problem) if with_message else problem.shared)[:MAX_CHARACTERS]
+    if isinstance(problem, (MissingPackages, TooFewRows)):
+        return str(problem)[:MAX_CHARACTERS]
+    places = [(pathlib.Path(frame.filename), frame.lineno, frame.name)
+              for frame in traceback.extract_tb(problem.__traceback__)]
+    if isinstance(problem, SyntaxError) and pathlib.Path(problem.filename or "").is_relative_to(code):
+        places.append((pathlib.Path(problem.filename or ""), problem.lineno, "<module>"))
+    file, line, function = ([place for place in places if place[0].is_relative_to(code)] or places)[-1]
+    root = next((each for each in (code, PACKAGE.parent) if file.is_relative_to(each)), file.parent)
+    text = f"{type(problem).__name__} at {file.relative_to(root).as_posix()}:{line} in {function}"
+    if with_message:
+        text += f": {problem}"
+    elif isinstance(problem, ModuleNotFoundError) and problem.name:
+        text += f": the module {problem.name} is not installed"
+    return text[:MAX_CHARACTERS]
+
+
+def is_temporary(problem: BaseException) -> bool:
+    """Whether the network or the disk has failed, so that a new process may succeed."""
+    origin = pathlib.Path(traceback.extract_tb(problem.__traceback__)[-1].filename)
+    return isinstance(problem, Away) or isinstance(problem, AnabranchError) and any(
+        origin.is_relative_to(PACKAGE / part)
+        for part in ("_transport/cluster.py", "proxy", "_base/_durable.py"))

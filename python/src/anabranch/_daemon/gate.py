@@ -1,0 +1,82 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Decides whether a site takes part in a run."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from anabranch._apps import signatures
+from anabranch._apps.site_config import SiteConfig
+from anabranch._daemon.offers import Offer
+from anabranch._daemon.site_folder import SiteFolder
+from anabranch._totals.evaluation import PERMISSION
+from anabranch._totals.query import Query
+from anabranch._totals.tables import normalized
+
+
+class Status(NamedTuple):
+    """A site's state in a run, as the operator sees it."""
+
+    state: str
+    detail: str = ""
+
+    def __str__(self) -> str:
+        return ": ".join(filter(None, self))
+
+
+READY, RUNNING, FINISHED = Status("ready"), Status("running"), Status("finished")
+UNAPPROVED = Status("waiting", "the code awaits approval")
+UNCONFIRMED = Status("waiting", "the keys await confirmation")
+
+
+def objection(offer: Offer, config: SiteConfig, folder: SiteFolder) -> Status | None:
+    """Returns why the run's code may not be started, or None if it may."""
+    if offer.task not in ("training", "statistics", "evaluation"):
+        return Status("refused", "the site needs a newer release for this kind of run")
+    unapproved = None if offer.task == "statistics" else _unapproved(offer, config, folder)
+    return _below_floor(offer, config) or unapproved or unconfirmed(offer, folder)
+
+
+def not_opted_in(query: Query, config: SiteConfig) -> Status | None:
+    """A statistics run has no code, so the site's list of columns takes the place of an approval."""
+    permitted = set(map(normalized, config.statistics.get(query.dataset, ())))
+    others = [column.name for column in query.columns if normalized(column.name) not in permitted]
+    if not others:
+        return None
+    return Status("refused", f"statistics.{query.dataset} in site.yaml lacks {', '.join(others)}"[:500])
+
+
+def _below_floor(offer: Offer, config: SiteConfig) -> Status | None:
+    """The client checks every plan's protection and noise again, whatever the offer says."""
+    if offer.task != "training" and config.privacy["noise"]:
+        return Status("refused", "the site requires noise, which exact totals do not have")
+    permitted = config.privacy["metrics"]
+    if offer.task == "evaluation" and permitted is not None and PERMISSION not in permitted:
+        return Status("refused", f"privacy.metrics in site.yaml lacks {PERMISSION}")
+    if config.protection == "masked" and offer.protection != "masked":
+        return Status("refused", "the site requires protection.kind=masked")
+    if config.privacy["noise"] not in (None, offer.noise):
+        return Status("refused", f"the site requires noise.by={config.privacy['noise']}")
+    return None
+
+
+def is_approved(offer: Offer, config: SiteConfig, folder: SiteFolder) -> bool:
+    return _unapproved(offer, config, folder) is None
+
+
+def _unapproved(offer: Offer, config: SiteConfig, folder: SiteFolder) -> Status | None:
+    decision = folder.decision(offer.code)
+    if decision is False:
+        return Status("refused", "the site has rejected the code")
+    signers = (signatures.signer_of(each, signatures.APP, offer.code) for each in offer.signatures)
+    return None if decision or any(signer in config.reviewers for signer in signers) else UNAPPROVED
+
+
+def unconfirmed(offer: Offer, folder: SiteFolder) -> Status | None:
+    if offer.protection != "masked":
+        return None
+    if not offer.group:
+        return Status("waiting", "the unmasking servers have not agreed on their keys yet")
+    if offer.group.keys("site").get(folder.name) != folder.public_key:
+        return Status("refused", "the run's keys include another key for this site")
+    return None if folder.is_confirmed(offer.group.fingerprint) else UNCONFIRMED

@@ -1,0 +1,95 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What the server asks of a site. Only values of a fixed form become part of a path."""
+
+from __future__ import annotations
+
+import dataclasses
+import hashlib
+import re
+from typing import Any
+
+from anabranch._base.documents import Document
+from anabranch._base.printable import printable
+from anabranch.errors import AnabranchError
+
+_KEY = "[0-9a-f]{64}"
+_NAME = "[A-Za-z0-9._-]{1,128}"
+_MEMBERS = rf"job {_KEY}(\nopener {_NAME} [0-9a-f:]+)+(\nsite {_NAME} {_KEY})+"
+
+
+@dataclasses.dataclass(frozen=True)
+class KeyGroup:
+    """The public keys of masked runs; see docs/protocol.md."""
+
+    members: str
+    openers: str
+
+    @property
+    def fingerprint(self) -> str:
+        return _fingerprint(f"{self.members}\n{self.openers}")
+
+    def keys(self, kind: str) -> dict[str, str]:
+        """The keys of each "site" or "opener", by name."""
+        return dict(re.findall(rf"^{kind} (\S+) (\S+)$", self.members, re.MULTILINE))
+
+    def floor(self) -> dict[str, str]:
+        """The arguments of a PrivacyFloor that accepts only these keys."""
+        return {"protection": "masked", "job_key": self.members.split()[1],
+                "openers": _fingerprint(self.openers)}
+
+
+@dataclasses.dataclass(frozen=True)
+class Offer:
+    """One run.
+
+    state: "waiting", "running" or "finished"
+    group: None unless the run is masked and its unmasking servers have agreed on their keys
+    input: the SHA-256 of the columns to summarize, or of the statistics that the app gets
+    """
+
+    id: int
+    uid: str
+    state: str
+    app: str
+    code: str
+    signatures: list[str]
+    extra: dict[str, str]
+    protection: str
+    noise: str
+    seed: int
+    group: KeyGroup | None
+    task: str
+    input: str | None
+
+    def federation(self, server: str) -> str:
+        return f"{server}-run-{self.id}"
+
+
+def offers_of(inbox: Document) -> list[Offer]:
+    try:
+        return [_offer(run, inbox["groups"].get(run["group"])) for run in inbox["runs"]]
+    except (KeyError, TypeError, ValueError, AttributeError) as problem:
+        raise AnabranchError(f"the server's list of runs is invalid ({printable(problem)}), so nothing is "
+                             "started: tell the operator") from None
+
+
+def _offer(run: Document, group: Document | None) -> Offer:
+    keys = None
+    if group and group["openers"]:
+        keys = KeyGroup(_matching(_MEMBERS, group["members"]), _matching("[0-9a-f/-]+", group["openers"]))
+    return Offer(
+        int(_matching("[0-9]{1,9}", run["id"])), _matching("[0-9a-f]{16}", run["uid"]), str(run["state"]),
+        printable(run["app"]), _matching(_KEY, run["code"]), list(map(str, run["signatures"])),
+        {name: str(value) for name, value in run["extra"].items()}, printable(run["protection"]),
+        printable(run["noise"]), int(_matching("-?[0-9]{1,19}", run["seed"])), keys,
+        printable(run.get("task", "training")), run.get("input") and _matching(_KEY, run["input"]))
+
+
+def _matching(pattern: str, value: Any) -> str:
+    if not re.fullmatch(pattern, str(value)):
+        raise ValueError(f"unexpected value {str(value)[:80]!r}")
+    return str(value)
+
+
+def _fingerprint(text: str) -> str:
+    return hashlib.sha256(text.encode()).hexdigest()[:32]

@@ -1,0 +1,84 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Shows a site's administrator what awaits a decision."""
+
+from __future__ import annotations
+
+import difflib
+from collections.abc import Iterator
+
+from anabranch._apps.archive import Archive
+from anabranch._apps.site_config import SiteConfig
+from anabranch._base.printable import printable
+from anabranch._daemon.gate import UNAPPROVED, UNCONFIRMED, objection, unconfirmed
+from anabranch._daemon.offers import KeyGroup, Offer
+from anabranch._daemon.site_folder import SiteFolder
+from anabranch.errors import AnabranchError
+
+
+def pending(config: SiteConfig, folder: SiteFolder, command: str) -> Iterator[str]:
+    """Yields the lines about all unapproved code and unconfirmed keys."""
+    offers = folder.offers()
+    waiting = [offer for offer in offers if objection(offer, config, folder) == UNAPPROVED]
+    for code in dict.fromkeys(offer.code for offer in waiting):
+        yield from _code([offer for offer in waiting if offer.code == code], folder, command)
+    for group in _unconfirmed_groups(folder):
+        yield from (f"Keys for secure aggregation, with the fingerprint {group.fingerprint}",
+                    f"  unmasking servers: {', '.join(group.keys('opener'))}",
+                    f"  sites: {', '.join(group.keys('site'))}",
+                    "Ask these parties for their fingerprint, not through the operator. If all are equal:",
+                    f"  {command} confirm {group.fingerprint}", "")
+
+
+def _code(offers: list[Offer], folder: SiteFolder, command: str) -> Iterator[str]:
+    app, code = offers[0].app, offers[0].code
+    yield f"App {app}, with the SHA-256 {code}"
+    yield from (f"  run {offer.id}: extra = {printable(offer.extra)}" for offer in offers)
+    archive, approved = folder.archive(code), folder.last_approved(app)
+    if not archive:
+        yield from ("The site has no valid copy of this code. Its output says why.", "")
+        return
+    if approved:
+        yield f"Changes since the approved version {approved.sha256}:"
+    yield from difference(approved, archive) if approved else listing(archive)
+    yield from ("", "Approved code is not sandboxed: it can read and send whatever this user can.",
+                f"  {command} approve {code}", f"  {command} reject {code}", "")
+
+
+def listing(archive: Archive) -> Iterator[str]:
+    """Line numbers keep a file's text from passing for a heading."""
+    for name, text in archive.files.items():
+        yield from ("", f"==== {name}")
+        yield from (f"{number:4}  {line}" for number, line in enumerate(_lines(text), 1))
+
+
+def difference(old: Archive, new: Archive) -> Iterator[str]:
+    for name in sorted({*old.files, *new.files}):
+        before, after = old.files.get(name), new.files.get(name)
+        if before != after:
+            change = "added" if before is None else "deleted" if after is None else "changed"
+            yield from ("", f"==== {name} ({change})")
+            # Compared before escaping, which could make two different lines look equal.
+            lines = difflib.unified_diff(*(text.split("\n") if text else [] for text in (before, after)),
+                                         lineterm="")
+            yield from (printable(line, keep="\t") for line in list(lines)[2:])
+
+
+def _lines(text: str) -> list[str]:
+    return printable(text, keep="\n\t").removesuffix("\n").split("\n")
+
+
+def _unconfirmed_groups(folder: SiteFolder) -> list[KeyGroup]:
+    return list(dict.fromkeys(offer.group for offer in folder.offers()
+                              if offer.group and unconfirmed(offer, folder) == UNCONFIRMED))
+
+
+def confirm(folder: SiteFolder, fingerprint: str) -> None:
+    """Raises AnabranchError unless the site has been offered keys with this fingerprint."""
+    offered = [group.fingerprint for group in _unconfirmed_groups(folder)]
+    if fingerprint in offered:
+        folder.confirm(fingerprint)
+    elif not (fingerprint.isalnum() and folder.is_confirmed(fingerprint)):
+        raise AnabranchError(
+            f"this site has received keys with the fingerprint {' and '.join(offered)}, not {fingerprint}. "
+            "Unless that is a typing error, a key has been replaced: do not confirm" if offered else
+            "no keys await confirmation. They arrive with the first masked run, while the site is running")

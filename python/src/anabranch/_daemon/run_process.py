@@ -1,0 +1,138 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Starts, watches and restarts the process of one run."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import pathlib
+import secrets
+import shutil
+import signal
+import subprocess
+import sys
+import time
+from typing import IO
+
+from anabranch._apps.archive import Archive
+from anabranch._base import documents
+from anabranch._base._durable import make_private_folder
+from anabranch._base.file_lock import locked
+from anabranch._daemon.gate import Status
+
+WORKER = "anabranch._daemon.worker"
+MAX_CRASHES = 3  # without a completed round in between
+RETRY_SECONDS = 5
+STOP_SECONDS = 3
+# Copies of the model in the client's state, which nothing needs after the run.
+_CACHES = "block-*", "download-*", "residual-*", "update-*", "initial"
+
+
+class RunProcess:
+    """failure: why the run has failed at this site. It is tried again when the service restarts"""
+
+    def __init__(self, folder: pathlib.Path) -> None:
+        self.folder, self.log = folder, folder / "log.txt"
+        self.task: documents.Document | None = None
+        self.failure: Status | None = None
+        self.setback = ""
+        self._process: subprocess.Popen[bytes] | None = None
+        self._lease: IO[str] | None = None
+        self._crashes, self._rounds, self._retry_at = 0, 0, 0.0
+
+    @property
+    def is_running(self) -> bool:
+        return self._process is not None
+
+    @property
+    def result(self) -> str | None:
+        """The site's own score, once the run has finished here."""
+        file = self.folder / "finished.json"
+        return documents.read(file)["result"] if file.exists() else None
+
+    def can_start(self) -> bool:
+        """After a crash of the service, its process for this run may take a moment to notice."""
+        if self._process or self.failure or time.monotonic() < self._retry_at:
+            return False
+        with contextlib.suppress(FileNotFoundError), open(self.folder / "state" / "lock", "a") as lock:
+            return locked(lock)
+        return True
+
+    def start(self, archive: Archive | None, task: documents.Document) -> None:
+        """Unpacks the verified archive anew, so that nothing else can be in its folder."""
+        make_private_folder(self.folder / "work")
+        self._tidy()
+        if archive:
+            archive.unpack(self.folder / "code")
+        documents.write(self.folder / "task.json", task)
+        self.task, self.setback = task, ""
+        self._lease = open(self.folder / f"lease-{secrets.token_hex(8)}", "a")
+        locked(self._lease)
+        command = [*(task["launch"] or [sys.executable]), "-m", WORKER, str(self.folder), self._lease.name]
+        with self.log.open("ab") as log:
+            try:
+                self._process = subprocess.Popen(
+                    command, cwd=self.folder / "work", stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+                    env={**os.environ, "PYTHONUNBUFFERED": "1", "PYTHONIOENCODING": "utf-8"},
+                    start_new_session=True)
+            except OSError as problem:
+                log.write(f"{command[0]}: {problem.strerror}\n".encode())
+                self.failure = Status("failed", f"the site's launch command cannot run: {problem.strerror}")
+                self.stop()
+
+    def has_just_ended(self) -> bool:
+        """Takes note of the process's end. One that has reported its end but hangs is stopped."""
+        if not self._process:
+            return False
+        status, failures = self._process.poll(), sorted(self.folder.glob("failure-*.json"))
+        if status is None and not failures and self.result is None:
+            return False
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            self._process.wait(STOP_SECONDS)
+        self.stop()
+        if failures:
+            reported = documents.read(failures[0])
+            self.setback, is_final = reported["detail"], not reported["temporary"]
+        else:
+            how = f"by signal {-status}" if status and status < 0 else f"with status {status}"
+            self.setback, is_final = f"the run's process has ended {how}", self._crashes_too_often()
+        if is_final and self.result is None:
+            self.failure = Status("failed", self.setback)
+        self._retry_at = time.monotonic() + RETRY_SECONDS
+        return True
+
+    def _crashes_too_often(self) -> bool:
+        file = self.folder / "state" / "state.json"
+        rounds = documents.read(file).get("rounds", 0) if file.exists() else 0
+        self._crashes, self._rounds = 1 if rounds > self._rounds else self._crashes + 1, rounds
+        return self._crashes >= MAX_CRASHES
+
+    def stop(self) -> None:
+        """The site does not leave the run, so an open round waits for it to come back."""
+        if self._lease:
+            self._lease.close()
+        process, self._process, self._lease = self._process, None, None
+        if not process:
+            return
+        process.terminate()
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            process.wait(STOP_SECONDS)
+        if sys.platform != "win32":
+            with contextlib.suppress(ProcessLookupError, PermissionError):
+                os.killpg(process.pid, signal.SIGKILL)
+        process.wait()
+
+    def retire(self) -> None:
+        """Keeps the log, the models, the local tensors and the app's own files."""
+        self.stop()
+        self._tidy()
+        for pattern in _CACHES:
+            for file in (self.folder / "state").glob(pattern):
+                with contextlib.suppress(OSError):
+                    file.unlink()
+
+    def _tidy(self) -> None:
+        shutil.rmtree(self.folder / "code", ignore_errors=True)
+        for file in [*self.folder.glob("failure-*"), *self.folder.glob("lease-*")]:
+            with contextlib.suppress(OSError):
+                file.unlink()

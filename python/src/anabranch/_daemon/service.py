@@ -1,0 +1,84 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The main loop of `anabranch site`."""
+
+from __future__ import annotations
+
+import contextlib
+import pathlib
+import time
+from typing import NoReturn
+
+from anabranch._apps import signatures
+from anabranch._apps.site_config import SiteConfig
+from anabranch._base.file_lock import locked
+from anabranch._base.printable import printable
+from anabranch._base.schedule import Backoff
+from anabranch._daemon.mailbox import Mailbox
+from anabranch._daemon.offers import Offer, offers_of
+from anabranch._daemon.site_folder import SiteFolder
+from anabranch._daemon.supervisor import Supervisor
+from anabranch._site.sent_log import SentLog
+from anabranch._wire.signature import Signer
+from anabranch.errors import AnabranchError, Away
+from anabranch.invitation import Invitation
+
+POLL_SECONDS = 0.1
+CHECK_SECONDS = 1  # between two looks at the site's decisions and installed packages
+
+
+def serve(invite: pathlib.Path, config: SiteConfig, key: pathlib.Path | None) -> NoReturn:
+    """Takes part in runs until it is interrupted. Raises AnabranchError if the server refuses the site."""
+    invitation = Invitation.read(invite, key=key)
+    if not invitation.key:
+        raise AnabranchError(f"{invite} has no signing key: pass this site's enrolled key with --key, or ask "
+                             "the operator for a site's invitation from a server with 'auth: signed'")
+    if not config.launch:
+        config.require_data()
+    folder = SiteFolder(config.state)
+    with contextlib.ExitStack() as stack:
+        if not locked(stack.enter_context(open(folder.path / "lock", "a"))):
+            raise AnabranchError(f"a site is already running with the state in {folder.path}")
+        folder.enter(invitation)
+        mailbox = stack.enter_context(contextlib.closing(Mailbox(invitation, SentLog(folder.path))))
+        supervisor = stack.enter_context(contextlib.closing(
+            Supervisor(invite.absolute(), invitation.federation, folder, mailbox.download, _say)))
+        _say(f"{invitation.client} waits for runs of '{invitation.federation}'; its state is {folder.path}")
+        own_key = signatures.signed(Signer(invitation.key), signatures.SITE_KEY, folder.public_key)
+        _Loop(config, folder, mailbox, supervisor, own_key).run()
+
+
+class _Loop:
+    def __init__(self, config: SiteConfig, folder: SiteFolder, mailbox: Mailbox, supervisor: Supervisor,
+                 own_key: str) -> None:
+        self._config, self._folder, self._mailbox, self._supervisor = config, folder, mailbox, supervisor
+        self._own_key, self._backoff = own_key, Backoff()
+        self._offers: list[Offer] | None = None
+
+    def run(self) -> NoReturn:
+        checked_at, runs = 0.0, {}
+        while True:
+            has_news = self._receive() | self._supervisor.has_news()
+            if self._offers is None:
+                continue
+            if has_news or time.monotonic() > checked_at + CHECK_SECONDS:
+                statuses = self._supervisor.update(self._offers, self._config)
+                checked_at, runs = time.monotonic(), {uid: each._asdict() for uid, each in statuses.items()}
+            self._mailbox.report({"key": self._own_key, "maxRuns": self._config.max_runs, "runs": runs})
+
+    def _receive(self) -> bool:
+        try:
+            inbox = self._mailbox.poll(POLL_SECONDS)
+        except Away as away:
+            if self._backoff.failed():
+                _say(f"{away}; retrying")
+            return False
+        if self._backoff.succeeded():
+            _say("the server is reachable again")
+        if inbox is not None:
+            self._offers = offers_of(inbox)
+            self._folder.keep_inbox(inbox)
+        return inbox is not None
+
+
+def _say(text: str) -> None:
+    print(printable(text), flush=True)

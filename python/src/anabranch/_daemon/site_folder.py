@@ -1,0 +1,122 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a standing site keeps: its key, received apps, decisions and runs."""
+
+from __future__ import annotations
+
+import datetime
+import functools
+import pathlib
+import re
+
+from anabranch._apps.archive import Archive
+from anabranch._base import documents
+from anabranch._base._durable import append, make_private_folder, rename, replacing
+from anabranch._daemon.offers import Offer, offers_of
+from anabranch._site.state import default_folder
+from anabranch._wire.signature import Signer
+from anabranch._wire.signing_key import generate_signing_key, read_signing_key
+from anabranch.errors import AnabranchError
+from anabranch.invitation import Invitation
+
+
+class SiteFolder:
+    """The service and the commands that approve code share it. Each decision is a file of its own."""
+
+    def __init__(self, path: pathlib.Path) -> None:
+        self.path, self.key_file = path, path / "site.key"
+        for folder in path, path / "apps", path / "keys", path / "runs":
+            make_private_folder(folder)
+
+    def enter(self, invitation: Invitation) -> None:
+        """Binds a new folder to an invitation's site, and refuses any other site."""
+        who = {"federation": invitation.federation, "client": invitation.client}
+        if not (self.path / "site.json").exists():
+            # `join` keeps its journal there by default, so both draw on one budget.
+            journal = default_folder(**who).absolute() / "releases"
+            make_private_folder(journal.parent)
+            append(journal, b"")
+            documents.write(self.path / "site.json", {**who, "journal": str(journal)})
+        if any(self._identity[key] != value for key, value in who.items()):
+            raise AnabranchError(
+                f"{self.path} belongs to {self.name} of '{self._identity['federation']}': give "
+                f"{invitation.client} a site.yaml in another folder, or another `state` in it")
+        if not self.key_file.exists():
+            draft = self.key_file.with_suffix(".unfinished")
+            draft.unlink(missing_ok=True)
+            generate_signing_key(draft)
+            rename(draft, self.key_file)
+
+    @functools.cached_property
+    def _identity(self) -> documents.Document:
+        return documents.read(self.path / "site.json")
+
+    @property
+    def name(self) -> str:
+        return str(self._identity["client"])
+
+    @property
+    def journal(self) -> pathlib.Path:
+        return pathlib.Path(self._identity["journal"])
+
+    @functools.cached_property
+    def public_key(self) -> str:
+        return Signer(read_signing_key(self.key_file)).public.hex()
+
+    def keep_inbox(self, inbox: documents.Document) -> None:
+        documents.write(self.path / "inbox.json", inbox)
+
+    def offers(self) -> list[Offer]:
+        """The runs that the service has last heard of."""
+        file = self.path / "inbox.json"
+        return offers_of(documents.read(file)) if file.exists() else []
+
+    def run(self, offer: Offer) -> pathlib.Path:
+        return self.path / "runs" / f"{offer.id}-{offer.uid[:8]}"
+
+    def archive_file(self, code: str) -> pathlib.Path:
+        if not re.fullmatch("[0-9a-f]{64}", code):
+            raise AnabranchError(f"{code!r} is not a SHA-256: pass all 64 digits that 'site review' prints")
+        return self.path / "apps" / f"{code}.tar"
+
+    def archive(self, code: str) -> Archive | None:
+        """Returns None if the site lacks this code, or its copy has been changed."""
+        file = self.archive_file(code)
+        try:
+            return Archive.read(file.read_bytes(), code)
+        except (FileNotFoundError, AnabranchError):
+            return None
+
+    def keep(self, archive: Archive) -> None:
+        with replacing(self.archive_file(archive.sha256)) as stream:
+            stream.write(archive.content)
+
+    def decide(self, code: str, approved: bool) -> None:
+        documents.write(self.archive_file(code).with_suffix(".json"), {"approved": approved, "at": _now()})
+
+    def decision(self, code: str) -> bool | None:
+        """Whether the site has approved or rejected this code; None if neither."""
+        file = self.archive_file(code).with_suffix(".json")
+        return documents.read(file).get("approved") is True if file.exists() else None
+
+    def _newest_approved(self) -> dict[str, str]:
+        file = self.path / "approved.json"
+        return documents.read(file)["apps"] if file.exists() else {}
+
+    def note_approved(self, codes: dict[str, str]) -> None:
+        """Records the approved or signed code of each app, for the next review to compare with."""
+        if codes and not codes.items() <= (known := self._newest_approved()).items():
+            documents.write(self.path / "approved.json", {"apps": known | codes})
+
+    def last_approved(self, app: str) -> Archive | None:
+        code = self._newest_approved().get(app)
+        return self.archive(code) if code and self.decision(code) is not False else None
+
+    def confirm(self, fingerprint: str) -> None:
+        documents.write(self.path / "keys" / f"{fingerprint}.json", {"at": _now()})
+
+    def is_confirmed(self, fingerprint: str) -> bool:
+        return (self.path / "keys" / f"{fingerprint}.json").exists()
+
+
+def _now() -> str:
+    return datetime.datetime.now(datetime.timezone.utc).isoformat(timespec="seconds")

@@ -1,0 +1,124 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The process that takes part in one run: `python -m anabranch._daemon.worker FOLDER LEASE`."""
+
+from __future__ import annotations
+
+import dataclasses
+import os
+import pathlib
+import sys
+import threading
+import time
+import traceback
+import zipfile
+from typing import Any
+
+import numpy as np
+
+from anabranch._apps import requirements
+from anabranch._apps.code import AppCode, import_app
+from anabranch._base import documents
+from anabranch._base._durable import replacing
+from anabranch._base.file_lock import locked
+from anabranch._base.vectors import chunks
+from anabranch._daemon import failure
+from anabranch._model.model import model_of
+from anabranch._model.wrappers import unwrap
+from anabranch._totals.evaluation import evaluate
+from anabranch._totals.exchange import contribute
+from anabranch._totals.query import Query
+from anabranch._totals.statistics import SiteStatistics, layout_of
+from anabranch._transport.console import Console
+from anabranch._wire.signing_key import read_signing_key
+from anabranch.errors import AnabranchError
+from anabranch.invitation import Invitation
+from anabranch.join import Result, join
+from anabranch.privacy._shared_floor import SharedFloor
+
+
+def main(folder: pathlib.Path, lease: pathlib.Path) -> int:
+    threading.Thread(target=_exit_without_service, args=(lease,), daemon=True).start()
+    task = documents.read(folder / "task.json")
+    try:
+        is_first = os.environ.get("RANK", "0") == "0"
+        if task["task"] != "training":  # these need one process, whatever the launch command starts
+            if not is_first:
+                return 0
+            for name in "RANK", "LOCAL_RANK", "WORLD_SIZE":
+                os.environ.pop(name, None)
+        result = _take_part(folder, task, is_first)
+        if is_first:
+            documents.write(folder / "finished.json", {"result": result})
+        return 0
+    except (Exception, SystemExit) as problem:
+        traceback.print_exc()
+        # The time orders the failures of several ranks; the first one has caused the others.
+        documents.write(folder / f"failure-{time.time_ns()}-{os.getpid()}.json", {
+            "detail": failure.describe(problem, folder / "code", task["share_errors"]),
+            "temporary": failure.is_temporary(problem)})
+        return 1
+
+
+def _exit_without_service(lease: pathlib.Path) -> None:
+    """The service holds this lock. Unlike a signal, it reaches through any launch command."""
+    with lease.open("a") as stream:
+        while not locked(stream):
+            time.sleep(0.2)
+    os._exit(1)
+
+
+def _take_part(folder: pathlib.Path, task: documents.Document, saves: bool) -> str:
+    """Returns what the site's administrator is told at the end."""
+    floor = SharedFloor(**task["floor"], journal=pathlib.Path(task["journal"]))
+    if floor.epsilon and not floor.journal.exists():
+        raise AnabranchError(f"{floor.journal} is missing, so the spent privacy budget is unknown. Restore "
+                             "that file, and make sure that a launch command can see it")
+    floor.journal.parent.mkdir(0o700, parents=True, exist_ok=True)
+    if (listed := folder / "code" / requirements.FILE).exists():
+        requirements.require_installed({listed.name: listed.read_text("utf-8")})
+    invitation = dataclasses.replace(Invitation.read(task["invitation"]), federation=task["federation"],
+                                     key=read_signing_key(task["key"]))
+    paths, state = {name: pathlib.Path(path) for name, path in task["data"].items()}, folder / "state"
+    if task["task"] == "statistics":
+        query = Query.read(task["input"])
+        own = SiteStatistics(paths[query.dataset], query, floor.min_rows)
+        contribute(invitation, state, layout_of(query), own, floor, Console())
+        return "the statistics are complete"
+    sys.argv[1:] = []  # some libraries parse it
+    code = AppCode(import_app(folder / "code"), task["extra"], task["seed"], task["input"])
+    options = {**code.load_data(paths, task["task"] == "training"), "max_memory": task["max_memory"]}
+    if task["task"] == "evaluation":
+        evaluate(invitation, code.make_model, state, floor, **options)
+        return "the evaluation is complete"
+    result = join(invitation, code.make_model, code.fit, state=state, floor=floor, alone=False, **options)
+    if not result.finished:
+        raise KeyboardInterrupt
+    if saves:
+        _save(result, folder)
+    return str(result.together or f"{result.counted} rounds counted")
+
+
+def _save(result: Result, folder: pathlib.Path) -> None:
+    if getattr(unwrap(result.model), "peft_config", None):
+        result.save_adapter(folder / "adapter")
+    else:
+        _save_tensors(result.model, folder / "model.npz")
+    if result.personal is not None:
+        _save_tensors(result.personal, folder / "personal.npz")
+
+
+def _save_tensors(module: Any, file: pathlib.Path) -> None:
+    """Writes in chunks, because a whole tensor might exceed the site's memory budget."""
+    model = model_of(module)
+    views, names = model.views(), model.unwrapped_names()
+    views |= {alias: views[name] for alias, name in model.aliases().items()}
+    with replacing(file) as stream, zipfile.ZipFile(stream, "w") as archive:
+        for name, view in views.items():
+            with archive.open(f"{names.get(name, name)}.npy", "w", force_zip64=True) as entry:
+                header = {"descr": view.dtype.str, "fortran_order": False, "shape": view.shape}
+                np.lib.format.write_array_header_1_0(entry, header)
+                entry.writelines(view[part].tobytes() for part in chunks(len(view)))
+
+
+if __name__ == "__main__":
+    sys.exit(main(*map(pathlib.Path, sys.argv[1:])))
