@@ -5,9 +5,13 @@
     print(result)
 
 `simulate` runs a whole federation on one machine, `join` trains in one, and `publish` sets its initial model.
+`Runs` submits apps to sites that stay connected, and compares the results.
 """
 from anabranch import _moved
 from anabranch._loop.ask import Ask
+from anabranch._runs.client import Runs
+from anabranch._runs.run import Run
+from anabranch._totals.simulation import simulate_statistics
 from anabranch.dp_sgd import dp_sgd
 from anabranch.errors import AnabranchError, AnabranchWarning
 from anabranch.follow import ModelVersion, export_adapter, follow
@@ -19,7 +23,7 @@ from anabranch.publish import publish
 from anabranch.simulate import simulate
 
 __all__ = ["AnabranchError", "AnabranchWarning", "Ask", "ClientMethod", "Invitation", "MethodRound",
-           "ModelVersion", "PrivacyFloor", "Result", "dp_sgd", "export_adapter", "follow", "join",
-           "publish", "simulate"]
+           "ModelVersion", "PrivacyFloor", "Result", "Run", "Runs", "dp_sgd", "export_adapter", "follow",
+           "join", "publish", "simulate", "simulate_statistics"]
 
 _moved.keep_attributes(__name__)

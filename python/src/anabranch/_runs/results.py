@@ -1,0 +1,67 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The results of statistics and evaluation runs, decoded from their totals."""
+
+from __future__ import annotations
+
+import contextlib
+import statistics
+
+from anabranch._base import documents
+from anabranch._base.documents import Document
+from anabranch._runs.comparison import SCORES, metrics_of
+from anabranch._runs.run import Run
+from anabranch._runs.weights import open_safetensors
+from anabranch._totals import pooled_scores
+from anabranch._totals.exchange import TENSOR
+from anabranch._totals.query import Query
+from anabranch._totals.statistics import layout_of
+from anabranch._totals.summary import summarize
+from anabranch.errors import AnabranchError
+
+LABELS = {"heldOutAuc": "AUC", "heldOutAccuracy": "accuracy", "heldOutScore": "score"}
+
+
+def result_of(run: Run, task: str) -> Document:
+    """Decodes a finished run once. The dashboard reads the file that this writes."""
+    if run.task != task:
+        raise AnabranchError(f"the task of run {run.id} is {run.task}, not {task}")
+    if run.state != "finished":
+        raise AnabranchError(f"run {run.id} has no result, because it is {run.state}: {run.reason}")
+    file = run.folder / "result.json"
+    if file.exists():
+        return documents.read(file)
+    with open_safetensors(run.folder / "final.safetensors", "np") as stored:
+        means = stored.get_tensor(TENSOR)
+    rounds = [{each["clientId"]: metrics_of(each) for each in report["contributions"]}
+              for report in run.reports() if report["outcome"] == "COMPLETED"]
+    query = Query.read(documents.read(run.folder / "input.json")) if task == "statistics" else None
+    layout = layout_of(query) if query else pooled_scores.LAYOUT
+    if len(totals := layout.decode(means)) < len(layout):
+        raise AnabranchError(f"run {run.id} was ended before its totals were complete: submit it again")
+    if query:
+        result = {**summarize(query, totals), "sites": sorted(rounds[0])}
+        if rounds[0].keys() != rounds[-1].keys():
+            result["notes"].append("the automatic histograms and their quantiles are of other sites than the "
+                                   f"rest: {', '.join(sorted(rounds[-1]))}")
+    else:
+        result = _evaluation(run, pooled_scores.pooled(totals), rounds[-1])
+    if absent := sorted(run.sites.keys() - set(result["sites"])):
+        result["notes"].append(f"run {run.id} lacks the data of {', '.join(absent)}")
+    with contextlib.suppress(AnabranchError):  # the folder may be a read-only backup
+        documents.write(file, result)
+    return result
+
+
+def _evaluation(run: Run, pooled: Document, sites: dict[str, dict[str, float]]) -> Document:
+    """The row is a list of pairs, because the order of its columns matters."""
+    reported = {name for metrics in sites.values() for name in metrics} - {"heldOutSamples"}
+    row: list[list[object]] = [["model", run.start_from]]
+    for metric in sorted(reported, key=lambda name: (name not in SCORES, name)):
+        if not metric.startswith("anabranch."):
+            label = LABELS.get(metric, metric)
+            row += [[f"{site} {label}", sites[site].get(metric)] for site in sorted(sites)]
+            values = [metrics[metric] for metrics in sites.values() if metric in metrics]
+            row.append([f"mean of site {'AUCs' if label == 'AUC' else label}", statistics.fmean(values)])
+    row += [["pooled AUC", pooled["auc"]], ["pooled accuracy", pooled["accuracy"]],
+            ["rows", pooled["rows"] or None]]
+    return {**pooled, "sites": sorted(sites), "row": row, "notes": []}

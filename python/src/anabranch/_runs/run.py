@@ -1,0 +1,98 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A run as the server has stored it."""
+
+from __future__ import annotations
+
+import dataclasses
+import pathlib
+from typing import Any
+
+from anabranch._base import documents
+from anabranch._base.formats import json_record
+from anabranch.errors import AnabranchError
+
+ENDED = "finished", "stopped", "failed"
+VERSIONS = "final", "best", "average"
+
+
+@dataclasses.dataclass(frozen=True)
+class Run:
+    """A run at the time when it was read. `Runs.show` reads it again.
+
+    code: the SHA-256 of the app's code
+    state: "submitting", "queued", "running", "ending", "finished", "stopped" or "failed"
+    reason: what it waits for, or why it has ended
+    sites: the "state" and "detail" of each site
+    settings: the keys that it sets or has inherited from the server
+    effective_settings: every key, including defaults
+    start_from: the result that its initial weights came from, such as "3:best"
+    federation: the name of its topics and of its job in Flink's web UI
+    version, digest, best_version: of the stored models, once it has ended. Equal weights have equal digests
+    folder: where the server keeps it
+    task: "training", "statistics" or "evaluation"
+    """
+
+    id: int
+    app: str
+    code: str = dataclasses.field(repr=False)
+    state: str
+    reason: str
+    sites: dict[str, dict[str, str]] = dataclasses.field(repr=False)
+    settings: dict[str, str] = dataclasses.field(repr=False)
+    effective_settings: dict[str, str] = dataclasses.field(repr=False)
+    start_from: str | None
+    federation: str
+    submitted_at: str
+    started_at: str | None
+    ended_at: str | None
+    version: int | None
+    digest: str | None
+    best_version: int | None
+    folder: pathlib.Path = dataclasses.field(repr=False)
+    task: str = "training"
+
+    def reports(self) -> list[dict[str, Any]]:
+        """The round reports so far; see docs/rounds.md."""
+        file = self.folder / "reports.jsonl"
+        # The text after the last line break is being written.
+        lines = file.read_bytes().split(b"\n")[:-1] if file.exists() else []
+        try:
+            return [json_record("rounds", line) for line in lines]
+        except ValueError as problem:
+            raise AnabranchError(f"{file} cannot be read: {problem}") from None
+
+    def model_file(self, version: str = "final") -> pathlib.Path:
+        """The safetensors file of the "final", "best" or "average" model, also by its version number."""
+        if self.task != "training":
+            raise AnabranchError(f"run {self.id} has trained no model: its task is {self.task}")
+        version = {str(self.best_version): "best", str(self.version): "final"}.get(version, version)
+        if version not in VERSIONS:
+            raise AnabranchError(f"a run keeps the models {', '.join(VERSIONS)}, but not {version!r}")
+        if self.state not in ENDED:
+            raise AnabranchError(f"run {self.id} is {self.state}, and its models are stored when it ends: "
+                                 f"wait for it, or run 'anabranch run stop {self.id}'")
+        file = self.folder / f"{version}.safetensors"
+        if not file.exists():
+            why = {"best": "that needs a score or loss from the sites, without noise",
+                   "average": "that needs average.decay"}.get(version, f"{file} is missing")
+            raise AnabranchError(
+                f"run {self.id} has no {version} model: {why if self.digest else 'it has never started'}")
+        return file
+
+
+def read_run(folder: pathlib.Path) -> Run:
+    fixed, status = documents.read(folder / "run.json"), documents.read(folder / "status.json")
+    try:
+        result = status["result"] or {}
+        unknown = {"state": "no answer yet", "detail": ""}
+        effective = {key: value for key, value in fixed["effective"].items() if value != "{}"}
+        effective |= {key: value for key, value in fixed["settings"].items() if ".extra." in key}
+        return Run(
+            fixed["id"], fixed["app"], fixed["code"], status["state"].lower(),
+            f"{status['problem']}; retrying" if status["problem"] else status["reason"],
+            {site: status["sites"].get(site, unknown) for site in fixed["sites"]}, fixed["settings"],
+            effective, fixed["from"], fixed["federation"], fixed["submittedAt"], status["startedAt"],
+            status["endedAt"], result.get("version"), result.get("digest"), result.get("bestVersion"), folder,
+            fixed.get("task", "training"))
+    except (KeyError, TypeError, AttributeError) as problem:
+        raise AnabranchError(f"{folder} is damaged ({problem!r}): restore it from a backup") from None

@@ -1,0 +1,130 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Creates a run of each task, publishes its initial model, and queues it."""
+
+from __future__ import annotations
+
+import base64
+import contextlib
+import dataclasses
+import pathlib
+import warnings
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+from anabranch._apps.archive import Archive
+from anabranch._apps.code import AppCode, imported
+from anabranch._apps.folder import EXTRA, AppFolder, extra_of
+from anabranch._base import documents
+from anabranch._base.documents import Document
+from anabranch._base.randomness import seeded
+from anabranch._runs.manager import Manager
+from anabranch._runs.run import Run, read_run
+from anabranch._runs.weights import load_weights
+from anabranch._totals import pooled_scores
+from anabranch._totals.digits import MAX_SITES
+from anabranch._totals.exchange import publish_totals, settings_for
+from anabranch._totals.query import Query
+from anabranch._totals.statistics import layout_of
+from anabranch.errors import AnabranchError, AnabranchWarning, Away
+from anabranch.invitation import Invitation
+from anabranch.publish import publish
+
+
+class App(NamedTuple):
+    """Code with its settings, and the statistics that it gets."""
+
+    name: str
+    archive: Archive
+    signatures: Sequence[str]
+    settings: dict[str, str]
+    statistics: Document | None
+
+    @staticmethod
+    def of_folder(folder: AppFolder, settings: Mapping[str, object] | None, statistics: Document | None
+                  ) -> App:
+        return App(folder.name, folder.archive, folder.signatures(), folder.settings(settings), statistics)
+
+    @staticmethod
+    def of_run(run: Run) -> App:
+        statistics = run.folder / "input.json"
+        return App(run.app, Archive.read((run.folder / "app.tar").read_bytes(), run.code),
+                   documents.read(run.folder / "run.json")["signatures"], run.settings,
+                   documents.read(statistics) if statistics.exists() else None)
+
+
+class Weights(NamedTuple):
+    label: str
+    file: pathlib.Path
+
+
+class Submission:
+    """Each method returns the id of a queued run, or leaves no run behind."""
+
+    def __init__(self, store: pathlib.Path, sites: Iterable[str] | None) -> None:
+        self._store, self._manager = store, Manager(store)
+        self._sites = [sites] if isinstance(sites, str) else [] if sites is None else list(sites)
+        if sites is not None and not self._sites:
+            raise AnabranchError("the list of sites is empty: name some, or leave it out for all")
+
+    def training(self, app: App, weights: Weights | None) -> int:
+        created = self._created("training", app.name, app.settings, app.statistics, app, weights)
+        with created as (run, where), _code(app, run) as code:
+            model, options = code.make_model(), code.publish_options()
+            if weights:
+                load_weights(model, weights.file, weights.label, options.get("local", ()))
+            with seeded(int(run.effective_settings["seed"])):  # stages add modules of their own
+                publish(model, where, ring=int(run.effective_settings["model.ring"]), **options)
+        return run.id
+
+    def statistics(self, query: Query, settings: Mapping[str, object]) -> int:
+        layout = layout_of(query)
+        with self._created("statistics", query.dataset, settings_for(layout, settings),
+                           dataclasses.asdict(query)) as (run, where):
+            publish_totals(layout, where)
+        return run.id
+
+    def evaluation(self, app: App, weights: Weights, settings: Mapping[str, object]) -> int:
+        own = {key: value for key, value in app.settings.items() if key.startswith(EXTRA) or key == "seed"}
+        own |= settings_for(pooled_scores.LAYOUT, settings)
+        with self._created("evaluation", app.name, own, app.statistics, app, weights) as (run, where), \
+                _code(app, run) as code:
+            model, options = code.make_model(), code.publish_options()
+            if options.get("local"):
+                raise AnabranchError("this app keeps tensors at each site (local), so its shared weights "
+                                     "alone are no model. Set evaluation.every in the training run instead")
+            load_weights(model, weights.file, weights.label, (), whole=True)
+            publish_totals(pooled_scores.LAYOUT, where, model, options.get("base", "kafka"))
+        return run.id
+
+    @contextlib.contextmanager
+    def _created(self, task: str, name: str, settings: Mapping[str, str], data: Document | None,
+                 app: App | None = None, weights: Weights | None = None) -> Iterator[tuple[Run, Invitation]]:
+        answer = self._manager.send(
+            "submit", task=task, app=name, archive=_text(app.archive.content if app else b""),
+            input=data and _text(documents.encode(data)), signatures=app.signatures if app else [],
+            sites=self._sites, settings=settings, **{"from": weights and weights.label})
+        try:
+            for warning in answer["warnings"]:
+                warnings.warn(warning, AnabranchWarning, stacklevel=5)
+            run = read_run(self._store / str(answer["id"]))
+            if task != "training" and len(run.sites) > MAX_SITES:
+                raise AnabranchError(f"exact totals are limited to {MAX_SITES} sites: choose some")
+            yield run, self._manager.invitation(run.federation)
+        except BaseException as problem:
+            with contextlib.suppress(AnabranchError):
+                self._manager.send(f"{answer['id']}/delete")
+            if isinstance(problem, Away):
+                raise AnabranchError(f"the model was not published ({problem}): submit again") from None
+            raise
+        # The server may have restarted during a long upload.
+        Manager(self._store).send(f"{run.id}/enqueue")
+
+
+@contextlib.contextmanager
+def _code(app: App, run: Run) -> Iterator[AppCode]:
+    with imported(app.archive) as module:
+        yield AppCode(module, extra_of(run.settings), int(run.effective_settings["seed"]), app.statistics)
+
+
+def _text(content: bytes) -> str:
+    return base64.b64encode(content).decode()
