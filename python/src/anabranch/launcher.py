@@ -11,6 +11,7 @@ import subprocess
 import sys
 from typing import NoReturn
 
+from anabranch._commands import dispatch
 from anabranch._server import jvm
 from anabranch._server._java_locale import with_unicode_paths
 from anabranch._wire import signing_key
@@ -22,8 +23,13 @@ MAIN = "anabranch.cli.Anabranch"
 def main() -> NoReturn:
     """Runs the command in `sys.argv` and exits with its status."""
     name = typed_name(pathlib.Path(sys.argv[0]))
+    first, *rest = sys.argv[1:] or [""]
+    if first in dispatch.COMMANDS:
+        dispatch.execute(name, first, rest)
+    if first == "help" and rest and rest[0] in dispatch.COMMANDS:
+        dispatch.execute(name, rest[0], [*rest[1:], "--help"])
     try:
-        command = [*java_command(name, sys.argv[1:2] == ["serve"]), *sys.argv[1:]]
+        command = [*java_command(name, first in ("serve", "run-manager")), *sys.argv[1:]]
     except AnabranchError as problem:
         if sys.argv[1:] in (["--version"], ["-V"]):  # a site has no jars to ask
             for installed in importlib.metadata.distributions(name="anabranch"):
@@ -72,7 +78,7 @@ def _find_jars() -> tuple[jvm.Build, str]:
     wheel = jvm.wheel_folder()
     if wheel is None:
         raise AnabranchError(f"the operator commands need the server's jars: {jvm.INSTALL_JARS}. A site "
-                             "calls anabranch.join from its script; only 'clients key' needs no jars")
+                             "needs none for 'site', 'new', 'sign' and 'clients key', or for anabranch.join")
     if not (wheel / "cli.options").is_file():
         raise AnabranchError(f"the jars in {wheel} are from an earlier release: {jvm.INSTALL_JARS}")
     return (jvm.of_wheel(wheel)._replace(options=wheel / "cli.options"),

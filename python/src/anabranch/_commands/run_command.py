@@ -1,0 +1,237 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`anabranch run`."""
+
+from __future__ import annotations
+
+import argparse
+import dataclasses
+import os
+import re
+import sys
+import time
+from collections.abc import Callable, Sequence
+from typing import Any
+
+from anabranch._apps.folder import EXTRA
+from anabranch._base.printable import printable
+from anabranch._commands.app_commands import add_settings
+from anabranch._commands.output import FORMATS, print_json, print_rows, print_table
+from anabranch._commands.totals_options import add_columns, print_evaluations, print_statistics
+from anabranch._runs import comparison
+from anabranch._runs.client import Runs
+from anabranch._runs.run import ENDED, VERSIONS, Run
+from anabranch._transport.console import measured
+
+SHORT_HASH = 12
+LAST_ROUNDS = 10
+Given = argparse.Namespace
+
+
+def run(program: str, arguments: Sequence[str]) -> None:
+    given = _parser(f"{program} run").parse_args(arguments)
+    given.action(Runs(given.state), given)
+
+
+def _parser(name: str) -> argparse.ArgumentParser:
+    root = argparse.ArgumentParser(name, description="Manage the runs of a server. See docs/runs.md.")
+    commands = root.add_subparsers(metavar="COMMAND", required=True)
+
+    def add(action: Callable[[Runs, Given], None], text: str, takes_run: bool = True, prints: bool = True
+            ) -> argparse.ArgumentParser:
+        parser = commands.add_parser(action.__name__.strip("_"), help=text, description=text)
+        parser.set_defaults(action=action)
+        if takes_run:
+            parser.add_argument("run", metavar="RUN", help="the run's id")
+        if prints:
+            parser.add_argument("--format", choices=FORMATS, default="table", help="(default: table)")
+        parser.add_argument("--state", metavar="DIR", help="the server's folder (default: runs/FEDERATION)")
+        return parser
+
+    submit = add(_submit, "queue a run of an app", takes_run=False)
+    submit.add_argument("app", metavar="APP", help="the app's folder")
+    statistics = add(_statistics, "summarize a table at the sites, and wait for the result", takes_run=False)
+    add_columns(statistics)
+    evaluate = add(_evaluate, "have the sites score models, and wait for the result", takes_run=False)
+    evaluate.add_argument("models", metavar="MODEL", nargs="+", help="RUN, RUN:best, or a .safetensors file")
+    evaluate.add_argument("--app", metavar="APP", help="the app of the files")
+    for parser in submit, statistics, evaluate:
+        add_settings(parser)
+        parser.add_argument("--sites", metavar="NAME", nargs="+", action="extend",
+                            help="the sites that take part, separated by commas or spaces (default: all)")
+    for parser in submit, evaluate:
+        parser.add_argument("--statistics", metavar="RUN", help="give the app this statistics run's result")
+    submit.add_argument("--from", dest="start_from", metavar="RUN[:best]",
+                        help="start from the final or best model of this run")
+    add(_list, "list all runs", takes_run=False)
+    for parser in submit, add(_show, "show a run's settings, sites and rounds"):
+        parser.add_argument("--wait", action="store_true",
+                            help="follow the run to its end, and exit with 1 unless it finishes")
+    compare = add(_compare, "show the differing settings and last metrics of runs", takes_run=False)
+    compare.add_argument("runs", metavar="RUN", nargs="*", help="(default: all)")
+    compare.add_argument("--metric", metavar="NAME", action="append", default=[],
+                         help="a metric to show instead of the scores; repeatable")
+    add(_stop, "end a run at once, and keep its results")
+    export = add(_export, "copy a run's results", prints=False)
+    export.add_argument("--output", metavar="PATH",
+                        help="a .safetensors file for one model, or a new folder for everything")
+    export.add_argument("--version", choices=VERSIONS, help="the model for a file (default: final)")
+    export.add_argument("--mlflow", metavar="URI", help="write the settings and metrics to MLflow")
+    export.add_argument("--tensorboard", metavar="DIR", help="write the metrics to this log directory")
+    add(_delete, "delete a run with its results; this cannot be undone", prints=False)
+    return root
+
+
+def _sites(given: Given) -> list[str] | None:
+    return None if given.sites is None else re.findall(r"[^\s,]+", " ".join(given.sites))
+
+
+def _statistics(runs: Runs, given: Given) -> None:
+    run = runs.submit_statistics(given.dataset, dict(given.numeric), dict(given.category),
+                                 settings=dict(given.set), sites=_sites(given))
+    _print_results(runs, [_follow(runs, run)], given.format)
+
+
+def _evaluate(runs: Runs, given: Given) -> None:
+    submitted = []
+    for model in given.models:
+        # Beside files, the model of a run keeps its own app.
+        own = any(map(os.path.isfile, given.models)) and not os.path.isfile(model)
+        settings = {key: value for key, value in given.set if not (own and key.startswith(EXTRA))}
+        code = {} if own else {"app": given.app, "statistics": given.statistics}
+        submitted.append(runs.submit_evaluation(model, settings=settings, sites=_sites(given), **code))
+        _progress(f"run {submitted[-1].id} evaluates {model}")
+    _print_results(runs, [_follow(runs, run) for run in submitted], given.format)
+
+
+def _print_results(runs: Runs, ended: Sequence[Run], style: str) -> None:
+    results = [runs._result(run, run.task) for run in ended]
+    if ended[0].task == "statistics":
+        print_statistics(results[0], style)
+    else:
+        print_evaluations(results, style)
+
+
+def _submit(runs: Runs, given: Given) -> None:
+    run = runs.submit(given.app, dict(given.set), sites=_sites(given), start_from=given.start_from,
+                      statistics=given.statistics)
+    if given.format == "table":
+        print(printable(f"submitted run {run.id}: {run.app} with the SHA-256 {run.code}, for "
+                        f"{', '.join(run.sites)}"), flush=True)
+    if given.wait:
+        run = _follow(runs, run)
+    if given.format != "table":
+        _print_run(run, given.format)
+    sys.exit(int(given.wait and run.state != "finished"))
+
+
+def _follow(runs: Runs, run: Run) -> Run:
+    """Progress goes to standard error, so that JSON and CSV output stay valid."""
+    status, shown, size = "", 0, 0
+    while True:
+        run, file = runs.show(run), run.folder / "reports.jsonl"
+        if run.task == "training" and file.exists() and file.stat().st_size != size:
+            size = file.stat().st_size
+            for report in run.reports()[shown:]:
+                parts = [report["outcome"].lower(), *measured(comparison.metrics_of(report)), report["note"]]
+                _progress(f"round {report['round']}: {', '.join(filter(None, parts))}")
+                shown += 1
+        if status != (status := _state(run)):
+            _progress(f"run {run.id} {status}")
+        if run.state in ENDED:
+            return run
+        time.sleep(0.5)
+
+
+def _progress(text: str) -> None:
+    print(printable(text), file=sys.stderr, flush=True)
+
+
+def _state(run: Run) -> str:
+    return ": ".join(filter(None, (run.state, _note(run) or run.reason)))
+
+
+def _note(run: Run) -> str:
+    """A run can finish although some of its sites have failed."""
+    failed = [f"{name} failed with {site['detail']}" for name, site in run.sites.items()
+              if site["state"] == "failed" and run.state != "failed"]
+    return "; ".join(filter(None, [run.reason if run.state != "finished" else "", *failed]))
+
+
+def _summary(run: Run) -> dict[str, Any]:
+    rounds = comparison.rounds(run)
+    last = comparison.newest(rounds)
+    metric = next((name for name in comparison.SCORES if name in last), None)
+    return {"run": run.id, "task": run.task, "app": run.app,
+            "code": "" if run.task == "statistics" else run.code, "state": run.state,
+            "rounds": sum(row["outcome"] == "COMPLETED" for row in rounds), "metric": metric,
+            "value": last.get(metric or ""), "submitted": f"{run.submitted_at[:19]}Z", "note": _note(run)}
+
+
+def _print(rows: list[dict[str, Any]], style: str) -> None:
+    if style == "table":
+        rows = [row | {"code": row["code"][:SHORT_HASH]} if "code" in row else row for row in rows]
+    if not rows:
+        _progress("there are no runs yet")
+    print_rows(rows, style)
+
+
+def _print_run(run: Run, style: str) -> None:
+    if style == "json":
+        print_json({**dataclasses.asdict(run), "rounds": comparison.rounds(run)})
+    else:
+        _print([_summary(run)], style)
+
+
+def _list(runs: Runs, given: Given) -> None:
+    _print([_summary(run) for run in runs.list()], given.format)
+
+
+def _show(runs: Runs, given: Given) -> None:
+    run = _follow(runs, runs.show(given.run)) if given.wait else runs.show(given.run)
+    if run.task != "training" and run.state == "finished":
+        _print_results(runs, [run], given.format)
+    elif given.format == "json":
+        _print_run(run, "json")
+    elif given.format == "csv":
+        print_rows(comparison.rounds(run), "csv")
+    else:
+        _describe(run)
+    sys.exit(int(given.wait and run.state != "finished"))
+
+
+def _describe(run: Run) -> None:
+    facts = {"run": f"{run.id} ({run.federation})", "app": run.app, "code": run.code, "state": _state(run),
+             "from": run.start_from, "final version": run.version, "best version": run.best_version,
+             "digest": run.digest, "folder": run.folder}
+    print_table([fact for fact in facts.items() if fact[1] is not None])
+    columns = "round", "outcome", "version", *comparison.SCORES, "epsilon"
+    for rows in ([{"setting": key, "value": value} for key, value in run.settings.items()],
+                 [{"site": name, **site} for name, site in run.sites.items()],
+                 [{name: row[name] for name in columns if row.get(name) is not None}
+                  for row in comparison.rounds(run)[-LAST_ROUNDS:]]):
+        print()
+        print_rows(rows, "table")
+
+
+def _compare(runs: Runs, given: Given) -> None:
+    chosen = [runs.show(run) for run in given.runs]
+    if {(run.task, run.state) for run in chosen} == {("evaluation", "finished")}:
+        _print_results(runs, chosen, given.format)
+    else:
+        _print(runs.compare(chosen or None, given.metric), given.format)
+
+
+def _stop(runs: Runs, given: Given) -> None:
+    _print_run(runs.stop(given.run), given.format)
+
+
+def _export(runs: Runs, given: Given) -> None:
+    runs.export(given.run, given.output, version=given.version, mlflow=given.mlflow,
+                tensorboard=given.tensorboard)
+    places = given.output, given.mlflow and "MLflow", given.tensorboard  # a URI may hold a password
+    print(f"exported run {given.run} to {' and '.join(filter(None, places))}")
+
+
+def _delete(runs: Runs, given: Given) -> None:
+    runs.delete(given.run)
+    print(f"deleted run {given.run}")

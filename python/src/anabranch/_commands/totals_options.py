@@ -1,0 +1,52 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The options and output of `anabranch run statistics` and `run evaluate`."""
+
+from __future__ import annotations
+
+import argparse
+import csv
+from collections.abc import Sequence
+
+from anabranch._base.documents import Document
+from anabranch._commands.output import print_json, print_rows
+
+
+def add_columns(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("dataset", metavar="DATASET", help="the table's name under `data` in each site.yaml")
+    parser.add_argument("--numeric", metavar="COLUMN[=LOW:HIGH[:BINS]]", type=_numeric, nargs="+",
+                        action="extend", default=[], help="columns of numbers, and their histograms' ranges")
+    parser.add_argument("--category", metavar="COLUMN=VALUE,...", type=_category, nargs="+", action="extend",
+                        default=[], help="columns with the categories or labels to count")
+
+
+def _numeric(text: str) -> tuple[str, list[float] | None]:
+    name, equals, bins = text.partition("=")
+    try:
+        return name.strip(), [float(each) for each in bins.split(":")] if equals else None
+    except ValueError:
+        raise argparse.ArgumentTypeError(f"found {text!r}, expected age or age=0:120:24") from None
+
+
+def _category(text: str) -> tuple[str, list[str]]:
+    name, _, values = text.partition("=")
+    if not values:
+        raise argparse.ArgumentTypeError(f"list the values to count, as in {name}=yes,no")
+    return name.strip(), next(csv.reader([values], skipinitialspace=True))
+
+
+def print_statistics(result: Document, style: str) -> None:
+    if style == "json":
+        print_json(result)
+        return
+    hidden = {"edges", "counts", "below", "above", *(("variance", "other") if style == "table" else ())}
+    rows = [{key: value for key, value in column.items() if key not in hidden}
+            for column in result["columns"]]
+    for row in rows:
+        if "categories" in row:
+            row["categories"] = ", ".join(f"{name}: {count}" for name, count in row["categories"].items())
+    print_rows(rows, style)
+
+
+def print_evaluations(results: Sequence[Document], style: str) -> None:
+    curves = ("roc", "calibration") if style == "json" else ()
+    print_rows([dict(each["row"]) | {name: each[name] for name in curves} for each in results], style)
