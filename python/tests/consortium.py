@@ -1,0 +1,154 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A server, sites and unmasking servers as processes, each with a folder and a home of its own."""
+
+import contextlib
+import json
+import os
+import pathlib
+import re
+import socket
+import subprocess
+import sys
+import time
+import urllib.request
+
+import numpy as np
+
+import anabranch
+
+PATIENCE = 600
+# Least squares with shuffled batches. A site waits in round `hold` until its folder has a file `go`.
+REGRESSION = """
+import pathlib
+import time
+
+import numpy as np
+
+
+def make_model(extra):
+    return {"w": np.random.normal(0, 0.1, 3).astype(np.float32)}
+
+
+def load_data(paths, extra):
+    global HOME
+    HOME = pathlib.Path(paths["table"]).parent
+    table = np.load(paths["table"])
+    x, y = table[:, :-1], table[:, -1]
+    return {"data": (x, y), "test": lambda model: -float(np.mean((x @ model["w"] - y) ** 2))}
+
+
+def fit(model, ask, x, y):
+    if ask.extra["fail"] == HOME.name and ask.round == 2:
+        raise ZeroDivisionError("patient 4711")
+    while ask.round == int(ask.extra["hold"]) and not (HOME / "go").exists():
+        (HOME / "holding").touch()
+        time.sleep(0.1)
+    for rows in np.array_split(np.random.permutation(len(x)), int(ask.extra["batches"])):
+        model["w"] -= ask.learning_rate * x[rows].T @ (x[rows] @ model["w"] - y[rows]) / len(rows)
+"""
+SETTINGS = "round.limit: 4\ntraining.extra: {fail: nobody, hold: -1, batches: 3}\n"
+
+
+def write_app(folder, code=REGRESSION, settings=SETTINGS):
+    folder.mkdir(parents=True, exist_ok=True)
+    (folder / "app.py").write_text(code, "utf-8")
+    (folder / "settings.yaml").write_text(settings, "utf-8")
+    return folder
+
+
+def table_of(site):
+    random = np.random.default_rng(list(site.encode()))
+    x = random.normal(random.normal(0, 0.3), 1, (random.integers(20, 200), 3))
+    return np.column_stack([x, x @ [0.5, -1, 0.25] + random.normal(0, 0.1, len(x))]).astype(np.float32)
+
+
+def free_ports(count):
+    with contextlib.ExitStack() as stack:
+        servers = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(count)]
+        return [server.getsockname()[1] for server in servers]
+
+
+def get_json(url):
+    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url, timeout=60) as answer:
+        return json.load(answer)
+
+
+class Consortium(contextlib.AbstractContextManager):
+    """Its processes use the `anabranch` that this one has imported, whether from sources or from wheels."""
+
+    def __init__(self, folder):
+        self.folder, self.processes = folder, {}
+        self.public, self.local, self.page, self.web = free_ports(4)
+
+    def __exit__(self, *problem):
+        for name in list(self.processes):
+            self.kill(name)
+
+    def home(self, name):
+        (self.folder / name).mkdir(parents=True, exist_ok=True)
+        return self.folder / name
+
+    def _options(self, name):
+        source = pathlib.Path(anabranch.__file__).resolve().parents[1]
+        environment = {**os.environ, "PYTHONPATH": str(source), "OMP_NUM_THREADS": "1",
+                       "XDG_STATE_HOME": str(self.home(name) / "xdg")}
+        if (self.home(name) / "site.yaml").exists():
+            environment["JAVA_HOME"] = "nowhere"
+        return {"cwd": self.home(name), "env": environment}
+
+    def command(self, name, *arguments, status=0):
+        done = subprocess.run([sys.executable, "-m", "anabranch", *map(str, arguments)], capture_output=True,
+                              text=True, timeout=PATIENCE, **self._options(name))
+        assert done.returncode == status, done.stdout + done.stderr
+        return done.stderr if status else done.stdout
+
+    def start(self, name, *arguments, program=(sys.executable, "-m", "anabranch")):
+        with (self.home(name) / "output.txt").open("w") as log:
+            self.processes[name] = subprocess.Popen(
+                [*program, *map(str, arguments)], stdout=log, stderr=log, **self._options(name))
+
+    def kill(self, name):
+        self.processes[name].kill()
+        self.processes.pop(name).wait()
+
+    def output(self, name):
+        return (self.home(name) / "output.txt").read_text("utf-8")
+
+    def until(self, condition):
+        """Returns the condition's first true value."""
+        deadline = time.monotonic() + PATIENCE
+        while not (value := condition()):
+            ended = [name for name, process in self.processes.items() if process.poll() is not None]
+            assert not ended and time.monotonic() < deadline, "\n".join(
+                f"== {name}\n{self.output(name)[-3000:]}" for name in ended or self.processes)
+            time.sleep(0.1)
+        return value
+
+    def said(self, name, pattern):
+        return self.until(lambda: re.search(pattern, self.output(name)))
+
+    def serve(self, *more, name="operator"):
+        self.start(name, "serve", f"--address=localhost:{self.public}", f"--bind=127.0.0.1:{self.public}",
+                   f"--set=kafka.bootstrap-servers=localhost:{self.local}", f"--port={self.page}",
+                   f"--web-port={self.web}", *more)
+        self.said(name, "for a model|not started")
+
+    @property
+    def runs(self):
+        return anabranch.Runs(self.home("operator") / "runs" / "default")
+
+    def invite(self, name, *more):
+        self.command("operator", "invite", name, "--output", self.home(name) / "own.invite", *more)
+
+    def start_site(self, name, config=""):
+        np.save(self.home(name) / "table.npy", table_of(name))
+        (self.home(name) / "site.yaml").write_text(f"data:\n  table: table.npy\n{config}", "utf-8")
+        self.start(name, "site", "own.invite")
+
+    def ended(self, run):
+        self.until(lambda: self.runs.show(run).ended_at)
+        return self.runs.show(run)
+
+    def running_jobs(self):
+        jobs = get_json(f"http://localhost:{self.web}/jobs/overview")["jobs"]
+        return sorted(job["name"] for job in jobs if job["end-time"] < 0)
