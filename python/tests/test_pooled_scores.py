@@ -1,0 +1,67 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Pooled scores from summed histograms, against scikit-learn on the pooled rows."""
+
+import numpy as np
+import pytest
+from test_statistics import averaged
+
+from anabranch._totals.evaluation import binary_outcomes
+from anabranch._totals.pooled_scores import LAYOUT, Outcomes, pooled
+
+metrics = pytest.importorskip("sklearn.metrics")
+
+
+def sigmoid(z):
+    return 1 / (1 + np.exp(-z))
+
+
+# The model's output for a risk z, and the threshold of its prediction.
+OUTPUTS = {
+    "logits": (lambda z: z, 0), "large logits": (lambda z: 1e4 * z, 0),
+    "nearly equal logits": (lambda z: 5 + z / 200, 0), "few values": (np.round, 0),
+    "probabilities": (sigmoid, 0.5), "near 0": (lambda z: sigmoid(z - 25), 0.5),
+    "nearly equal and near 0": (lambda z: 1e-6 * (1 + z / 100), 0.5),
+    "near 1": (lambda z: sigmoid(z + 11), 0.5),
+}
+
+
+def sites(seed):
+    """The sites differ in their risk, so the pooled AUC is far from the mean of theirs."""
+    random = np.random.default_rng(seed)
+    risks = [random.normal(shift, 1, rows) for shift, rows in ((-4, 9000), (-1, 2000), (1, 300))]
+    return risks, [(random.random(len(z)) < sigmoid(z)).astype(int) for z in risks]
+
+
+def pooled_of(outputs, labels):
+    outcomes = map(binary_outcomes, outputs, labels)
+    return pooled(averaged(LAYOUT, [each.totals for each in outcomes]))
+
+
+@pytest.mark.parametrize("name", OUTPUTS)
+def test_auc_and_accuracy_are_those_of_the_pooled_rows(name):
+    (output, threshold), (risks, labels) = OUTPUTS[name], sites(len(name))
+    labels[2][:] = 1  # this site has no AUC of its own
+    outputs = [output(z).astype(np.float32) for z in risks]
+    found, scores, truth = pooled_of(outputs, labels), np.concatenate(outputs), np.concatenate(labels)
+    assert found["auc"] == pytest.approx(metrics.roc_auc_score(truth, scores), abs=1e-3)
+    assert found["accuracy"] == metrics.accuracy_score(truth, scores > threshold)
+    assert metrics.auc(*np.transpose(found["roc"])) == pytest.approx(found["auc"], abs=2e-3)
+
+
+@pytest.mark.parametrize(("shift", "output"), [
+    (0, lambda z: z[:, None]), (0, lambda z: np.column_stack([3 - z / 2, 3 + z / 2])),
+    (-40, lambda z: np.column_stack([sigmoid(-z), sigmoid(z)]))])
+def test_calibration_is_that_of_the_pooled_deciles(shift, output):
+    from sklearn.calibration import calibration_curve
+
+    risks, labels = sites(1)
+    found = pooled_of([output(z + shift).astype(np.float32) for z in risks], labels)
+    observed, predicted = calibration_curve(
+        np.concatenate(labels), sigmoid(np.concatenate(risks) + shift), n_bins=10, strategy="quantile")
+    np.testing.assert_allclose(np.transpose(found["calibration"])[0], predicted, rtol=0.01)
+    np.testing.assert_allclose(np.transpose(found["calibration"])[1], observed, atol=0.005)
+
+
+def test_several_classes_have_a_pooled_accuracy_and_no_auc():
+    found = pooled(averaged(LAYOUT, [Outcomes(10, 1, 10).totals, Outcomes(90, 80, 90).totals]))
+    assert (found["rows"], found["accuracy"], found["auc"]) == (100, 0.81, None)

@@ -1,0 +1,178 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Federated statistics against pandas on the pooled rows."""
+
+import codecs
+import gzip
+from fractions import Fraction
+
+import numpy as np
+import pytest
+from manual import example
+
+import anabranch
+from anabranch import AnabranchError
+from anabranch._totals import tables
+from anabranch._totals.digits import MAX_SITES, Field, Layout
+from anabranch._totals.query import Query
+from anabranch._totals.simulation import sum_over
+from anabranch._totals.statistics import SiteStatistics, layout_of
+from anabranch._totals.summary import as_frame, summarize
+from anabranch.errors import SitOut
+
+pd = pytest.importorskip("pandas")
+NUMERIC = {"time": None, "tiny": None, "skewed": (0, 5, 50), "constant": None, "empty": None}
+CATEGORIES = {"ward": ["Süd", "NA", "unused"], "label": [0, 1]}
+QUERY = Query.of("rows", NUMERIC, CATEGORIES)
+
+
+def averaged(layout, sites):
+    """Returns the totals after rounds in which the float32 mean of the sites' changes is added."""
+    means = np.zeros(layout.size, np.float32)
+    for step in range(len(layout)):
+        earlier = layout.decode(means)
+        changes = [layout.encode(step, site(earlier), place, len(sites)) for place, site in enumerate(sites)]
+        means += np.mean(changes, axis=0, dtype=np.float64).astype(np.float32)
+    return layout.decode(means)
+
+
+def frame_of(totals, query=QUERY):
+    return as_frame({**summarize(query, totals), "sites": []})
+
+
+def frames(seed, sizes=(40, 700, 3001)):
+    random = np.random.default_rng(seed)
+    for site, rows in enumerate(sizes):
+        frame = pd.DataFrame({
+            "time": random.normal(1e9, 1, rows), "tiny": random.normal(-3e-15 * site, 1e-15, rows),
+            "skewed": random.lognormal(0, 0.7, rows), "constant": 0.1, "empty": np.nan,
+            "ward": random.choice(["Süd", "NA"], rows), "label": random.integers(0, 2, rows)})
+        frame = frame.mask(random.random(frame.shape) < 0.1).assign(id=1)
+        yield frame[random.permutation(frame.columns)]
+
+
+def assert_equals_pandas(found, pooled):
+    assert found["count"].to_dict() == pooled[found.index].count().to_dict()
+    assert found["missing"].to_dict() == pooled[found.index].isna().sum().to_dict()
+    for name in "time", "tiny", "skewed":
+        values, row = pooled[name].dropna(), found.loc[name]
+        assert (row["mean"], row["variance"]) == pytest.approx((values.mean(), values.var()), rel=1e-9, abs=0)
+        assert row["counts"] == np.histogram(values, row["edges"])[0].tolist()
+        assert row["above"] == (values > row["edges"][-1]).sum()
+        for percent in 5, 50, 95:
+            assert abs(row[f"{percent}%"] - values.quantile(percent / 100)) < np.diff(row["edges"])[0]
+    assert found.loc["constant", ["mean", "variance", "50%"]].tolist() == [0.1, 0, 0.1]
+    assert found.loc["empty", ["mean", "std", "50%"]].isna().all()
+    for name, values in CATEGORIES.items():
+        assert found["categories"][name] == {str(each): (pooled[name] == each).sum() for each in values}
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_frames_and_files_give_the_pooled_statistics(seed, tmp_path, monkeypatch):
+    pytest.importorskip("pyarrow")
+    monkeypatch.setattr(tables, "CHUNK_CELLS", 2000)
+    own = list(frames(seed))
+    own[seed - 1].to_parquet(tmp_path / "rows")
+    own[seed - 2].to_csv(tmp_path / "rows.csv")
+    sources = own[seed], tmp_path / "rows", tmp_path / "rows.csv"
+    totals = averaged(layout_of(QUERY), [SiteStatistics(each, QUERY) for each in sources])
+    assert_equals_pandas(frame_of(totals), pd.concat(own))
+
+
+@pytest.mark.parametrize("sites", [1, 3, 7, 129, MAX_SITES])
+def test_totals_are_exact_for_any_number_of_sites(sites):
+    random, layout = np.random.default_rng(sites), Layout([{"x": Field(40, 200)}])
+    values = [[2**200 - 1, 1 - 2**200, *(int.from_bytes(random.bytes(25), "big", signed=True) >> 5 * shift
+                                         for shift in range(38))] for _ in range(sites)]
+    totals, = averaged(layout, [lambda _, own=own: {"x": own} for own in values])
+    assert totals["x"] == [sum(column) for column in zip(*values, strict=True)]
+
+
+def test_the_digits_sums_do_not_show_how_a_total_is_divided():
+    """With ordinary digits, the second digit would sum to 1 in the first case and to 0 in the other."""
+    layout = Layout([{"x": Field(20_000, 16)}])
+    one, other = (sum(layout.encode(0, {"x": [value] * 20_000}, 0, 3) for value in parts)[MAX_SITES + 1::2]
+                  for parts in ((300, 0, 0), (100, 100, 100)))
+    assert abs(np.mean(one > other) - 0.5) < 0.03
+
+
+@pytest.mark.parametrize("kind", [pytest.param("plain", marks=pytest.mark.full), "masked"])
+def test_the_job_sums_exactly_although_a_site_drops_out(kind):
+    def dropout(earlier):
+        raise SitOut("gone")
+
+    own = list(frames(5))
+    sites = {"gone": dropout, **{f"site-{len(each)}": SiteStatistics(each, QUERY) for each in own}}
+    totals = sum_over(sites, QUERY, {"protection.kind": kind, "round.quorum": 3})
+    assert_equals_pandas(frame_of(totals), pd.concat(own))
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("masked", [False, True])
+def test_counts_above_float32s_integers_are_exact(masked):
+    own = [pd.DataFrame({"x": np.arange(rows) < rows - 2}) for rows in (2**24 + 5, 9, 11)]
+    found = anabranch.simulate_statistics(own, {"x": (0, 1, 2)}, masked=masked).loc["x"]
+    assert (found["count"], found["counts"]) == (2**24 + 25, [6, 2**24 + 19])
+    assert found["mean"] == float(Fraction(2**24 + 19, 2**24 + 25))
+
+
+def test_the_manuals_loader_scales_all_sites_alike(tmp_path):
+    own = [pd.DataFrame({"age": ages, "creatinine": [1, 2, 4], "sex": sex, "readmitted": 0})
+           for ages, sex in (([20, 30, 40], "F"), ([70, 80, 95], "M"))]
+    query = Query.of("train", ["age", "creatinine"], {"sex": ["F", "M"]})
+    found = frame_of(averaged(layout_of(query), [SiteStatistics(each, query) for each in own]), query)
+    exec(example("docs/statistics.md", "def features("), app := {})
+    own[0].to_csv(tmp_path / "rows.csv")
+    first, _ = app["load_data"]({"train": tmp_path / "rows.csv"}, {}, found)["data"]
+    both = pd.concat([first, app["features"](own[1], found)])
+    assert both.mean().tolist() == pytest.approx([0, 0, 0.5, 0.5], abs=1e-6)
+    assert both["age"].std() == pytest.approx(1)
+
+
+CLEAN = "größe,ward,n\n1.5,Süd,1\n-0.25,,2\n,Nord,3\n1000.0,Süd,4\n"
+SMALL = Query.of("rows", {"größe": (0, 2, 4)}, {"ward": ["Nord", "Süd"], "n": [1, 2]})
+EUROPEAN = CLEAN.replace(",", ";").replace(".", ",")
+
+
+def site_values(tmp_path, content, min_rows=1):
+    (tmp_path / "rows").write_bytes(content.encode() if isinstance(content, str) else content)
+    return SiteStatistics(tmp_path / "rows", SMALL, min_rows)([])
+
+
+@pytest.mark.parametrize("content", [
+    EUROPEAN.encode("cp1252"), f"sep=;\n{EUROPEAN};;\n ; ;\n", codecs.BOM_UTF8 + CLEAN.encode(),
+    CLEAN.replace(",", "\t").replace("\n", "\r\n").encode("utf-16"), CLEAN.replace("\n", "\r"),
+    "\n,,\n" + CLEAN.replace("\n", "\n\n"), CLEAN.replace(",", " | "), CLEAN.replace("\n", ",,\n"),
+    CLEAN.replace("ö", "o\u0308").replace("ü", "u\u0308"), gzip.compress(CLEAN.encode(), mtime=0),
+    '"n","größe","ward"\n1.0,"1,5",Süd\n2.0,"-0,25",NA\n3.0,N/A,"Nord"\n4.0,1E3,Süd',
+], ids=range(11))
+def test_a_file_reads_like_a_clean_one(tmp_path, content):
+    clean = site_values(tmp_path, CLEAN)
+    assert (clean["größe: histogram"], clean["n: categories"]) == ([1, 0, 0, 0, 1, 1], [1, 1, 2])
+    assert site_values(tmp_path, content) == clean
+
+
+@pytest.mark.parametrize(("content", "message"), [
+    (CLEAN.replace("größe", "size"), "'größe' is missing"),
+    (CLEAN.replace(",n\n", ",ward\n"), "'ward' appears twice"),
+    (CLEAN.replace("1.5", "Meier"), "'größe' is not numeric"),
+    (CLEAN.replace("1.5", "inf"), "'größe' has a value that is infinite"),
+    (CLEAN.replace("1.5", "1,5"), "another number of fields"),
+    (CLEAN + "7,Meier", "another number of fields"),
+    (CLEAN.replace("Nord", '"Nord'), "not a readable"),
+    (EUROPEAN.replace("1000,0", "1.000"), "'größe' has commas and 'größe' has points"),
+    ('größe,ward,n\n"1,200",Süd,1\n7,Süd,1\n8,Süd,1', "or thousands separators"),
+    (b"PK\3\4", "a workbook"),
+    ("", "'größe' is missing"),
+])
+def test_a_wrong_table_is_refused_without_telling_its_values(tmp_path, content, message):
+    with pytest.raises(tables.TableError) as raised:
+        site_values(tmp_path, content)
+    assert message in raised.value.shared and "meier" not in raised.value.shared.lower()
+
+
+def test_too_few_values_are_not_sent_and_a_simulation_names_the_site(tmp_path):
+    with pytest.raises(AnabranchError, match="'größe' has fewer than 4 rows"):
+        site_values(tmp_path, CLEAN, min_rows=4)
+    with pytest.raises(AnabranchError, match="^west: the column 'age' is not numeric"):
+        anabranch.simulate_statistics({"east": pd.DataFrame({"age": [1, 2, 3]}),
+                                       "west": pd.DataFrame({"age": ["1", "2", "old"]})}, ["age"])
