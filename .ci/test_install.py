@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Follows docs/your-own-model.md from the wheels, in empty environments outside the checkout.
+"""Follows docs/your-own-model.md and docs/tutorial.md from the wheels, in empty environments.
 
 Two sites train over TLS, one of them through a CONNECT proxy. Run it with a Python that has PyTorch, which
 the environments borrow instead of downloading 3 GB.
@@ -34,6 +34,8 @@ PAGE = (ROOT / "docs/your-own-model.md").read_text(encoding="utf-8")
 INSTALL, TABLES, SERVE, INVITE, SITE_INSTALL, JOIN, EXPORT, BACK, SIMULATE = re.findall(
     r"```sh\n(.*?)```", PAGE, re.S)
 SCRIPTS = dict(re.findall(r"`(\w+\.py)`(?:(?!```|\.py`).)*```python\n(.*?)```", PAGE, re.S))
+NEW_APP, SERVE_RUNS, INVITE_SITES, START_SITE, SUBMIT, APPROVE, FOLLOW, COMPARE = re.findall(
+    r"```sh\n(.*?)```", (ROOT / "docs/tutorial.md").read_text(encoding="utf-8"), re.S)
 HOST = socket.gethostname().lower()  # a proxy is never used for the name localhost
 PATIENCE = 900  # seconds
 ROUNDS = 20
@@ -169,7 +171,7 @@ class InstallationTest(unittest.TestCase):
             + f" --bind 127.0.0.1:{self.bound} --set kafka.bootstrap-servers=localhost:{self.local} --port 0")
         serve.await_output("waiting +for a model: 'anabranch model init'")
         self.train()
-        for check in self.check_other_clients_of_the_proxy, self.check_refusals:
+        for check in self.check_runs, self.check_other_clients_of_the_proxy, self.check_refusals:
             with self.subTest(check.__name__):
                 check()
         serve.process.send_signal(signal.SIGTERM)
@@ -220,6 +222,35 @@ exported = numpy.load("model.npz")
 for site in "hospital-1", "hospital-2":
     saved = torch.load(f"../{site}/{site}.pt")
     assert exported.files and all((saved[name].numpy() == exported[name]).all() for name in exported)'""")
+
+    def check_runs(self) -> None:
+        """The server and the invitations of the first tutorial also serve the second."""
+        self.assertTrue(SERVE.startswith(SERVE_RUNS.strip()) and INVITE.startswith(INVITE_SITES))
+        self.assertEqual(len(re.findall(r"(?m)^site-\d +\d+ +0\.[7-9]", self.operator.run(NEW_APP))), 3)
+        self.operator.run(SUBMIT)
+        with Firewall(self.advertised, self.bound):
+            sites = [self.approve(site, number) for number, site in enumerate((self.direct, self.proxied), 1)]
+            self.assertRegex(self.operator.run(FOLLOW), "final version +10")
+            self.assertRegex(self.operator.run(COMPARE), r"\n1 +risk +finished +10 +16 .*\n2 .* 5 +64 ")
+            for site in sites:
+                site.await_output(r"run 2 \(risk\): finished")
+                site.process.terminate()
+                site.finish()
+        self.operator.run("""python -c '
+import glob, numpy, safetensors.numpy
+exported = safetensors.numpy.load_file("model.safetensors")
+one, other = map(numpy.load, glob.glob("../hospital-?/study/site-state/runs/2-*/model.npz"))
+assert exported and all((kept[name] == exported[name]).all() for name in exported
+                        for kept in (one, other))'""")
+
+    def approve(self, machine: Machine, number: int) -> Process:
+        shutil.copytree(self.operator.folder / f"risk/sites/site-{number}", machine.folder / "study")
+        site = machine.start("cd study; exec " + START_SITE.replace("hospital-1", f"../hospital-{number}"))
+        site.await_output("awaits approval")
+        review, approve = APPROVE.splitlines()
+        command, = re.findall(approve.replace("SHA256", r"\w+"), machine.run(f"cd study; {review}"))
+        machine.run(f"cd study; {command}")
+        return site
 
     def check_other_clients_of_the_proxy(self) -> None:
         follow = ("python -c 'import anabranch, readmission as r; "

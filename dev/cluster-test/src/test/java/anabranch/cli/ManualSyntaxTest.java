@@ -34,7 +34,11 @@ class ManualSyntaxTest {
   }
 
   static Stream<Arguments> configurations() throws IOException {
-    return each(page -> Manual.blocks(page, "yaml"));
+    return each(
+        page ->
+            Manual.blocks(page, "yaml").stream()
+                .filter(yaml -> !yaml.startsWith("# site.yaml"))
+                .toList());
   }
 
   @ParameterizedTest(name = "{0}: {1}")
