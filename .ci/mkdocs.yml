@@ -30,9 +30,11 @@ nav:
   - Overview: README.md
   - Tutorials:
       - Quickstart: docs/quickstart.md
+      - Your first study: docs/tutorial.md
       - Your own model: docs/your-own-model.md
       - Simulation: docs/simulation.md
       - Fine-tuning: docs/fine-tuning.md
+      - Notebook of a study: notebooks/study.ipynb
       - Notebook for sites: notebooks/join.ipynb
       - Notebook for operators: notebooks/follow.ipynb
       - Notebook for fine-tuning: notebooks/fine-tuning.ipynb
@@ -53,6 +55,12 @@ nav:
       - Privacy: docs/privacy.md
       - Secure aggregation: docs/secure-aggregation.md
   - Guides:
+      - Runs: docs/runs.md
+      - Apps: docs/apps.md
+      - Running a site: docs/sites.md
+      - Statistics: docs/statistics.md
+      - Evaluation: docs/evaluation.md
+      - What leaves a site: docs/what-leaves.md
       - Choosing settings: docs/choosing-settings.md
       - Consistent data: docs/consistent-data.md
       - GPUs and torchrun: docs/gpus.md
