@@ -58,8 +58,8 @@ def difference(old: Archive, new: Archive) -> Iterator[str]:
             change = "added" if before is None else "deleted" if after is None else "changed"
             yield from ("", f"==== {name} ({change})")
             # Compared before escaping, which could make two different lines look equal.
-            lines = difflib.unified_diff(*(text.split("\n") if text else [] for text in (before, after)),
-                                         lineterm="")
+            old_lines, new_lines = (text.split("\n") if text else [] for text in (before, after))
+            lines = difflib.unified_diff(old_lines, new_lines, lineterm="")
             yield from (printable(line, keep="\t") for line in list(lines)[2:])
 
 
