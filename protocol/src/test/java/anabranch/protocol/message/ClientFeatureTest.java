@@ -34,6 +34,9 @@ class ClientFeatureTest {
     assertThat(ClientFeature.values())
         .filteredOn(feature -> !feature.isDeclaredBy(read))
         .containsExactly(
-            ClientFeature.TENSOR_LISTS, ClientFeature.PROVISIONAL_COUNT, ClientFeature.LINK_RATES);
+            ClientFeature.TENSOR_LISTS,
+            ClientFeature.PROVISIONAL_COUNT,
+            ClientFeature.LINK_RATES,
+            ClientFeature.EVALUATOR);
   }
 }

@@ -31,7 +31,10 @@ class ClientFeaturesTest {
     assertThat(ClientFeature.values())
         .filteredOn(feature -> !feature.isDeclaredBy(registry.get("current")))
         .containsExactly(
-            ClientFeature.TENSOR_LISTS, ClientFeature.PROVISIONAL_COUNT, ClientFeature.LINK_RATES);
+            ClientFeature.TENSOR_LISTS,
+            ClientFeature.PROVISIONAL_COUNT,
+            ClientFeature.LINK_RATES,
+            ClientFeature.EVALUATOR);
     assertThat(ClientFeature.values())
         .filteredOn(feature -> feature.isDeclaredBy(registry.get("partial")))
         .containsExactly(ClientFeature.ROLLBACK);

@@ -71,9 +71,9 @@ class EvaluationRoundTest {
             new RecordId(Topic.CLIENTS, 0, 99, 0),
             new ClientCheckIn(
                 "judge", 1, ClientCheckIn.Status.READY, 10, 0, "any features=evaluator")));
-    plane.restart(Duration.ofMinutes(1));
     assertThat(plane.announcement().plan()).isNull();
-    assertThat(plane.announcement().stateReason()).contains("1 of 2");
+    plane.restart(Duration.ofMinutes(1));
+    assertThat(plane.coordinator().state().registry.trainers()).isOne();
 
     plane.checkIn("b");
     assertThat(plane.plan().cohort()).containsExactly("a", "b");
