@@ -68,7 +68,7 @@ public final class LocalFlink implements AutoCloseable {
             ? Files.createTempDirectory("anabranch-flink")
             : Files.createDirectories(settings.directory());
     MiniCluster cluster =
-        new MiniCluster(
+        new BoundedMiniCluster(
             new MiniClusterConfiguration.Builder()
                 .setConfiguration(configuration(settings, directory))
                 .setNumTaskManagers(settings.taskManagers())
