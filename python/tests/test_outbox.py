@@ -127,7 +127,7 @@ class OutboxTest(unittest.TestCase):
             self.assertTrue(self.streamed(number, **asked) == self.whole(number, **asked), f"round {number}")
 
     def files(self) -> set[str]:
-        return {file.name for file in self.folder.iterdir()} - {"lock", "state.json"}
+        return {file.name for file in self.folder.iterdir()} - {"lock", "state.json", "sent.jsonl"}
 
     def test_every_preset(self) -> None:
         for preset in PRESETS:

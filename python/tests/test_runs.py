@@ -159,7 +159,7 @@ class RunsTest(unittest.TestCase):
         for name in "alone", "releases", "notes.txt":
             (self.folder / name).write_text("\n1 2 1;")
         (self.folder / "training").mkdir()
-        stays = {"lock", "releases", "notes.txt"}
+        stays = {"lock", "releases", "notes.txt", "sent.jsonl"}
         earlier = {file.name for file in self.folder.iterdir()} - stays
 
         federation = Federation(created=900)  # by a clock that is behind

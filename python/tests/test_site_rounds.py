@@ -115,7 +115,8 @@ class ClipAtSiteTest(unittest.TestCase):
             topics.records.encode.return_value = b""
             with mock.patch("anabranch.client.Uplink"), mock.patch("anabranch.client.Protector") as protector:
                 protector.return_value.release.return_value = {}
-                client = Client(mock.Mock(client="anna"), topics, mock.Mock(samples=9), mock.Mock(), listener)
+                state = mock.MagicMock(samples=9)
+                client = Client(mock.Mock(client="anna"), topics, state, mock.Mock(), listener)
             client.state.residual.return_value = {}
             client.on_notice = lambda notice, console=console: say_if_local(notice, console)
             old = {0: np.zeros(4, np.float32)}
