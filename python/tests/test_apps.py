@@ -125,6 +125,8 @@ def test_settings_stay_text_and_a_misspelled_one_is_refused(tmp_path):
     ("reviewers: [abc]", "64 hexadecimal digits"),
     ("data:\n\trows: a.csv", "line 2"),
     ("- a", "key: value"),
+    ("data:\n  train:a.csv", "a space after the colon"),
+    ("max_memory: 2", "a size such as 2gb"),
     ("a: &a {b: *a}", "refers to itself"),
     ("k0: &k0 {a: 1}\n" + "".join(f"k{n + 1}: &k{n + 1} {{a: *k{n}, b: *k{n}}}\n" for n in range(40)),
      "more than 5,000 entries"),

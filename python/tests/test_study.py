@@ -5,6 +5,7 @@ import dataclasses
 import hashlib
 import json
 import re
+import sys
 
 import numpy as np
 import pytest
@@ -42,6 +43,32 @@ def load_data(paths, extra, statistics):
 def fit(model, ask, x, y):
     model.zero_grad()
     torch.nn.functional.binary_cross_entropy_with_logits(model(x), y).backward()
+    torch.optim.SGD(model.parameters(), 1).step()
+"""
+DISTRIBUTED = """
+import os
+import numpy as np
+import torch
+
+def make_model(extra):
+    return torch.nn.Sequential(torch.nn.Linear(3, 5), torch.nn.Tanh(), torch.nn.Linear(5, 2))
+
+def publish_options(extra):
+    return {"example": torch.zeros(20, 3)}
+
+def load_data(paths, extra):
+    if "WORLD_SIZE" in os.environ:
+        torch.distributed.init_process_group("gloo")
+    table = torch.from_numpy(np.load(paths["table"]))[:20]
+    rows = table[:, :-1], (table[:, -1] > 0).long()
+    return {"data": rows, "test": rows}
+
+def fit(model, ask, x, y):
+    if "WORLD_SIZE" in os.environ:
+        model = torch.nn.parallel.DistributedDataParallel(model)
+        x, y = (each[torch.distributed.get_rank()::2] for each in (x, y))
+    model.zero_grad()
+    torch.nn.functional.cross_entropy(model(x), y).backward()
     torch.optim.SGD(model.parameters(), 1).step()
 """
 
@@ -293,3 +320,29 @@ def test_a_privacy_budget_spans_runs_and_revocation_covers_them(study):
     with pytest.raises(anabranch.AnabranchError, match="denies access"):
         read(study, "careful", f"{shared.federation}.plans")
     assert study.runs.stop(shared).state == "stopped"
+
+
+def test_sites_with_two_ranks_or_a_memory_budget_train_and_evaluate(study):
+    torchrun = [sys.executable, "-m", "torch.distributed.run", "--standalone", "--nproc-per-node=2"]
+    sites = {"ranks": f"launch: {json.dumps(torchrun)}", "small": "max_memory: 256mb"}
+    app = write_app(study.folder / "distributed", DISTRIBUTED, "round.limit: 2\ntraining.batch-size: 20")
+    for site, config in sites.items():
+        study.invite(site)
+        study.start_site(site, config)
+        study.command(site, "site", "approve", AppFolder(app).archive.sha256)
+    first = study.ended(study.runs.submit(app, sites=list(sites)))
+    assert first.state == "finished", first.reason
+    second = study.ended(study.runs.submit(app, sites=list(sites), start_from=first))
+
+    exec(DISTRIBUTED, code := {})
+    torch, model = code["torch"], code["make_model"]({})
+    model.load_state_dict({name: torch.tensor(each) for name, each in load_file(first.model_file()).items()})
+    table = torch.from_numpy(np.vstack([table_of(site)[:20] for site in sites]))
+    x, y = table[:, :-1], (table[:, -1] > 0).long()
+    for _ in range(2):
+        code["fit"](model, None, x, y)
+    for name, values in load_file(second.model_file()).items():
+        np.testing.assert_allclose(values, model.state_dict()[name], atol=1e-5)
+    row, = json.loads(study.command("operator", "run", "evaluate", second.id, "--sites=ranks,small",
+                                    "--format=json"))
+    assert (row["rows"], row["pooled accuracy"]) == (40, int((model(x).argmax(1) == y).sum()) / 40)

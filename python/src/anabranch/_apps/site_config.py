@@ -49,7 +49,7 @@ class SiteConfig:
             raise AnabranchError(f"there is no {file}. Write one that names this site's data, such as\n"
                                  "data:\n  train: /data/train.csv\n  test: /data/test.csv")
         keys = _Keys(file)
-        max_memory = keys.one("max_memory", bytes_of, "a size such as 2gb", None)
+        max_memory = keys.one("max_memory", _size, "a size such as 2gb", None)
         launch = keys.many("launch", lambda text: shlex.split(text, posix=os.name == "posix"))
         metrics = keys.many("privacy.metrics", _names)
         config = SiteConfig(
@@ -120,7 +120,10 @@ class _Keys:
     def require_all_used(self) -> None:
         """A misspelled key could silently turn a protection off."""
         for key in self._entries:
-            if key not in self._known and (self._entries[key] or key not in SECTIONS):
+            if key in SECTIONS and self._entries[key]:
+                raise AnabranchError(f"{self._file}: {key} takes indented lines of the form `name: value`, "
+                                     "with a space after the colon")
+            if key not in self._known and key not in SECTIONS:
                 known = [each for each in self._known if each not in self.starting_with("data.")]
                 raise AnabranchError(f"{self._file}: unknown key {key!r}. The keys are {', '.join(known)}")
 
@@ -132,6 +135,13 @@ def _between(low: float, high: float) -> Callable[[str], float]:
         return float(text)
 
     return convert
+
+
+def _size(text: str) -> int:
+    """A tiny size means that the unit was forgotten."""
+    if bytes_of(text) < 2**20:
+        raise ValueError(text)
+    return bytes_of(text)
 
 
 def _names(text: str) -> list[str]:

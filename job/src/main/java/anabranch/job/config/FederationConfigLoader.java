@@ -175,7 +175,7 @@ public final class FederationConfigLoader {
     try {
       return TextFile.read(file, YamlEntries.LIMIT_MIB).text();
     } catch (NoSuchFileException e) {
-      errors.add("", "", "no such file; pass another, or set every key with --set");
+      errors.add("", "", "no such file; work in its folder, pass another, or use --set");
     } catch (TextFile.RefusedException e) {
       errors.add("", "", e.problem());
     } catch (IOException e) {
