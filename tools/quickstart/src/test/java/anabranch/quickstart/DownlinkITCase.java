@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.quickstart;
 
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.ParameterizedTest;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import anabranch.client.link.Bandwidth;
@@ -25,7 +27,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.SplittableRandom;
 import java.util.stream.IntStream;
-import org.junit.jupiter.api.Test;
 
 /** Clients of a federation whose versions travel as changes, and a job that is started anew. */
 class DownlinkITCase {
@@ -36,16 +37,17 @@ class DownlinkITCase {
   private static final List<Integer> BLOCKS =
       IntStream.range(0, MODEL.blocks().size()).boxed().toList();
 
-  @Test
-  void whoCameLateAndWhoMissedRoundsHoldTheSameBitsAcrossAStartWithoutState() throws Exception {
+  @ParameterizedTest
+  @CsvSource({"changes, downlink.preset=stc(0.01)", "packed, encoding.preset=bounded-error"})
+  void whoCameLateAndWhoMissedRoundsHoldTheSameBitsAcrossAStartWithoutState(String name, String preset) throws Exception {
     try (LocalFederation federation =
         LocalFederation.of(
-                "federation=changes",
+                "federation=" + name,
                 "checkpoint.interval=300ms",
                 "round.limit=" + ROUNDS,
                 "round.deadline=10min",
                 "cohort.size=2",
-                "downlink.preset=stc(0.01)",
+                preset,
                 "downlink.snapshot-every=5")
             .model(MODEL::manifest, MODEL.initialWeights(1))
             .shared()
