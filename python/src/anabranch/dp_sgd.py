@@ -11,6 +11,7 @@ from typing import Any
 
 import numpy as np
 
+from anabranch._base import torch_private
 from anabranch._base.vectors import chunks
 from anabranch._loop.ask import Ask
 from anabranch._loop.dp_gradients import RowGradients
@@ -131,14 +132,13 @@ def _add_noise(total: Any, deviation: float, secret: KeyStream) -> None:
 @contextlib.contextmanager
 def _without_statistics(module: Any) -> Iterator[None]:
     """Training mode, in which no buffer may learn from the data: buffers are uploaded without noise."""
-    torch = sys.modules["torch"]
     module.train()
     refused = []
     for name, layer in module.named_modules():
         tracks = getattr(layer, "running_mean", None) is not None
         if tracks and not any(each.requires_grad for each in layer.parameters()):
             layer.training = False
-        elif tracks or isinstance(layer, torch.nn.modules.batchnorm._BatchNorm):
+        elif tracks or isinstance(layer, torch_private.BatchNorm):
             refused.append(f"{name} ({type(layer).__name__})")
     if refused:
         raise AnabranchError(

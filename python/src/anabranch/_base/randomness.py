@@ -13,7 +13,7 @@ from typing import Any
 
 import numpy as np
 
-from anabranch._base import seeding
+from anabranch._base import seeding, torch_private
 from anabranch.errors import SitOut
 
 TWISTER_WORDS = 624
@@ -40,7 +40,7 @@ def global_random() -> Any:
 def _accelerators() -> dict[str, Any]:
     """PyTorch's modules for the kinds of device that have generators, such as `torch.cuda`."""
     torch = sys.modules.get("torch")
-    kinds = ("cuda", "xpu", "mps", torch._C._get_privateuse1_backend_name()) if torch else ()
+    kinds = ("cuda", "xpu", "mps", torch_private.custom_device_kind()) if torch else ()
     return {kind: backend for kind in kinds if hasattr(backend := vars(torch).get(kind), "get_rng_state")}
 
 

@@ -10,6 +10,7 @@ import warnings
 from collections.abc import Collection
 from typing import Any
 
+from anabranch._base.torch_private import uncompiled
 from anabranch._model.base_digests import digested, own_names, tensor_digest
 from anabranch._model.layout import some
 from anabranch._model.model import Model
@@ -60,7 +61,7 @@ def save_adapter(model: Any, folder: str | os.PathLike[str], base: Collection[st
     if target.exists() and not target.is_dir():
         raise AnabranchError(f"an adapter is saved in a folder, but {target} is a file")
     module.save_pretrained(str(target))
-    inner = getattr(model, "_orig_mod", model)  # tensor names never include the prefix of torch.compile
+    inner = uncompiled(model)  # tensor names never include the prefix of torch.compile
     changed = _outside_adapters(module, {unwrapped_name(inner, name) for name in base})
     added: dict[str, None] = {}
     for adapter in module.peft_config:

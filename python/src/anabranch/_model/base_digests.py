@@ -18,6 +18,7 @@ from collections.abc import Collection
 
 import numpy as np
 
+from anabranch._base.torch_private import uncompiled
 from anabranch._base.vectors import chunks
 from anabranch._memory.file_pages import FileMappings
 from anabranch._model.model import Model, TorchModel
@@ -120,7 +121,7 @@ def _replaced_by_peft(model: Model) -> set[str]:
     """
     if not isinstance(model, TorchModel):
         return set()
-    return {name for path, module in getattr(model.module, "_orig_mod", model.module).named_modules()
+    return {name for path, module in uncompiled(model.module).named_modules()
             if type(module).__name__ == "ModulesToSaveWrapper"
             and any(adapter in module.modules_to_save for adapter in module.active_adapters)
             for name, _ in module.original_module.named_parameters(f"{path}.original_module", True, False)}

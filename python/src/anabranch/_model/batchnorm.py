@@ -7,6 +7,8 @@ import functools
 from collections.abc import Collection, Iterator
 from typing import Any
 
+from anabranch._base import torch_private
+
 
 @contextlib.contextmanager
 def hold_untrained_norms(module: Any, trained: Collection[str], local: Collection[str]) -> Iterator[None]:
@@ -23,7 +25,7 @@ def hold_untrained_norms(module: Any, trained: Collection[str], local: Collectio
         parameters = [prefix + name for name, _ in layer.named_parameters(recurse=False)]
         # Non-persistent statistics are never replaced by published ones, so they must be trained here.
         if ("running_mean" in dict(layer.named_buffers(recurse=False))
-                and "running_mean" not in getattr(layer, "_non_persistent_buffers_set", ())
+                and "running_mean" not in torch_private.non_persistent_buffers_of(layer)
                 and f"{prefix}running_mean" not in trained
                 and not any(name in trained and name not in local for name in parameters)):
             held.append(layer)

@@ -9,6 +9,7 @@ from typing import Any, Callable, Collection, ContextManager, Iterator, Mapping,
 
 import numpy as np
 
+from anabranch._base.torch_private import uncompiled
 from anabranch._data.batches import input_batches
 from anabranch._model.batchnorm import hold_untrained_norms
 from anabranch.errors import AnabranchError
@@ -172,7 +173,7 @@ class TorchModel:
     def __init__(self, module: Any) -> None:
         self.module = module
         self._torch: Any = sys.modules["torch"]
-        self._inner = getattr(module, "_orig_mod", module)  # what torch.compile has wrapped
+        self._inner = uncompiled(module)
         self._opacus = OpacusHooks(self._inner)
         self.external: set[str] = set()
         self.scratch: pathlib.Path | None = None

@@ -6,6 +6,7 @@ import re
 import sys
 from typing import Any, Collection
 
+from anabranch._base import torch_private
 from anabranch._data.batches import example_batch
 from anabranch.errors import AnabranchError, SitOut
 from anabranch._data.forward import Forward
@@ -90,7 +91,7 @@ def costs(model: Model, manifest: Fields, example: Any, micro_batches: bool) -> 
     if not rows:
         raise AnabranchError(f"`example` must be a batch of the model's inputs, but this "
                              f"{type(example).__name__} has no rows that can be counted")
-    normalises = any(isinstance(each, torch.nn.modules.batchnorm._BatchNorm)
+    normalises = any(isinstance(each, torch_private.BatchNorm)
                      for each in trial.module.modules())
     if micro_batches and normalises:
         raise AnabranchError("batch normalization needs the whole batch at once: remove micro_batches, or "

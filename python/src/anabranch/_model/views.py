@@ -9,6 +9,7 @@ from typing import Any, Protocol
 import numpy as np
 import numpy.typing as npt
 
+from anabranch._base import torch_private
 from anabranch._base.vectors import CHUNK
 
 Array = npt.NDArray[Any]
@@ -127,7 +128,7 @@ class TorchView:
         tensor = self._tensor
         if (sys.platform == "linux" and type(rows) is self._torch.Tensor and rows.is_cpu
                 and tensor.is_contiguous() and not tensor.untyped_storage().resizable()
-                and not self._torch._C._len_torch_dispatch_stack()):  # a budget drops pages by its own plan
+                and not torch_private.dispatch_depth()):  # a budget drops pages by its own plan
             from anabranch._memory.process import drop_clean_pages
 
             begin = tensor.data_ptr()

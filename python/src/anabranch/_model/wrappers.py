@@ -8,13 +8,15 @@ import sys
 from collections.abc import Collection, Iterator, Mapping
 from typing import Any
 
+from anabranch._base.torch_private import COMPILED_MODULE
+
 # The attribute that holds the wrapped module, by class name, so that no optional package is imported.
 WRAPPERS = {
     "DataParallel": "module",
     "DistributedDataParallel": "module",
     "DifferentiallyPrivateDistributedDataParallel": "module",
     "AbstractGradSampleModule": "_module",
-    "OptimizedModule": "_orig_mod",
+    "OptimizedModule": COMPILED_MODULE,
 }
 OPACUS_HOOKS = "autograd_grad_sample_hooks"
 

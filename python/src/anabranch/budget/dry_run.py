@@ -13,10 +13,10 @@ import weakref
 from collections.abc import Iterable, Iterator
 from typing import Any
 
+from anabranch._base.torch_private import generator_id, graph_task, schema_of, storage_id
 from anabranch._memory.data_limit import DATA_LIMIT
 from anabranch._memory.process import PAGE, SMALL
 from anabranch.budget import in_dry_run
-from anabranch.budget._torch_private import generator_id, graph_task, schema_of, storage_id
 from anabranch.budget.guard import Guard, Weights, require_cpu
 from anabranch.budget.operators import Cost, Facts, Spec, cost_of, facts_of, written_by
 from anabranch.budget.pieces import pieces_of

@@ -11,10 +11,10 @@ import threading
 from collections.abc import Callable, Iterator
 from typing import Any, TypeVar
 
+from anabranch._base.torch_private import DispatchMode, storage_id
 from anabranch._memory.context import own_threads
 from anabranch._memory.data_limit import DATA_LIMIT
 from anabranch._memory.process import FOLIO, MIB, Meter
-from anabranch.budget._torch_private import DispatchMode, storage_id
 from anabranch.budget.mapped_reads import checking_reads
 from anabranch.budget.operators import UNINITIALIZED, Cost, Spec, cost_of, facts_of, written_by
 from anabranch.budget.pieces import pieces_of

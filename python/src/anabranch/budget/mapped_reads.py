@@ -13,7 +13,7 @@ import weakref
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Any
 
-from anabranch.budget._torch_private import SAVE_ARCHIVE, WRITE_STORAGE, is_functorch_wrapped
+from anabranch._base.torch_private import SAVE_ARCHIVE, WRITE_STORAGE, is_functorch_wrapped
 from anabranch.budget.patches import Patch, Patches
 from anabranch.budget.pytorch import extent_of, is_dense, torch
 from anabranch.errors import AnabranchWarning

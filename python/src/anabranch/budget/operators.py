@@ -6,7 +6,7 @@ import functools
 import math
 from typing import Any, NamedTuple
 
-from anabranch.budget._torch_private import schema_of
+from anabranch._base.torch_private import schema_of
 from anabranch.budget.pytorch import extent, is_dense, size_of, tensors_in, torch
 
 CACHED_CALLS = 2048

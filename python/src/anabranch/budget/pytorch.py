@@ -6,7 +6,7 @@ import importlib
 from collections.abc import Iterable
 from typing import Any
 
-from anabranch.budget._torch_private import sparse_values, storage_id
+from anabranch._base.torch_private import sparse_values, storage_id
 
 torch: Any = importlib.import_module("torch")
 aten: Any = torch.ops.aten

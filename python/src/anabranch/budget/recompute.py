@@ -9,7 +9,7 @@ import math
 from collections.abc import Iterator
 from typing import Any
 
-from anabranch.budget._torch_private import backward_hooks_of, buffers_of, non_persistent_buffers_of
+from anabranch._base.torch_private import backward_hooks_of, buffers_of, non_persistent_buffers_of
 from anabranch.budget.pytorch import checkpoint, torch
 
 nn = torch.nn

@@ -16,10 +16,10 @@ from collections.abc import Iterator
 from typing import Any
 
 from anabranch._base.step_hooks import around_steps
+from anabranch._base.torch_private import HAS_SCHEDULER, BatchNorm, pytree, without_dispatch
 from anabranch._memory.context import splits_batches
 from anabranch._model.model import TorchModel, batch_rows
 from anabranch._model.wrappers import unwrap
-from anabranch.budget._torch_private import BatchNorm, pytree, without_dispatch
 from anabranch.budget.dry_run import DryRun, Peaks
 from anabranch.budget.guard import Guard, Weights
 from anabranch.budget.operators import Spec
@@ -219,7 +219,7 @@ def _rewound(optimizer: Any) -> Iterator[None]:
     """Undoes the dry run in an optimizer and its schedulers, which the user may keep between rounds."""
     state = {parameter: dict(values) for parameter, values in optimizer.state.items()}
     mappings = list(optimizer.param_groups)
-    if hasattr(optimizer.step, "_wrapped_by_lr_sched"):
+    if hasattr(optimizer.step, HAS_SCHEDULER):
         for owner in gc.get_referrers(optimizer):
             fields = vars(owner) if isinstance(owner, torch.optim.lr_scheduler.LRScheduler) else owner
             if type(fields) is dict and "last_epoch" in fields:

@@ -17,10 +17,10 @@ import numpy as np
 
 from anabranch._base.randomness import seeded
 from anabranch._base.step_hooks import around_steps
+from anabranch._base.torch_private import generator_id, graph_task, pytree
 from anabranch._base.vectors import Array
 from anabranch._model.model import TorchModel
 from anabranch._model.wrappers import unwrap
-from anabranch.budget._torch_private import generator_id, graph_task, pytree
 from anabranch.budget.guard import Guard, Handler
 from anabranch.budget.operators import facts_of, written_by
 from anabranch.budget.planner import Plan

@@ -10,7 +10,7 @@ import weakref
 from collections.abc import Iterable
 from typing import Any
 
-from anabranch.budget._torch_private import graph_task, storage_id
+from anabranch._base.torch_private import graph_task, storage_id
 from anabranch.budget.guard import Handler
 from anabranch.budget.operators import FILLS, facts_of, written_by
 from anabranch.budget.pytorch import is_dense, size_of, storage_key, tensors_in

@@ -13,6 +13,7 @@ from torch import Tensor, nn
 from torch.overrides import TorchFunctionMode
 from torch.utils.weak import WeakIdKeyDictionary
 
+from anabranch._base.torch_private import version_of
 from anabranch.stages.values import first_tensor, tensors_in
 
 
@@ -121,5 +122,5 @@ class Trace(TorchFunctionMode):
         if tensor is None:
             return None
         serial = self._serials.setdefault(tensor, next(self._counter))
-        return Activation((serial, tensor._version), tuple(tensor.shape), tensor.is_floating_point(),
+        return Activation((serial, version_of(tensor)), tuple(tensor.shape), tensor.is_floating_point(),
                           tensor.numel() * tensor.element_size())
