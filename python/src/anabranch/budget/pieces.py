@@ -2,12 +2,13 @@
 """Runs operators on large mapped tensors piece by piece, so that only one piece is resident."""
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
 from anabranch._memory.process import FOLIO, MIB
 from anabranch.budget.operators import COPIES, FILLS, Cost, Facts
 from anabranch.budget.pytorch import aten, extent_of, is_dense, size_of, tensors_in, torch
+from anabranch.budget.spool import touched_by
 
 PIECE = 4 * MIB  # bytes of a table that are read at a time
 RESIDENT = PIECE + 2 * FOLIO
@@ -44,11 +45,12 @@ def pieces_of(operator: Any, facts: Facts, cost: Cost, args: Any, kwargs: Any, m
         matrix = args[-1]
         if not cost.result or len(large) > 1 or large[0] is not matrix or size_of(matrix) <= TILE:
             return None
-        width = max(1, TILE // (matrix.shape[0] * matrix.element_size() * GROUP)) * GROUP
-        share = min(1.0, (width + GROUP) / matrix.shape[1])
-        return Pieces(lambda allocate, release: _multiply(operator, args, kwargs, width,
-                                                          allocate(cost.result), release),
-                      int(share * (size_of(matrix) + cost.outputs + cost.workspace)) + RESIDENT, False)
+        if any(each.dtype is not matrix.dtype for each in args):  # the operator reports that
+            return None
+        tiles = _Tiles(args, kwargs)
+        return Pieces(lambda allocate, release: tiles.multiply(allocate(cost.result), release),
+                      tiles.workspace() + sum(touched_by(each) for each in mapped if each is not matrix),
+                      False)
     if not (facts.pointwise or facts.name in FILLS | COPIES) or tensors_in(kwargs.values()):
         return None
     operands = [each for each in tensors_in(args) if each.ndim]
@@ -78,25 +80,58 @@ def _look_up(table: Any, indices: Any, output: Any, release: Release) -> Any:
     return output
 
 
-def _multiply(operator: Any, args: Any, kwargs: Any, width: int, output: Any, release: Release) -> Any:
-    """Splits the output's columns, so that no sum is split."""
-    *bias, left, matrix = args
-    # With AVX2, PyTorch multiplies by a row-major 16-bit matrix about 30 times slower than by its transpose.
-    by_columns = matrix.element_size() == 2 and torch.backends.cpu.get_cpu_capability() == "AVX2"
-    for columns in ranges(matrix.shape[1], width):
-        tile = matrix[:, columns]
-        if matrix.stride(0) != 1:  # the tile has elements on every page of the matrix
-            gathered = (torch.empty(tile.shape[::-1], dtype=tile.dtype).T if by_columns
-                        else torch.empty(tile.shape, dtype=tile.dtype))
-            for rows in ranges(len(tile), max(1, PIECE // 2 // (matrix.stride(0) * matrix.element_size()))):
-                gathered[rows] = tile[rows]
-                release(matrix)
-            tile = gathered
-            del gathered
-        output[:, columns] = operator(*(each[..., columns] if each.ndim and each.shape[-1] > 1 else each
-                                        for each in bias), left, tile, **kwargs)
-        release(matrix)
-    return output
+class _Tiles:
+    """An `mm` or `addmm` that reads its right matrix in storage order, and so maps each page once."""
+
+    def __init__(self, args: Any, kwargs: Any) -> None:
+        *self._bias, self._left, matrix = args
+        self._alpha, self._beta = kwargs.get("alpha", 1), kwargs.get("beta", 1)
+        self._columns = matrix.shape[1]
+        self._splits_sums = matrix.stride(0) > matrix.stride(1)
+        self._lines = lines = matrix if self._splits_sums else matrix.T
+        # Partial sums must not be rounded to 16 bits. With AVX2, float32 is also several times faster.
+        widens = matrix.dtype in (torch.float16, torch.bfloat16) and (
+            self._splits_sums or torch.backends.cpu.get_cpu_capability() == "AVX2")
+        self._type = torch.float32 if widens else matrix.dtype
+        step = max(1, TILE // (max(lines.stride(0), lines.shape[1]) * self._type.itemsize))
+        self._parts = ranges(len(lines), step // GROUP * GROUP or step)
+        self._longest = max(part.stop - part.start for part in self._parts)
+
+    def workspace(self) -> int:
+        """Bytes in addition to the output."""
+        tile, left, itemsize = self._lines[:self._longest], self._left, self._type.itemsize
+        widens = self._type is not tile.dtype
+        if self._splits_sums:
+            factor, product = len(left) * len(tile), len(left) * self._columns * widens
+        else:
+            factor, product = left.numel(), len(left) * len(tile)
+        copies = factor + product + tile.numel() * (widens or not tile.is_contiguous())
+        in_kernel = 4 * (factor + product + tile.numel()) if itemsize < 4 else 0  # it may use float32
+        return int(extent_of(tile) + 2 * FOLIO + copies * itemsize + in_kernel)
+
+    def multiply(self, output: Any, release: Release) -> Any:
+        """Fills and returns the output."""
+        bias = (self._bias[0] if self._bias else output.new_zeros(())).expand(output.shape)
+        if self._splits_sums:
+            total = output.copy_(bias).to(self._type)
+            for part, tile in self._tiles(release):
+                total.addmm_(self._left[:, part].to(self._type), tile, alpha=self._alpha,
+                             beta=1 if part.start else self._beta)
+            return output.copy_(total)
+        left = self._left.to(self._type)
+        products = left.new_empty(len(left), self._longest)
+        for part, tile in self._tiles(release):
+            product = products[:, :len(tile)].copy_(bias[:, part])
+            output[:, part] = product.addmm_(left, tile.T, alpha=self._alpha, beta=self._beta)
+        return output
+
+    def _tiles(self, release: Release) -> Iterator[tuple[slice, Any]]:
+        lines = self._lines
+        widens = self._type is not lines.dtype
+        buffer = lines.new_empty(self._longest * widens, lines.shape[1], dtype=self._type)
+        for part in self._parts:
+            yield part, buffer[:part.stop - part.start].copy_(lines[part]) if widens else lines[part]
+            release(lines)
 
 
 def _elementwise(operator: Any, args: Any, kwargs: Any, output: Any, release: Release) -> Any:
