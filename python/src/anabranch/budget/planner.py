@@ -86,8 +86,8 @@ class Planner:
         return None
 
     def _widest(self, least: Plan, whole: list[Plan], room: int) -> Plan:
-        weights = max(least.weights, Weights.MAPPED)
-        low, high = self._plans(least.rows, least.recompute)[weights].peak, whole[weights].peak
+        # Each micro-batch reads all weights again, which costs far more than tiles do.
+        low, high = self._plans(least.rows, least.recompute)[Weights.TILED].peak, whole[Weights.TILED].peak
         rows = least.rows + (room - low) * (self.batch_size - least.rows) // max(1, high - low)
         while (rows := self._at_most(rows)) > least.rows:
             if plan := self._within(rows, least.recompute, room):
