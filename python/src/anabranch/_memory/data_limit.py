@@ -7,6 +7,7 @@ room below the ceiling, and set again whenever that room may have changed.
 """
 from __future__ import annotations
 
+import functools
 import math
 import mmap
 import os
@@ -77,8 +78,10 @@ class DataLimit:
         finally:
             with self._lock:
                 self._margins.remove(margin)
-                self._excused += int(max(0, min(margin, self.promised() - before)))
-                self.refresh()
+                if self._ceilings:
+                    sizes = self._sizes()
+                    self._excused += int(max(0, min(margin, sizes[1] - self._excused - before)))
+                    self.refresh(sizes)
 
     def forget(self, size: int) -> None:
         """Notes that address space from `excusing` has been unmapped."""
@@ -90,6 +93,14 @@ class DataLimit:
         """Bytes that were allocated under the limit and are not resident yet, as by `numpy.empty`."""
         with self._lock:
             return max(0, self._sizes()[1] - self._excused) if self._ceilings else 0
+
+    def claimed(self) -> int | None:
+        """Resident and promised bytes together; None while there is no limit."""
+        with self._lock:
+            if not self._ceilings:
+                return None
+            resident, untouched, _ = self._sizes()
+            return resident + max(0, untouched - self._excused)
 
     def trim(self) -> None:
         """Returns the heap's free pages, so that they count as room again."""
@@ -103,17 +114,16 @@ class DataLimit:
 
     def _sizes(self) -> tuple[int, int, int]:
         """Resident bytes, untouched bytes of the limited address space, and all its bytes."""
-        _, resident, of_files, _, _, data, _ = map(int, os.pread(self._statm, 128, 0).split())
-        return resident * mmap.PAGESIZE, (data - resident + of_files) * mmap.PAGESIZE, data * mmap.PAGESIZE
+        return _parsed(os.pread(self._statm, 128, 0))
 
-    def refresh(self) -> None:
+    def refresh(self, sizes: tuple[int, int, int] | None = None) -> None:
         """Sets the limit again, after pages of files have been read or dropped."""
         with self._lock:
             if not self._ceilings:
                 return
             soft, hard = self._original
             if (margin := sum(self._margins)) < math.inf:
-                resident, untouched, data = self._sizes()
+                resident, untouched, data = sizes or self._sizes()
                 self._excused = min(self._excused, untouched)
                 room = min(self._ceilings) - resident - (untouched - self._excused)
                 limit = max(1, int(data + room + margin))
@@ -136,6 +146,12 @@ class DataLimit:
         if self._ceilings:
             self._ceilings = []
             resource.setrlimit(resource.RLIMIT_DATA, self._original)
+
+
+@functools.lru_cache(1)  # most readings equal the one before
+def _parsed(statm: bytes) -> tuple[int, int, int]:
+    _, resident, of_files, _, _, data, _ = map(int, statm.split())
+    return resident * mmap.PAGESIZE, (data - resident + of_files) * mmap.PAGESIZE, data * mmap.PAGESIZE
 
 
 DATA_LIMIT = DataLimit()

@@ -54,7 +54,7 @@ class Meter:
 
     def used(self) -> int:
         """Bytes above the baseline, including those that the user's code has allocated but not touched."""
-        return 0 if self.shared else self._resident() + DATA_LIMIT.promised() - self._baseline
+        return 0 if self.shared else (DATA_LIMIT.claimed() or self._resident()) - self._baseline
 
     def ceiling(self) -> int:
         """The resident bytes of the process beyond which allocations must fail."""
