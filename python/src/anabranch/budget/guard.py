@@ -65,6 +65,12 @@ class Guard(DispatchMode):  # type: ignore[misc]
     def __torch_dispatch__(self, operator: Any, types: Any, args: Any = (), kwargs: Any = None) -> Any:
         if os.getpid() != self._process:  # a forked DataLoader worker
             return operator(*args, **kwargs or {})
+        facts = facts_of(operator)
+        if facts.may_copy:
+            with self:
+                return operator.decompose(*args, **kwargs or {})
+        if facts.aliases:  # most calls are views, which need no change of the limit
+            return self._handler(operator, args, kwargs or {})
         # Operators are checked by prediction, and their libraries do not survive a failed allocation well.
         # The limit stays on only if threads of the user's code may allocate in the meantime.
         margin = (math.inf if threading.active_count() - len(own_threads) <= self._threads
@@ -129,7 +135,10 @@ class Guard(DispatchMode):  # type: ignore[misc]
         require_cpu(kwargs)
         cost = cost_of(operator, args, kwargs)
         mapped = self.read_by(operator, args, kwargs)
-        if mapped and facts.written:
+        if not mapped:
+            require(cost.outputs + cost.workspace, operator)
+            return _committed(operator, cost, operator(*args, **kwargs))
+        if facts.written:
             self.before_write(tensors_in(written_by(facts, args, kwargs)))
         if self._weights is Weights.RESIDENT:
             new = {storage_key(each): each.untyped_storage().nbytes() for each in mapped
@@ -155,8 +164,7 @@ class Guard(DispatchMode):  # type: ignore[misc]
 
     def read_by(self, operator: Any, args: Any, kwargs: Any) -> list[Any]:
         """The mapped tensors whose values a call uses."""
-        name = facts_of(operator).name
-        if name.endswith("_like") or name.startswith("new_"):
+        if not facts_of(operator).reads:
             return []
         return [each for each in tensors_in((*args, *kwargs.values())) if self.spool.owns(each)]
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 import math
+from collections.abc import Iterable
 from typing import Any, NamedTuple
 
 from anabranch._base.torch_private import schema_of
@@ -26,6 +27,7 @@ WITHOUT_TEMPORARIES = MATRIX_PRODUCTS | {
     "native_layer_norm_backward", "native_batch_norm", "native_group_norm", "nll_loss_forward",
     "nll_loss_backward", "max_pool2d_with_indices", "max_pool2d_with_indices_backward", "index_select",
     "embedding_dense_backward", "gelu", "gelu_backward", "threshold_backward"}
+COMPOSITE = torch.DispatchKey.CompositeImplicitAutograd
 CHANNEL_BLOCK = 16
 RNN_WORKSPACE = 16  # times the output: oneDNN's gates and states, which the meta kernel leaves out
 
@@ -35,12 +37,17 @@ class Facts(NamedTuple):
 
     aliases: whether it only creates or changes a view
     written: position and name of the arguments that it modifies
+    reads: whether it uses the values of its inputs, and not only their shapes
+    may_copy: whether it is declared a view but made of other operators, as `reshape` and `to` are. Only in
+        inference mode does PyTorch pass such an operator on whole
     """
 
     name: str
     aliases: bool
     written: tuple[tuple[int, str], ...]
     pointwise: bool
+    reads: bool
+    may_copy: bool
 
 
 class Spec(NamedTuple):
@@ -82,7 +89,9 @@ def facts_of(operator: Any) -> Facts:
                or name in ("_unsafe_view", "set_", "unsafe_split") or operator.namespace == "profiler")
     written = tuple((position, argument.name) for position, argument in enumerate(schema.arguments)
                     if argument.alias_info and argument.alias_info.is_write)
-    return Facts(name, aliases, written, torch.Tag.pointwise in operator.tags)
+    return Facts(name, aliases, written, torch.Tag.pointwise in operator.tags,
+                 reads=not (name.endswith("_like") or name.startswith("new_")),
+                 may_copy=operator.is_view and operator.has_kernel_for_dispatch_key(COMPOSITE))
 
 
 def written_by(facts: Facts, args: Any, kwargs: Any) -> list[Any]:
@@ -93,36 +102,35 @@ def written_by(facts: Facts, args: Any, kwargs: Any) -> list[Any]:
 def cost_of(operator: Any, args: Any, kwargs: Any) -> Cost:
     """What a call allocates."""
     try:
-        return _cost(operator, _described(args), tuple((name, _described(kwargs[name])) for name in kwargs))
+        return _cost(operator, _described(args), _described(kwargs.items()) if kwargs else ())
     except TypeError:  # a sparse or nested tensor, or another argument that cannot be described
         return _unknown(tensors_in((*args, *kwargs.values())))
 
 
-class _Number(NamedTuple):
-    """Keeps 1, 1.0 and True apart in the cache, because they promote types differently."""
-
-    kind: type
-    value: Any
-
-
-def _described(value: Any) -> Any:
-    if isinstance(value, torch.Tensor):
-        if not is_dense(value):
+def _described(values: Iterable[Any]) -> tuple[Any, ...]:
+    """A cache key. It is built for every call, and so consists of plain tuples that begin with a type."""
+    described: list[Any] = []
+    for value in values:
+        kind = type(value)
+        if kind is int or kind is float or kind is bool:  # 1, 1.0 and True promote types differently
+            described.append((kind, value))
+        elif is_dense(value):
+            described.append((Spec, value.shape, value.stride(), value.dtype))
+        elif isinstance(value, (list, tuple)):
+            described.append((list, *_described(value)))
+        elif isinstance(value, torch.Tensor):
             raise TypeError
-        return Spec.of(value)
-    if isinstance(value, (list, tuple)):
-        return tuple(map(_described, value))
-    if isinstance(value, torch.Generator):
-        return None
-    return _Number(type(value), value) if isinstance(value, (bool, float)) else value
+        else:
+            described.append((kind, None if isinstance(value, torch.Generator) else value))
+    return tuple(described)
 
 
-def _on_meta(value: Any) -> Any:
-    if isinstance(value, Spec):
-        return torch.empty_strided(value.shape, value.strides, dtype=value.dtype, device="meta")
-    if isinstance(value, _Number):
-        return value.value
-    return list(map(_on_meta, value)) if isinstance(value, tuple) else value
+def _on_meta(described: Any) -> Any:
+    kind, *fields = described
+    if kind is Spec:
+        shape, strides, dtype = fields
+        return torch.empty_strided(shape, strides, dtype=dtype, device="meta")
+    return list(map(_on_meta, fields)) if kind is list else fields[0]
 
 
 def _specs(value: Any) -> Any:
@@ -138,7 +146,7 @@ def _unknown(inputs: list[Any]) -> Cost:
 @functools.lru_cache(CACHED_CALLS)
 def _cost(operator: Any, described: Any, keywords: Any) -> Cost:
     facts = facts_of(operator)
-    args, kwargs = _on_meta(described), {name: _on_meta(value) for name, value in keywords}
+    args, kwargs = list(map(_on_meta, described)), dict(map(_on_meta, keywords))
     inputs = tensors_in((*args, *kwargs.values()))
     written = tensors_in(written_by(facts, args, kwargs))
     if facts.name == "_local_scalar_dense":

@@ -34,7 +34,7 @@ def _run(handler: Handler, model: set[int], operator: Any, args: Any, kwargs: An
     if not _stale:
         return handler(operator, args, kwargs)
     facts = facts_of(operator)
-    if facts.aliases or facts.name.endswith("_like") or facts.name.startswith("new_"):
+    if facts.aliases or not facts.reads:
         return handler(operator, args, kwargs)
     if ((facts.name in FILLS or facts.name == "copy_") and storage_key(args[0]) in _stale
             and size_of(args[0]) == args[0].untyped_storage().nbytes()):
