@@ -20,23 +20,40 @@ from anabranch._model.model import TorchModel
 from anabranch._model.tensor_kinds import refuse_offloaded
 from anabranch.budget.guard import ONLY_CPU, Guard, require_cpu, unchecked
 from anabranch.budget.operators import UNINITIALIZED, Spec, cost_of, facts_of
-from anabranch.budget.patches import Patches
+from anabranch.budget.patches import Patch, Patches
 from anabranch.budget.pieces import pieces_of
 from anabranch.budget.pytorch import aten, extent_of, is_dense, tensors_in, torch, view_of
 from anabranch.budget.spool import SMALLEST
+from anabranch.budget.user_code import has_data_limit
 from anabranch.errors import AnabranchError
 
 SERIAL_LOADING = "HF_DEACTIVATE_ASYNC_LOAD"  # Transformers otherwise converts weights in unguarded threads
 ZEROS = UNINITIALIZED | {"zeros", "zeros_like", "new_zeros"}
 RANDOM = {"randn": aten.normal_.default, "rand": aten.uniform_.default}
-# Loaders map a whole checkpoint as writable, but the builder drops its pages as they are read.
-_CHECKPOINTS = Patches(lambda: [(torch.UntypedStorage, "from_file",
-                                 functools.partial(DATA_LIMIT.excusing, math.inf))])
+
+
+def _as_array(original: Any, /, *args: Any, **kwargs: Any) -> Any:
+    """Before it wraps a storage, an older PyTorch allocates as many bytes and frees them untouched."""
+    is_storage = args and isinstance(args[0], torch.UntypedStorage)
+    return DATA_LIMIT.excusing(args[0].nbytes() if is_storage else 0, original, *args, **kwargs)
+
+
+def _patches() -> Iterator[Patch]:
+    # Loaders map a whole checkpoint as writable, but the builder drops its pages as they are read.
+    yield torch.UntypedStorage, "from_file", functools.partial(DATA_LIMIT.excusing, math.inf)
+    if torch.__version__ < (2, 13):
+        with torch.device("cpu"):  # its first call caches which functions create tensors, by identity
+            torch.empty(0)
+        yield torch, "asarray", _as_array
+
+
+_CHECKPOINTS = Patches(_patches)
 
 
 def build_mapped(factory: Callable[[], Any], guard: Guard) -> Any:
     """The factory's module, with its large tensors in the spool."""
-    with guard.handled_by(_Builder(guard)), _serial_loading(), _CHECKPOINTS.applied():
+    with guard.handled_by(_Builder(guard)), _serial_loading(), \
+            _CHECKPOINTS.applied() if has_data_limit(guard.meter) else contextlib.nullcontext():
         module = guard.call("building the model", factory)
     if not isinstance(module, torch.nn.Module):
         raise AnabranchError(f"max_memory requires a torch.nn.Module, not {type(module).__name__}")

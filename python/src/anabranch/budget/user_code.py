@@ -34,6 +34,11 @@ _meters: list[Meter] = []
 os.register_at_fork(after_in_child=_meters.clear)
 
 
+def has_data_limit(meter: Meter) -> bool:
+    """Whether `call_within` sets the kernel's limit."""
+    return not meter.shared and os.environ.get(SWITCH) != "off"
+
+
 def call_within(meter: Meter, what: str, function: Callable[[], T]) -> T:
     """Calls a function, and raises OverBudget if it fails because an allocation did not fit."""
     try:
@@ -46,7 +51,7 @@ def call_within(meter: Meter, what: str, function: Callable[[], T]) -> T:
 
 
 def _call_below_limit(meter: Meter, what: str, function: Callable[[], T]) -> T:
-    if meter.shared or os.environ.get(SWITCH) == "off":
+    if not has_data_limit(meter):
         return function()
     _meters.append(meter)
     try:
