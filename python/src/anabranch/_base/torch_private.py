@@ -20,6 +20,9 @@ OLDEST, NEWEST = "2.6", "2.16"
 COMPILED_MODULE = "_orig_mod"  # of the wrapper from torch.compile
 HAS_SCHEDULER = "_wrapped_by_lr_sched"  # of an optimizer's step
 
+WRITE_STORAGE: tuple[Any, str]  # an owner and the name of its function
+SAVE_ARCHIVE: tuple[Any, str]
+
 INTERFACES: dict[str, Callable[[], Any]] = {
     "pytree": lambda: _find("torch.utils._pytree"),
     "DispatchMode": lambda: _find("torch.utils._python_dispatch:TorchDispatchMode"),
