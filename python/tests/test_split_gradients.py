@@ -86,7 +86,7 @@ class SplitTest(Case):
             self.assertIn("whole batches, activation checkpointing", plan)
 
     def test_a_warning_if_they_do_not_fit(self):
-        _, texts, _ = self.join(network(torch.nn.Dropout()), accumulating(contrastive), 55)
+        _, texts, _ = self.join(network(torch.nn.Dropout()), accumulating(contrastive), 45)
         self.assertRegex("".join(texts), r'change the gradient.*whole batches need max_memory="\d+mb"')
 
     @pytest.mark.full
