@@ -2,8 +2,7 @@
 package anabranch.experiments.memory;
 
 import anabranch.client.train.TrainingTask;
-import anabranch.experiments.ExecutionMode;
-import anabranch.experiments.Measurement;
+import anabranch.experiments.AveragedVersion;
 import anabranch.experiments.Run;
 import anabranch.experiments.Runs;
 import anabranch.experiments.federation.CompletedRound;
@@ -17,8 +16,6 @@ import anabranch.training.fleet.MemoryBudgets;
 import anabranch.training.memory.MemoryEstimate;
 import anabranch.training.memory.MemoryNeed;
 import anabranch.training.torch.TorchTrainer;
-import anabranch.udf.aggregation.RunningMean;
-import anabranch.udf.version.AveragePolicy;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -40,8 +37,7 @@ final class MemoryWorkload extends ScaleflWorkload {
   private static final double PERCENT = 100;
 
   private final MemorySettings settings;
-  private final AveragePolicy policy;
-  private final Map<Integer, float[]> average = new HashMap<>();
+  private final AveragedVersion average;
 
   MemoryWorkload(MemorySettings settings, FederatedDataset data) {
     super(
@@ -50,9 +46,7 @@ final class MemoryWorkload extends ScaleflWorkload {
         need(settings.training())::least,
         whole -> draw(settings, whole));
     this.settings = settings;
-    this.policy =
-        Measurement.config(settings, settings.training().configuration(), ExecutionMode.NO_BROKER)
-            .average();
+    this.average = new AveragedVersion(settings, settings.training().configuration());
   }
 
   /** What the libraries take is the same whatever is trained: all clients have that. */
@@ -103,15 +97,10 @@ final class MemoryWorkload extends ScaleflWorkload {
 
   @Override
   public Map<String, Double> observe(CompletedRound round, boolean measured) {
-    double share = policy.share(round.version());
-    round
-        .weights()
-        .forEach(
-            (block, values) ->
-                average.put(block, RunningMean.next(average.get(block), values, share)));
+    average.add(round);
     Map<String, Double> figures = new HashMap<>();
     if (measured) {
-      figures.put(AVERAGED, PERCENT * accuracy(round.manifest(), average));
+      figures.put(AVERAGED, PERCENT * accuracy(round.manifest(), average.weights()));
       if (settings.seed() == 1 && Memory.WITH_GRADIENT.contains(settings.method())) {
         figures.put(GRADIENT_NORM, gradientNorm(round));
       }
