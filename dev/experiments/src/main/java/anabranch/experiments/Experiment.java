@@ -3,6 +3,7 @@ package anabranch.experiments;
 
 import anabranch.training.data.FederatedDataset;
 import java.io.IOException;
+import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -118,6 +119,15 @@ public abstract class Experiment<S extends Settings> {
    */
   public void check(S settings) {}
 
+  /**
+   * Reads the data set; Fashion-MNIST by default.
+   *
+   * @param folder given with {@code --data}
+   */
+  public FederatedDataset data(Scale size, Optional<Path> folder) throws IOException {
+    return size.data(folder);
+  }
+
   /** What a run trains. */
   public abstract Workload workload(S settings, FederatedDataset data) throws IOException;
 
@@ -131,6 +141,9 @@ public abstract class Experiment<S extends Settings> {
 
   /** One sentence: what a reader may conclude; empty while too little has run. */
   public abstract Optional<String> conclusion(Runs<S> runs);
+
+  /** Writes what comes before the conclusion; nothing by default. */
+  public void lead(Page page, Runs<S> runs) {}
 
   /** Recommendations that quote no measurements; none by default. */
   public Advice advice() {

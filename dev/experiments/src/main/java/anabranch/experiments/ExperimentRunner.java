@@ -95,7 +95,7 @@ public final class ExperimentRunner<S extends Settings> {
       throws Exception {
     Runs<S> there = runs();
     cells.forEach(cell -> experiment.check(there.settings(cell, where)));
-    FederatedDataset data = scale.data(dataFolder);
+    FederatedDataset data = experiment.data(scale, dataFolder);
     for (Cell cell : cells) {
       make(() -> runs().settings(cell, where), data);
     }
@@ -122,7 +122,7 @@ public final class ExperimentRunner<S extends Settings> {
       }
     }
     String scenario = experiment.cells().get(0).scenario();
-    FederatedDataset data = scale.data(dataFolder);
+    FederatedDataset data = experiment.data(scale, dataFolder);
     // Once for the learning rates, once for what follows from them; where another process has a
     // run of the first under way, that one makes the second.
     for (int pass = 0; pass < 2; pass++) {
@@ -207,6 +207,7 @@ public final class ExperimentRunner<S extends Settings> {
     Page page = new Page();
     page.line("# %s", experiment.title());
     page.space();
+    experiment.lead(page, runs);
     page.line("%s", experiment.conclusion(runs).orElse("There are too few runs for a conclusion."));
     page.space();
     experiment.advice(runs).write(page);

@@ -94,6 +94,11 @@ public final class Runs<S extends Settings> {
         others);
   }
 
+  /** The runs that were made with another number of rounds. */
+  public Runs<S> withRounds(int rounds) {
+    return new Runs<>(experiment, finished, divergences, scale.withRounds(rounds), others);
+  }
+
   /** The runs of the other experiments in the same output directory. */
   public StoredRuns others() {
     return others;
