@@ -12,6 +12,8 @@ import java.util.Map;
 public enum Method {
   /** Every client trains the whole model, whatever memory it has. */
   FEDAVG_UNLIMITED("fedavg-unlimited", Part.WHOLE),
+  /** Softmax regression on the pixels: a task that it solves cannot rank the other methods. */
+  LINEAR("linear", Part.LINEAR),
   /** Only clients with the memory for the whole model take part. */
   EXCLUSIVEFL("exclusivefl", Part.WHOLE),
   /** All clients train one model, as narrow as the poorest of them needs it. */
@@ -60,6 +62,7 @@ public enum Method {
   /** What of the model a client trains. */
   enum Part {
     WHOLE,
+    LINEAR,
     NARROW_FOR_ALL,
     LEADING_CHANNELS,
     ROLLING_CHANNELS,

@@ -20,6 +20,7 @@ import anabranch.training.model.ModelDefinition;
 import anabranch.training.torch.TorchEvaluator;
 import anabranch.training.torch.TorchTrainer;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -34,7 +35,9 @@ import java.util.stream.Collectors;
 public class ScaleflWorkload implements Workload {
 
   private static final String NETWORK = "resnet";
-  private static final List<Integer> WIDTHS = List.of(8, 16, 32, 64);
+
+  /** Model settings that also apply to the uncut network and to slices. */
+  private static final List<String> SHARED = List.of("stem", "layers", "widths", "norm");
 
   /** Sixteenths of the channels that a slice can have: the shares of HeteroFL, and 3/4. */
   private static final List<Integer> SIXTEENTHS = List.of(16, 12, 8, 4, 2, 1);
@@ -86,6 +89,7 @@ public class ScaleflWorkload implements Workload {
     this.budgets = memories.apply(MemoryEstimate.of(uncut, MemoryEstimate.whole(uncut), false));
     this.model =
         switch (method.part()) {
+          case LINEAR -> ModelChoice.of(data, "mlp", Map.of("hidden", ""));
           case NARROW_FOR_ALL -> widest(budgets.least());
           case FIRST_LAYERS -> DepthSlice.federated(full);
           default -> full;
@@ -105,7 +109,7 @@ public class ScaleflWorkload implements Workload {
 
   private ModelDefinition network(Map<String, String> chosen) {
     Map<String, String> all = new HashMap<>(chosen);
-    all.computeIfAbsent("stem", settings.modelSettings()::get);
+    SHARED.forEach(key -> all.computeIfAbsent(key, settings.modelSettings()::get));
     return ModelChoice.of(data, NETWORK, all);
   }
 
@@ -130,7 +134,8 @@ public class ScaleflWorkload implements Workload {
   /** Normalises over as many channels a group as the wide network; over all if it has fewer. */
   private ModelDefinition slice(int sixteenths) {
     String widths =
-        WIDTHS.stream()
+        Arrays.stream(network(Map.of()).settings().get("widths").split(","))
+            .map(Integer::parseInt)
             .map(width -> String.valueOf(-Math.floorDiv(-width * sixteenths, ALL)))
             .collect(Collectors.joining(","));
     int groups = Math.max(1, ChannelSlice.GROUPS * sixteenths / ALL);
@@ -221,11 +226,16 @@ public class ScaleflWorkload implements Workload {
 
   private LocalTrainer trainer(TorchTrainer trainer, LocalData share, ModelDefinition own) {
     return switch (method.part()) {
-      case LEADING_CHANNELS -> new SlicedTrainer(trainer.on(share), model, own, false);
-      case ROLLING_CHANNELS -> new SlicedTrainer(trainer.on(share), model, own, true);
+      case LEADING_CHANNELS -> new SlicedTrainer(onShare(trainer, share), model, own, false);
+      case ROLLING_CHANNELS -> new SlicedTrainer(onShare(trainer, share), model, own, true);
       case FIRST_LAYERS -> new DepthTrainer(trainer, share, own, settings.rounds());
-      default -> new Budgeted(trainer.on(share));
+      default -> new Budgeted(onShare(trainer, share));
     };
+  }
+
+  /** The trainer of one client's samples. */
+  LocalTrainer onShare(TorchTrainer trainer, LocalData share) {
+    return trainer.on(share);
   }
 
   /** A budget says what its client may train; the simulation computes whole batches. */
