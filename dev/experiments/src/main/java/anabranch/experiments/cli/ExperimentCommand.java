@@ -12,6 +12,7 @@ import anabranch.experiments.privacy.Privacy;
 import anabranch.experiments.robust.Robust;
 import anabranch.experiments.sampling.Sampling;
 import anabranch.experiments.scalefl.Scalefl;
+import anabranch.experiments.scalefl.ScaleflCifar;
 import anabranch.experiments.survey.Survey;
 import java.util.List;
 import picocli.CommandLine;
@@ -30,6 +31,7 @@ final class ExperimentCommand {
       List.of(
           new Compression(),
           new Scalefl(),
+          new ScaleflCifar(),
           new Memory(),
           new Devices(),
           new Robust(),

@@ -96,7 +96,7 @@ final class RunExperimentCommand<S extends Settings> implements Callable<Integer
       description =
           "Directory with all 60,000 training images, for experiments that need them"
               + " (default: /usr/share/datasets/fashion-mnist, from the Debian and Ubuntu package"
-              + " dataset-fashion-mnist).")
+              + " dataset-fashion-mnist). For scalefl-cifar, the directory of CIFAR-10.")
   private Path data;
 
   @Option(
