@@ -13,6 +13,7 @@ import anabranch.experiments.privacy.Privacy;
 import anabranch.experiments.robust.Robust;
 import anabranch.experiments.sampling.Sampling;
 import anabranch.experiments.scalefl.Scalefl;
+import anabranch.experiments.scalefl.ScaleflCifar;
 import anabranch.experiments.survey.Survey;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
@@ -39,6 +40,7 @@ class PublishedResultsTest {
     return List.of(
         new Compression(),
         new Scalefl(),
+        new ScaleflCifar(),
         new Robust(),
         new Asynchrony(),
         new Sampling(),
@@ -111,6 +113,15 @@ class PublishedResultsTest {
     assertThat(runs(memory, output).tuning().choices())
         .isNotEmpty()
         .containsExactlyElementsOf(runs(memory, RESULTS).tuning().choices());
+  }
+
+  @Test
+  void longerScaleflRunsKeepThePublishedTuning() throws Exception {
+    var published = runs(new Scalefl(), RESULTS);
+
+    assertThat(published.withRounds(480).tuning().choices())
+        .isNotEmpty()
+        .containsExactlyElementsOf(published.tuning().choices());
   }
 
   private static <S extends Settings> Runs<S> runs(Experiment<S> experiment, Path results)

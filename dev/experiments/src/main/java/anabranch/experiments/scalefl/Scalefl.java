@@ -45,6 +45,7 @@ public final class Scalefl extends Experiment<ScaleflSettings> {
   private static final List<Method> CORE =
       List.of(
           Method.FEDAVG_UNLIMITED,
+          Method.LINEAR,
           Method.EXCLUSIVEFL,
           Method.ALLSMALL,
           Method.HETEROFL,
@@ -146,8 +147,9 @@ public final class Scalefl extends Experiment<ScaleflSettings> {
         where);
   }
 
-  private static int tuningRounds(Scale scale) {
-    return Math.max(1, scale.rounds() / FEWER_ROUNDS);
+  /** Longer runs keep the published tuning, so that they continue the published curves. */
+  private int tuningRounds(Scale scale) {
+    return Math.max(1, Math.min(scale.rounds(), scale().rounds()) / FEWER_ROUNDS);
   }
 
   @Override
@@ -222,6 +224,13 @@ public final class Scalefl extends Experiment<ScaleflSettings> {
   }
 
   @Override
+  public void lead(Page page, Runs<ScaleflSettings> runs) {
+    new CifarPage<>(runs.others().of(new ScaleflCifar())).summarize(page);
+    page.line(
+        "## Fashion-MNIST\n\nThe rest of this page uses an easier task, which separates the methods less.\n");
+  }
+
+  @Override
   public Optional<String> conclusion(Runs<ScaleflSettings> runs) {
     return runs.methods(CORE_PARTITION).stream()
         .filter(method -> !method.equals(Method.FEDAVG_UNLIMITED.label()))
@@ -292,6 +301,7 @@ public final class Scalefl extends Experiment<ScaleflSettings> {
     runs.tellTwins(page);
     page.space();
     runs.scenarios().forEach(partition -> table(page, runs, partition));
+    LongRuns.write(page, runs, CORE_PARTITION);
     Ablation.write(page, runs, CORE_PARTITION);
     introduceComparisons(page, runs);
     for (String partition : runs.scenarios()) {
