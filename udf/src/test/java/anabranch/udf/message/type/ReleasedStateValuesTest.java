@@ -23,7 +23,8 @@ class ReleasedStateValuesTest {
   private static final Path RELEASES = Path.of("src/test/resources/releases");
 
   static Stream<String> values() throws IOException {
-    return Stream.concat(valuesOf("42278f1d"), valuesOf("41012f10"));
+    return Stream.of(valuesOf("42278f1d"), valuesOf("41012f10"), valuesOf("0fe50bbb"))
+        .flatMap(values -> values);
   }
 
   private static Stream<String> valuesOf(String release) throws IOException {
