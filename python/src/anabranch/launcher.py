@@ -29,7 +29,7 @@ def main() -> NoReturn:
     if first == "help" and rest and rest[0] in dispatch.COMMANDS:
         dispatch.execute(name, rest[0], [*rest[1:], "--help"])
     try:
-        command = [*java_command(name, first in ("serve", "run-manager")), *sys.argv[1:]]
+        command = [*java_command(name, first in ("serve", "run-manager", "opener")), *sys.argv[1:]]
     except AnabranchError as problem:
         if sys.argv[1:] in (["--version"], ["-V"]):  # a site has no jars to ask
             for installed in importlib.metadata.distributions(name="anabranch"):
