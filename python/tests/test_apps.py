@@ -96,6 +96,8 @@ def test_files_read_alike_however_they_were_saved(tmp_path, save):
 @pytest.mark.parametrize(("change", "message"), [
     (lambda app: (app / "x.py").symlink_to(app / "app.py"), "is a link"),
     (lambda app: (app / "federation.yaml").touch(), "a folder of its own"),
+    (lambda app: (app / "site.yaml").touch(), "a folder of its own"),
+    (lambda app: (app / "settings.yml").touch(), "settings.yml is not read"),
     (lambda app: (app / "rows.json").write_text("0" * MAX_BYTES), "largest file is rows.json"),
     (lambda app: (app / "requirements.txt").write_text("numpy\n-r other.txt"), "line 2"),
     (lambda app: (app / "app.py").unlink(), "is not an app"),

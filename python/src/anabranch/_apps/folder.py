@@ -22,7 +22,7 @@ SETTINGS, SITES, SIGNATURES = "settings.yaml", "sites", "signatures"
 EXTRA = "training.extra."
 MAX_ENTRIES = 2_000
 # A folder with one of these holds secrets, which must not be sent to every site.
-_SECRETS = "federation.yaml", "security.json", "manager.json", "site.key"
+_SECRETS = "federation.yaml", "security.json", "manager.json", "site.key", "site.yaml"
 
 
 class AppFolder:
@@ -33,6 +33,8 @@ class AppFolder:
         if not (self.path / MAIN).is_file():
             raise AnabranchError(f"{self.path} is not an app, which is a folder with an {MAIN}. "
                                  "'anabranch new NAME' writes one")
+        if (misnamed := self.path / "settings.yml").exists():
+            raise AnabranchError(f"{misnamed} is not read: put its settings in {SETTINGS}")
         self.name = self.path.name
         self.archive = Archive.of(self._files())
         requirements(self.archive.files)
@@ -72,8 +74,6 @@ class AppFolder:
     def settings(self, overrides: Mapping[str, object] | None = None) -> dict[str, str]:
         """The default settings with these overrides, as text."""
         file = self.path / SETTINGS
-        if not file.exists() and file.with_suffix(".yml").exists():
-            raise AnabranchError(f"rename {file.with_suffix('.yml')} to {SETTINGS}")
         defaults, given = _flat(read_yaml(file) if file.exists() else {}), _flat(overrides or {})
         for key in given:
             if key.startswith(EXTRA) and key not in defaults:

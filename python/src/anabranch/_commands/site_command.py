@@ -38,6 +38,8 @@ def site(program: str, arguments: Sequence[str]) -> None:
         parser.error(f"unknown command {given.action!r}" if given.value else f"{given.action} needs a value")
     config = SiteConfig.read(given.config)
     if given.action not in ("review", *DECISIONS):
+        if given.action.isalpha() and not pathlib.Path(given.action).exists():
+            parser.error(f"{given.action!r} is neither a command nor an invitation file")
         signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
         serve(pathlib.Path(given.action), config, given.key)
     folder = SiteFolder(config.state)
