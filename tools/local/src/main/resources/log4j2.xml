@@ -30,6 +30,10 @@
     <!-- A cluster that ends warns of what it had still meant to do. -->
     <Logger name="org.apache.flink.runtime.rpc.RpcEndpoint$MainThreadExecutor" level="ERROR"/>
     <Logger name="org.apache.flink.runtime.rpc.RpcEndpoint" level="ERROR"/>
+    <!-- Cancelling a job interrupts partition discovery. A real failure is reported as a restart of the job. -->
+    <Logger name="org.apache.flink.runtime.source.coordinator.SourceCoordinatorContext" level="WARN">
+      <RegexFilter regex="Exception while handling result from async call.*" onMatch="DENY" onMismatch="NEUTRAL"/>
+    </Logger>
     <!-- Every restore repeats the last commit, whose pooled id has been reused since. If the transaction
          was really aborted, the job detects that and publishes its contents again. -->
     <Logger name="org.apache.flink.connector.kafka.sink.internal.KafkaCommitter" level="WARN">
