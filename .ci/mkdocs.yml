@@ -109,6 +109,7 @@ nav:
       - docs/benchmarks/memory.md
       - docs/benchmarks/pytorch.md
       - docs/benchmarks/protections.md
+      - docs/benchmarks/runs.md
       - docs/benchmarks/kernels.md
   - Development:
       - Contributing: CONTRIBUTING.md
