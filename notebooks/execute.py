@@ -5,7 +5,7 @@
     python notebooks/execute.py
 
 `join.ipynb` is one of its six hospitals, `follow.ipynb` reads what came of it. Module and tables are those of
-docs/your-own-model.md.
+docs/your-own-model.md. `study.ipynb` starts a server and sites of its own, and runs with --study.
 
 `fine-tuning.ipynb` downloads DistilBERT and takes up to 30 minutes, so it runs only on request:
 
@@ -62,9 +62,14 @@ def main():
     parser = argparse.ArgumentParser(description="Executes the notebooks.")
     parser.add_argument("--output", type=pathlib.Path, default=HERE, help="folder for what comes out")
     parser.add_argument("--fine-tuning", action="store_true", help="execute only fine-tuning.ipynb")
+    parser.add_argument("--study", action="store_true", help="execute only study.ipynb")
     arguments = parser.parse_args()
     output = arguments.output.resolve()
     output.mkdir(parents=True, exist_ok=True)
+    if arguments.study:
+        os.chdir(HERE)
+        execute("study.ipynb", output)
+        return
     if arguments.fine_tuning:
         if "BANKING77" not in os.environ:
             parser.error("set BANKING77 to the folder with Banking77's train.csv and test.csv")
