@@ -56,14 +56,12 @@ record CifarPage<S extends Settings>(Runs<S> runs) {
             accuracy.applyAsDouble(best)));
   }
 
-  /** Writes nothing while there are too few runs for a conclusion. */
   void summarize(Page page) {
-    conclusion()
-        .ifPresent(
-            conclusion -> {
-              page.line("%s See [more comparisons](%s.md).\n", conclusion, ScaleflCifar.NAME);
-              overview(page);
-            });
+    if (!runs.methods(MAIN).isEmpty()) {
+      String conclusion = conclusion().orElse("There are too few runs to rank the methods.");
+      page.line("## CIFAR-10\n\n%s See the [details](%s.md).\n", conclusion, ScaleflCifar.NAME);
+      overview(page);
+    }
   }
 
   void write(Page page) {
@@ -90,6 +88,14 @@ record CifarPage<S extends Settings>(Runs<S> runs) {
       return;
     }
     table(page, MAIN);
+    List<String> missing =
+        Stream.concat(CANDIDATES.stream(), BASELINES.stream())
+            .filter(method -> runs.of(method.label(), MAIN).isEmpty())
+            .map(method -> "`" + method.label() + "`")
+            .toList();
+    if (!missing.isEmpty()) {
+      page.line("Not measured: %s.\n", Page.join(missing));
+    }
     page.line(
         """
         Accuracy is that of the averaged version, and differences are in points against `fedavg-unlimited`. "Late gain" is the
@@ -149,6 +155,9 @@ record CifarPage<S extends Settings>(Runs<S> runs) {
   }
 
   private void gains(Page page) {
+    if (CANDIDATES.stream().allMatch(method -> runs.of(method.label(), MAIN).isEmpty())) {
+      return;
+    }
     page.line(
         """
         ## Gains over the baselines
