@@ -161,6 +161,7 @@ def test_a_file_reads_like_a_clean_one(tmp_path, content):
     (CLEAN.replace("Nord", '"Nord'), "not a readable"),
     (EUROPEAN.replace("1000,0", "1.000"), "'größe' has commas and 'größe' has points"),
     ('größe,ward,n\n"1,200",Süd,1\n7,Süd,1\n8,Süd,1', "or thousands separators"),
+    ("größe;ward;n\n1.200;Süd;1\n950;Süd;1\n2.300;Süd;1", "or thousands separators"),
     (b"PK\3\4", "a workbook"),
     ("", "'größe' is missing"),
 ])
@@ -168,6 +169,27 @@ def test_a_wrong_table_is_refused_without_telling_its_values(tmp_path, content, 
     with pytest.raises(tables.TableError) as raised:
         site_values(tmp_path, content)
     assert message in raised.value.shared and "meier" not in raised.value.shared.lower()
+
+
+def test_one_column_shows_the_decimal_mark_for_both_rounds(tmp_path):
+    query = Query.of("rows", {"a": (0, 1), "b": None}, {})
+    for text in "a;b\n" + "0.5;1.125\n" * 3, "a|b\n" + "0,5|1,125\n" * 3:
+        (tmp_path / "rows").write_text(text)
+        totals = averaged(layout_of(query), [SiteStatistics(tmp_path / "rows", query)])
+        assert frame_of(totals, query)["mean"]["b"] == 1.125
+
+
+def test_codes_that_only_look_like_the_same_number_stay_apart(tmp_path):
+    (tmp_path / "rows").write_text("code;n\n250.1;1\n250.10;1\n0250.1;1\n250,1;1\n01;1\n1e0;1\n1,0;1")
+    site = SiteStatistics(tmp_path / "rows", Query.of("rows", {}, {"code": ["250.1", "1"]}))
+    assert site([])["code: categories"] == [2, 1, 4]
+
+
+def test_quantiles_that_an_outlier_has_blurred_get_a_warning():
+    query, ages = Query.of("rows", ["age", "clean"], {}), list(range(20, 90)) * 10
+    site = SiteStatistics(pd.DataFrame({"age": [*ages, 999999], "clean": [*ages, 50]}), query)
+    note, = summarize(query, averaged(layout_of(query), [site]))["notes"]
+    assert "'age' lie between 0 and 5000" in note
 
 
 def test_too_few_values_are_not_sent_and_a_simulation_names_the_site(tmp_path):

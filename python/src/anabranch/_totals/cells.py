@@ -16,8 +16,8 @@ from anabranch._totals.tables import Cells, TableError, normalized
 
 MISSING = frozenset(("", "na", "n/a", "#n/a", "<na>", "nan", "null", "none"))
 _WORDS = {"true": "1", "false": "0", **dict.fromkeys(MISSING, "nan")}
-# A comma that is not followed by exactly three digits, or follows a lone 0, cannot group thousands.
-_SURELY_DECIMAL = re.compile(r",(?!\d{3}\b)|\b0,|\d{4},")
+# A mark that is not followed by exactly three digits, or follows a lone 0, cannot group thousands.
+_SURELY_DECIMAL = re.compile(r"[.,](?!\d{3}\b)|\b0[.,]|\d{4}[.,]")
 
 
 class Numbers:
@@ -25,7 +25,7 @@ class Numbers:
 
     def __init__(self) -> None:
         self._marks: dict[str, str] = {}  # the first column with each
-        self._comma_is_decimal = False
+        self._mark_is_decimal = False
 
     def read(self, name: str, cells: Cells) -> Array:
         """Returns the values that are not missing."""
@@ -37,9 +37,9 @@ class Numbers:
 
     def _parse(self, name: str, cells: Sequence[str]) -> Array:
         text = "\0".join(cells)
-        if "," in text and not self._comma_is_decimal:
-            self._comma_is_decimal = bool(_SURELY_DECIMAL.search(text))
         self._marks |= {mark: name for mark in ".," if mark in text and mark not in self._marks}
+        if self._marks and not self._mark_is_decimal:
+            self._mark_is_decimal = bool(_SURELY_DECIMAL.search(text))
         # Python would take 1_000 for a number.
         plain = text.lower().replace(",", ".").replace("\u2212", "-").replace("_", "?").split("\0")
         try:
@@ -52,16 +52,17 @@ class Numbers:
         if len(self._marks) > 1:
             raise TableError(f"the column {self._marks[',']!r} has commas and {self._marks['.']!r} has "
                              "points: save the numbers with one decimal mark and no thousands separator")
-        if "," in self._marks and separator != ";" and not self._comma_is_decimal:
-            raise TableError(f"the commas in the column {self._marks[',']!r} could be decimal marks or "
-                             "thousands separators: save the numbers with decimal points")
+        unusual, marks, usual = (".", "points", "commas") if separator == ";" else (",", "commas", "points")
+        if unusual in self._marks and not self._mark_is_decimal:
+            raise TableError(f"the {marks} in the column {self._marks[unusual]!r} could be decimal marks or "
+                             f"thousands separators: save the numbers with decimal {usual} and no grouping")
 
 
 def count_categories(cells: Cells, categories: Sequence[str]) -> Array:
     """Returns the count of each category, and then that of all other values that are not missing."""
     exact = {normalized(name): place for place, name in enumerate(categories)}
-    # A column with missing values is often saved with 1.0 for 1.
-    by_value = {_number(name): place for name, place in exact.items()}
+    value_of = _number if isinstance(cells, np.ndarray) else _code
+    by_value = {value_of(name): place for name, place in exact.items()}
     if isinstance(cells, np.ndarray):
         values, times = np.unique(cells[~np.isnan(cells)], return_counts=True)
         found = dict(zip(map(repr, values.tolist()), times.tolist(), strict=True))
@@ -73,8 +74,15 @@ def count_categories(cells: Cells, categories: Sequence[str]) -> Array:
         if text in exact:
             counts[exact[text]] += count
         elif text.lower() not in MISSING:
-            counts[-1 if math.isnan(number := _number(text)) else by_value.get(number, -1)] += count
+            counts[by_value.get(value_of(text), -1)] += count
     return counts
+
+
+def _code(text: str) -> str:
+    """A column with missing values is often saved with 1.0 for 1. Other zeros count, as in 01 and 250.10."""
+    if math.isnan(_number(text)):
+        return text
+    return re.sub(r"\.0+$", "", _WORDS.get(text.lower(), text.replace(",", ".")))
 
 
 def _number(text: str) -> float:

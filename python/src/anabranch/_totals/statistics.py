@@ -71,6 +71,7 @@ class SiteStatistics:
 
     def __init__(self, source: Any, query: Query, min_rows: int = 1) -> None:
         self._source, self._query, self._least = source, query, max(min_rows, FEWEST_VALUES)
+        self._numbers = Numbers()  # the second scan may lack the column that shows the decimal mark
         self._first = self._scan(query.columns, {
             each.name: edges_of(each, {}) for each in query.columns if each.low is not None})
 
@@ -84,7 +85,7 @@ class SiteStatistics:
         return {name: values for name, values in again.items() if name not in self._first}
 
     def _scan(self, columns: Sequence[Column], edges: Mapping[str, Array]) -> Totals:
-        table, numbers = Table(self._source), Numbers()
+        table, numbers = Table(self._source), self._numbers
         sums: dict[str, Any] = {"rows": 0}
         for chunk in table.chunks([each.name for each in columns]):
             sums["rows"] += len(chunk[0])

@@ -26,9 +26,18 @@ def summarize(query: Query, rounds: Sequence[Totals]) -> Document:
                for each in query.columns]
     notes = [f"{each['other']:,} values of {each['column']!r} are in none of its categories"
              for each in columns if each.get("other")]
+    notes += [_crowded(each) for each in columns
+              if each.get("variance") and 2 * max(each["counts"]) > each["count"]]
     return {"rows": rows, "notes": notes,
             "columns": [{"column": each["column"], "count": each["count"], "missing": rows - each["count"],
                          **each} for each in columns]}
+
+
+def _crowded(column: Document) -> str:
+    place = column["counts"].index(max(column["counts"]))
+    low, high = column["edges"][place:place + 2]
+    return (f"most values of {column['column']!r} lie between {low:.15g} and {high:.15g}, which is one bin, "
+            "so its quantiles are no more precise than that. For finer ones, give it a narrower range")
 
 
 def _categorical(column: Column, totals: Totals) -> Document:

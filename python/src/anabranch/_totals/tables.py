@@ -64,7 +64,10 @@ class Table:
                 yield from self._of_csv(text, names)
         except AnabranchError:
             raise
-        except (OSError, EOFError, ValueError, csv.Error) as problem:
+        except csv.Error as problem:
+            raise TableError("the data is not a readable CSV file: look for a quote that is not closed",
+                             f"{path}: {problem}") from None
+        except (OSError, EOFError, ValueError) as problem:
             raise TableError("the data is not a readable CSV or Parquet file", f"{path}: {problem}") from None
 
     def _of_csv(self, text: IO[str], names: Sequence[str]) -> Iterator[list[Cells]]:
