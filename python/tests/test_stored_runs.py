@@ -54,6 +54,7 @@ def test_text_stays_text_in_tables_and_csv(state, capsys):
         printed[style] = capsys.readouterr().out
     rows = {row["run"]: row for row in csv.DictReader(io.StringIO(printed["csv"]))}
     assert rows["4"]["app"] == """'=1+1,"x"\\n\\x1b[2J""" and "\x1b" not in printed["table"]
+    assert (rows["5"]["task"], rows["5"]["value"]) == ("evaluation", "")
     assert float(rows["8"]["value"]) == reported(8, "heldOutScore")[-1] < 0
     assert [str(row["run"]) for row in json.loads(printed["json"])] == list(rows)
 

@@ -159,7 +159,8 @@ def _note(run: Run) -> str:
 
 def _summary(run: Run) -> dict[str, Any]:
     rounds = comparison.rounds(run)
-    last = comparison.newest(rounds)
+    # The rounds of an evaluation have a mean of site scores, which would be taken for its pooled score.
+    last = comparison.newest(rounds) if run.task == "training" else {}
     metric = next((name for name in comparison.SCORES if name in last), None)
     return {"run": run.id, "task": run.task, "app": run.app,
             "code": "" if run.task == "statistics" else run.code, "state": run.state,

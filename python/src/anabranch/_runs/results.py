@@ -26,7 +26,7 @@ def result_of(run: Run, task: str) -> Document:
     if run.task != task:
         raise AnabranchError(f"the task of run {run.id} is {run.task}, not {task}")
     if run.state != "finished":
-        raise AnabranchError(f"run {run.id} has no result, because it is {run.state}: {run.reason}")
+        raise AnabranchError(f"run {run.id} has no result ({run.state}): {run.reason}")
     file = run.folder / "result.json"
     if file.exists():
         return documents.read(file)
