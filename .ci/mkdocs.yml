@@ -94,6 +94,7 @@ nav:
       - docs/results/memory.md
       - docs/results/devices.md
       - docs/results/scalefl.md
+      - docs/results/scalefl-cifar.md
       - docs/results/scalefl-setup.md
       - docs/results/innovation.md
       - docs/results/personal.md
