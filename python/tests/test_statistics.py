@@ -185,6 +185,14 @@ def test_codes_that_only_look_like_the_same_number_stay_apart(tmp_path):
     assert site([])["code: categories"] == [2, 1, 4]
 
 
+def test_categories_match_in_the_type_of_their_column():
+    frame = pd.DataFrame({"dose": np.float32([0.1, 0.1, 0.2]), "ward": [b"a", b"b", b"\xff"]})
+    frame["nullable"] = frame["dose"].astype("Float32")
+    query = Query.of("rows", {}, {"dose": [0.1], "nullable": [0.2], "ward": ["a"]})
+    found = SiteStatistics(frame, query)([])
+    assert [found[f"{name}: categories"] for name in frame] == [[2, 1], [1, 2], [1, 2]]
+
+
 def test_quantiles_that_an_outlier_has_blurred_get_a_warning():
     query, ages = Query.of("rows", ["age", "clean"], {}), list(range(20, 90)) * 10
     site = SiteStatistics(pd.DataFrame({"age": [*ages, 999999], "clean": [*ages, 50]}), query)

@@ -29,7 +29,7 @@ class Numbers:
 
     def read(self, name: str, cells: Cells) -> Array:
         """Returns the values that are not missing."""
-        values = cells if isinstance(cells, np.ndarray) else self._parse(name, cells)
+        values = np.asarray(cells, np.float64) if isinstance(cells, np.ndarray) else self._parse(name, cells)
         values = values[~np.isnan(values)]
         if not (np.abs(values) <= MAX_MAGNITUDE).all():
             raise TableError(f"the column {name!r} has a value that is infinite or beyond {MAX_MAGNITUDE:g}")
@@ -65,7 +65,7 @@ def count_categories(cells: Cells, categories: Sequence[str]) -> Array:
     by_value = {value_of(name): place for name, place in exact.items()}
     if isinstance(cells, np.ndarray):
         values, times = np.unique(cells[~np.isnan(cells)], return_counts=True)
-        found = dict(zip(map(repr, values.tolist()), times.tolist(), strict=True))
+        found = dict(zip(map(str, values), times.tolist(), strict=True))
     else:
         found = collections.Counter(cells)
     counts = np.zeros(len(categories) + 1, np.int64)

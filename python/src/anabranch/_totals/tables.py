@@ -133,8 +133,11 @@ def _of_frame(frame: Any, names: Sequence[str]) -> Iterator[list[Cells]]:
 
 def _cells(series: Any) -> Cells:
     if series.dtype.kind in "biuf":
-        return np.asarray(series.to_numpy(np.float64, na_value=np.nan))
-    return ["" if missing else str(value) for value, missing in zip(series, series.isna(), strict=True)]
+        # Widened, a float32 of 0.1 would no longer be the category 0.1.
+        size = getattr(series.dtype, "itemsize", 8) if series.dtype.kind == "f" else 8
+        return np.asarray(series.to_numpy(f"f{size}", na_value=np.nan))
+    return ["" if missing else value.decode(errors="replace") if isinstance(value, bytes) else str(value)
+            for value, missing in zip(series, series.isna(), strict=True)]
 
 
 def _of_parquet(path: pathlib.Path, names: Sequence[str]) -> Iterator[list[Cells]]:
