@@ -68,8 +68,7 @@ public enum ClientFeature {
         agentOf(
             ~(1 << TENSOR_LISTS.ordinal()
                 | 1 << PROVISIONAL_COUNT.ordinal()
-                | 1 << LINK_RATES.ordinal()
-                | 1 << EVALUATOR.ordinal()));
+                | 1 << LINK_RATES.ordinal()));
     return agent.substring(0, Math.min(agent.length(), MAX_AGENT_LENGTH - list.length())) + list;
   }
 
@@ -86,7 +85,9 @@ public enum ClientFeature {
 
   /** An agent string that declares the features of a mask and nothing else. */
   public static String agentOf(int mask) {
-    return AGENTS.get(mask & AGENTS.size() - 1);
+    // A negative mask means "all features except", which must not turn a client into an evaluator.
+    int features = mask < 0 ? mask & ~(1 << EVALUATOR.ordinal()) : mask;
+    return AGENTS.get(features & AGENTS.size() - 1);
   }
 
   private static String list(int mask) {

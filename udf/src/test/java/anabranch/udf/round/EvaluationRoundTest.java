@@ -71,8 +71,8 @@ class EvaluationRoundTest {
             new RecordId(Topic.CLIENTS, 0, 99, 0),
             new ClientCheckIn(
                 "judge", 1, ClientCheckIn.Status.READY, 10, 0, "any features=evaluator")));
-    assertThat(plane.announcement().plan()).isNull();
     plane.restart(Duration.ofMinutes(1));
+    assertThat(plane.coordinator().state().rounds.number()).isZero();
     assertThat(plane.coordinator().state().registry.trainers()).isOne();
 
     plane.checkIn("b");
