@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.quickstart;
 
-import org.junit.jupiter.params.provider.CsvSource;
-import org.junit.jupiter.params.ParameterizedTest;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import anabranch.client.link.Bandwidth;
@@ -27,6 +25,8 @@ import java.util.List;
 import java.util.Map;
 import java.util.SplittableRandom;
 import java.util.stream.IntStream;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** Clients of a federation whose versions travel as changes, and a job that is started anew. */
 class DownlinkITCase {
@@ -39,7 +39,8 @@ class DownlinkITCase {
 
   @ParameterizedTest
   @CsvSource({"changes, downlink.preset=stc(0.01)", "packed, encoding.preset=bounded-error"})
-  void whoCameLateAndWhoMissedRoundsHoldTheSameBitsAcrossAStartWithoutState(String name, String preset) throws Exception {
+  void whoCameLateAndWhoMissedRoundsHoldTheSameBitsAcrossAStartWithoutState(
+      String name, String preset) throws Exception {
     try (LocalFederation federation =
         LocalFederation.of(
                 "federation=" + name,
