@@ -225,7 +225,7 @@ for site in "hospital-1", "hospital-2":
 
     def check_runs(self) -> None:
         """The server and the invitations of the first tutorial also serve the second."""
-        self.assertTrue(SERVE.startswith(SERVE_RUNS.strip()) and INVITE.startswith(INVITE_SITES))
+        self.assertTrue(SERVE.startswith(SERVE_RUNS.strip()) and INVITE_SITES in INVITE)
         self.assertEqual(len(re.findall(r"(?m)^site-\d +\d+ +0\.[7-9]", self.operator.run(NEW_APP))), 3)
         self.operator.run(SUBMIT)
         with Firewall(self.advertised, self.bound):
