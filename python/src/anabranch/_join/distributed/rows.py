@@ -85,6 +85,7 @@ def count_while_training(module: Any, fit: Callable[[Ask], dict[str, float]], as
             return
         if not batches:  # not earlier, because fit may create its sampler
             kind = torch.utils.data.DistributedSampler
+            gc.collect()  # a discarded sampler of other data would give a wrong total
             samplers.update((len(each), len(each.dataset)) for each in gc.get_objects() if type(each) is kind)
         batches.append(batch_rows([*args, kwargs]))
 
