@@ -31,6 +31,7 @@ nav:
   - Tutorials:
       - Quickstart: docs/quickstart.md
       - Your first study: docs/tutorial.md
+      - Examples: docs/examples.md
       - Your own model: docs/your-own-model.md
       - Simulation: docs/simulation.md
       - Fine-tuning: docs/fine-tuning.md
