@@ -75,23 +75,37 @@ def join(invite: str | os.PathLike[str] | Invitation, app: Any, model: Any = Non
          methods: Iterable[ClientMethod] = (), evaluate: Any = None,
          on_notice: Callable[[Notice], None] | None = None, memory: int | str | None = None,
          max_memory: int | str | None = None) -> Result:
-    """Takes part in a federation with an app of Flower's, until the federation is finished.
+    """Trains a Flower client app in a federation until it finishes.
 
-    app: a ClientApp, or a NumPyClient
-    model: as the app builds it, such as Net(), with the federation's newest weights in the end. It has to
-        be given where the federation does not know all of it: for a NumPyClient whose model has running
-        statistics, tensors that are shared, or that stay with each client. Without it `model` of the
-        result is a dict of NumPy arrays
-    node_config: such as {"partition-id": 0, "num-partitions": 6}
-    run_config: settings that are to count more than the federation's, and than [tool.flwr.app.config] in
-        the pyproject.toml of this folder
+    What the app keeps in `context.state` is there in the next round, and after a restart. Because the app
+    trains a model of its own, the site skips rounds whose client method adjusts gradients (`scaffold`,
+    `fedcomgate`, `admm` and `lotteryfl`), and `ditto` keeps no personal model.
 
-    What the app keeps in context.state is there in the next round, and after a restart. The others are as
-    in anabranch.join; `alone` needs a model, and `evaluate` replaces the app's function in evaluation rounds.
-    `memory` and `max_memory` are refused, because they cannot limit a model that the app builds itself.
+    Args:
+        invite: The invitation from the federation's operator, or the path of its file.
+        app: A Flower `ClientApp` or `NumPyClient`.
+        model: The model as the app builds it, such as `Net()`, which receives the final weights. It is
+            required for tied or local tensors, and for a `NumPyClient` whose model has running statistics.
+            Without it, `Result.model` is a dict of NumPy arrays.
+        node_config: The app's `context.node_config`, such as `{"partition-id": 0, "num-partitions": 6}`.
+        run_config: Settings that override those of the federation, and `[tool.flwr.app.config]` in the
+            working directory's pyproject.toml.
+        test: Test data or a scoring function, as in `join`. Test data needs `model`.
+        samples: The number of training rows. The default is the app's `num-examples`.
+        alone: When to train the local-only baseline, as in `join`. It needs `model`.
+        rounds: The number of updates after which the site leaves, as in `join`.
+        state: The folder for the site's state, as in `join`.
+        quiet: Whether to suppress progress messages.
+        floor: The site's minimum privacy policy, as a `PrivacyFloor`.
+        metric: How to score the test data, as in `join`.
+        methods: Instances of your own `ClientMethod` classes, as in `join`.
+        evaluate: A function as in `join`, which replaces the app's own in evaluation rounds.
+        on_notice: A function that is called with each `Notice` for this site.
+        memory: Not supported, because it cannot limit a model that the app builds itself.
+        max_memory: Not supported, for the same reason.
 
-    Client methods that adjust gradients (scaffold, fedcomgate, admm, lotteryfl) are skipped and ditto keeps
-    no personal model, because the app trains a model of its own.
+    Returns:
+        A `Result`, as from `join`.
     """
     options, invited = SiteOptions.of(locals()), invitation(invite)
     if memory is not None or max_memory is not None:

@@ -33,9 +33,10 @@ POLL_SECONDS = 0.5
 class ModelVersion:
     """A version that `follow` has verified and loaded.
 
-    model: the followed model. It holds this version until the next one is requested
-    number: the federation's model version, which is 0 before the first round
-    base: names of the tensors that `save_adapter` omits
+    Attributes:
+        model: The followed model. It holds this version until you request the next one.
+        number: The federation's model version, which is 0 before the first round.
+        base: The names of the tensors that `save_adapter` leaves out.
     """
 
     model: Any = dataclasses.field(repr=False)
@@ -43,7 +44,11 @@ class ModelVersion:
     base: frozenset[str] = dataclasses.field(default=frozenset(), repr=False)
 
     def save_adapter(self, folder: str | os.PathLike[str]) -> None:
-        """Saves a PEFT model's adapter, for `peft.PeftModel.from_pretrained`."""
+        """Saves the model's PEFT adapter.
+
+        Args:
+            folder: Where to write it. `peft.PeftModel.from_pretrained` loads it from there.
+        """
         save_adapter(self.model, folder, self.base)
 
 
@@ -56,18 +61,23 @@ def follow(invite: str | os.PathLike[str] | Invitation, model: Any, *,
         for version in anabranch.follow("service.invite", Readmission()):
             print("serving version", version.number)
 
-    invite: an invitation to the federation. Nothing is written to Kafka, so read access is sufficient
-    model: a model as for `join`, or a function that builds one. It is updated in place, and only after all
-        of a version has been downloaded and verified
-    model_key: the file with the key of an encrypted model
-    lock: held while the model is updated, for services that use it in other threads
-    stop: ends the iteration when it is set
-    cache: a folder, used by no other process, that keeps the downloaded blocks between runs. By default
-        they are kept in a temporary folder
-
     The iteration ends when the federation has finished. A caller that is slower than the rounds skips to the
     latest version, and a rollback is followed like any other change. Outages are retried and logged to
     the logger `anabranch.follow`.
+
+    Args:
+        invite: An invitation, or the path of its file. Nothing is written to Kafka, so read access is
+            sufficient.
+        model: A model as for `join`, or a function that builds one. It is updated in place, and only after
+            all of a version has been downloaded and verified.
+        model_key: The file with the key of an encrypted model.
+        lock: A lock to hold while the model is updated, for services that use the model in other threads.
+        stop: A `threading.Event` that ends the iteration when it is set.
+        cache: A folder that keeps the downloaded blocks between calls. No other process may use it. The
+            default is a temporary folder.
+
+    Returns:
+        A generator that yields a `ModelVersion` for each version that it loads.
     """
     topics = Topics(invitation(invite), ModelKey(model_key))
     return _versions(topics, model_of(built(model)), lock or contextlib.nullcontext(),
@@ -76,9 +86,16 @@ def follow(invite: str | os.PathLike[str] | Invitation, model: Any, *,
 
 def export_adapter(invite: str | os.PathLike[str] | Invitation, model: Any, folder: str | os.PathLike[str], *,
                    model_key: str | os.PathLike[str] | None = None) -> int:
-    """Loads the latest version into a PEFT model and saves its adapter. Returns the version's number.
+    """Loads the latest version into a PEFT model and saves its adapter.
 
-    The arguments are those of `follow`. The folder is for `peft.PeftModel.from_pretrained`.
+    Args:
+        invite: An invitation with read access, or the path of its file.
+        model: The PEFT model, or a function that builds it.
+        folder: Where to write the adapter. `peft.PeftModel.from_pretrained` loads it from there.
+        model_key: The file with the key of an encrypted model.
+
+    Returns:
+        The number of the saved version.
     """
     model = built(model)
     require_peft_model(model)

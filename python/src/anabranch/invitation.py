@@ -28,11 +28,12 @@ SAFE_ENDPOINT = r"https://[^\s,]+|http://(localhost|127\.0\.0\.1|\[::1])(:\d+)?(
 class Invitation:
     """A federation's address, and the identity and credentials to use there.
 
-    federation: the federation's name, which is the prefix of its topics
-    brokers: bootstrap servers, each as host:port
-    client: the client id; an operator needs none
-    kafka: the connection settings listed in docs/invitation.md
-    key: the client's private key (PKCS#8 PEM), required with auth: signed
+    Attributes:
+        federation: The federation's name, which is the prefix of its topics.
+        brokers: Kafka's bootstrap servers, each as `host:port`.
+        client: The site's name. An operator needs none.
+        kafka: The connection settings listed in docs/invitation.md. The default is plaintext without a login.
+        key: The site's private key (PKCS#8 PEM), which `auth: signed` requires.
     """
 
     federation: str
@@ -70,7 +71,10 @@ class Invitation:
     def read(file: str | os.PathLike[str], *, key: str | os.PathLike[str] | None = None) -> Invitation:
         """Reads a file written by `anabranch invite`.
 
-        key: the file from `anabranch clients key`, for an invitation that was created with --without-key
+        Args:
+            file: The invitation's path.
+            key: The file from `anabranch clients key`, for an invitation that was created with
+                `--without-key`.
         """
         path = pathlib.Path(file)
         try:

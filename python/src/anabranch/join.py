@@ -45,44 +45,53 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit | Non
 
         result = anabranch.join("hospital-1.invite", Readmission(), fit, test=(x_test, y_test))
 
-    invite: the invitation file from the federation's operator
-    model: a torch.nn.Module or a dict of NumPy arrays with the operator's architecture, or a function that
-        returns one. It receives the federation's weights before each round and at the end
-    fit: fit(model, ask) trains the model with the settings in `ask` (see Ask). It may return a dict of
-        metrics, which round reports average over the clients. With None the site only answers evaluation
-        rounds, and counts in no training quorum
-    data: further arguments of fit: with data=(x, y) it is called as fit(model, ask, x, y)
-    test: held-out data, as (x, y), a Dataset, a DataLoader or a dict with "labels"; or a function that takes
-        the model and returns its score, higher is better
-    metric: for test data: "auc", "accuracy", "dice", "r2", or a function of (y_true, y_pred) for which higher
-        is better. By default it is inferred from the model's output and the targets
-    samples: the number of training rows, which is this client's weight. The default is the rows of `data`;
-        if these are unclear, the rows that reach the model in the first round are counted
-    alone: when to train the local-only baseline, which needs `test` and calls fit once more for each round.
-        By default only when `result.alone` is read; with True before join returns; with False never. With
-        "live" it is trained round by round, and its score is reported to the dashboard
-    evaluate: evaluate(model, ask) returns metrics for evaluation rounds, in addition to those of `test`;
-        the metric "heldOutSamples" is their weight
-    rounds: leave after this many receipts
-    state: the state folder. Calling `join` again with it resumes after a crash, even in the middle of a round
-        if fit uses Ask.each_epoch
-    quiet: prints nothing
-    memory: the memory available for training, such as "200mb", in addition to the copies of the weights that
-        are sent and received. Only the blocks that fit get gradients; see `example` of publish. There is no
-        local-only baseline then, because it would train the whole model
-    max_memory: an upper bound on how much this process's resident memory grows during the call, such as
-        "256mb"; see docs/memory.md. Pass a function as `model`, so that the weights are never all in memory.
-        To plan, fit is first called with ask.purpose == "plan" in dry runs, which are undone
-    floor: this client's minimum privacy policy; without one it accepts any plan
-    on_notice: called with each entry of `Result.notices` when it arises
-    methods: client methods that the federation may ask for with `training.method`, in addition to the
-        built-in ones. The site skips rounds that ask for any other
+    On Ctrl-C, the site leaves the federation cleanly and `join` returns. Under torchrun, the ranks that pass
+    the same invitation form one site, and `samples` is their total; see docs/gpus.md.
 
-    Under torchrun, the ranks that pass the same invitation form one site, and `samples` is their total; see
-    docs/gpus.md.
+    Args:
+        invite: The invitation from the federation's operator, or the path of its file.
+        model: A `torch.nn.Module` or a dict of NumPy arrays with the operator's architecture, or a function
+            that returns one. It receives the federation's weights before each round and at the end.
+        fit: Your training loop, called as `fit(model, ask)` with the round's settings in an `Ask`. It may
+            return a dict of metrics, which round reports average over the sites. With None, the site only
+            answers evaluation rounds, and does not count towards the quorum of a training round.
+        data: Further arguments for `fit`. With `data=(x, y)`, it is called as `fit(model, ask, x, y)`.
+        test: Held-out data, as `(x, y)`, a Dataset, a DataLoader or a dict with "labels". It can also be a
+            function that takes the model and returns a score for which higher is better.
+        samples: The number of training rows, which is this site's weight in the average. The default is the
+            number of rows in `data`. If that is unclear, the site counts the rows that reach the model in the
+            first round.
+        alone: When to train the local-only baseline, which needs `test` and calls `fit` once more for each
+            round. By default, it is trained when you read `Result.alone`. True trains it before `join`
+            returns, and False turns it off. "live" trains it round by round, and reports its score to the
+            dashboard.
+        evaluate: A function `evaluate(model, ask)` that returns metrics for evaluation rounds, in addition to
+            those of `test`. Its metric "heldOutSamples" is the site's weight when they are averaged.
+        rounds: The number of updates after which the site leaves, whether or not they were aggregated. By
+            default, it stays until the federation finishes.
+        state: The folder for the site's state, by default one below `~/.local/state/anabranch`. After a
+            crash, call `join` with the same folder to resume. If `fit` uses `Ask.each_epoch`, training
+            resumes in the middle of the round.
+        quiet: Whether to suppress progress messages.
+        memory: The memory available for training, such as "200mb", not counting the copies of the weights
+            that are sent and received. The site trains only the blocks that fit, which requires the `example`
+            of `publish`. It has no local-only baseline then, because that would train the whole model.
+        floor: The site's minimum privacy policy, as a `PrivacyFloor`. By default, it accepts any round.
+        metric: How to score the test data: "auc", "accuracy", "dice", "r2", or a function of
+            `(y_true, y_pred)` for which higher is better. By default, it is inferred from the model's output
+            and the targets.
+        on_notice: A function that is called with each `Notice` for this site when it arises.
+        methods: Instances of your own `ClientMethod` classes, which the federation can then select with
+            `training.method`. The site skips a round whose method is neither built in nor listed here.
+        max_memory: An upper bound on how much this process's resident memory grows during the call, such as
+            "256mb"; see docs/memory.md. Pass a function as `model`, so that the weights are never all in
+            memory. The site first measures `fit` in dry runs, which it undoes.
 
-    On Ctrl-C the client leaves the federation cleanly and `join` returns. Problems that you must fix raise
-    AnabranchError.
+    Returns:
+        A `Result` with the trained model and its scores.
+
+    Raises:
+        AnabranchError: If there is a problem that you must fix, such as a model with the wrong shapes.
     """
     options, invited = SiteOptions.of(locals()), invitation(invite)
     folder = pathlib.Path(state) if state else default_folder(invited.federation, invited.client)

@@ -43,22 +43,28 @@ def publish(model: Any, where: str | os.PathLike[str] | Invitation, *, local: Co
 
         anabranch.publish(Readmission(), anabranch.Invitation("readmission", ["localhost:9092"]))
 
-    model: a torch.nn.Module, a dict of NumPy arrays, or a function that builds one; its weights are version 0
-    where: the federation, with an operator's permissions. Its topics must exist
-    local: names of tensors that stay with each client, such as ["head.*"]; their shapes may differ by client
-    ring: the least number of versions that the model topic keeps; a larger `model.ring` takes precedence
-    example: a batch of at least two of the module's inputs, or a Dataset or DataLoader. It is used to measure
-        training memory, so that clients with a memory limit can train the blocks that fit. Its values are
-        not published. Its column names and digests of its class names are, and sites compare theirs with
-        them; see docs/consistent-data.md
-    micro_batches: whether the clients' loops process at most Ask.micro_batch_size samples at once
-    base: where sites get the parameters that do not require gradients. With "kafka" they download them once.
-        With "external" only digests are published: every site loads the same base itself and keeps it frozen
-    stages: the number of stages for block-wise training (SCALEFL); requires `example`. See docs/scalefl.md
-    blocks: the submodules to divide into stages, or their names, in the order in which they run. By default
-        they are detected. Without `stages`, each is a stage
-    rounding: the relative error to which trainable matrices are rounded, so that sites on slow links download
-        less. 0.07 suits random weights and 0.01 pretrained ones. `model` itself is not changed
+    Args:
+        model: A `torch.nn.Module`, a dict of NumPy arrays, or a function that builds one. Its weights become
+            version 0.
+        where: An `Invitation` with an operator's permissions, or the path of its file, such as the
+            `operator.invite` that `serve` writes. The federation's topics must exist.
+        local: Patterns for the names of tensors that stay at each site, such as `["head.*"]`. Their shapes
+            may differ between sites.
+        ring: The minimum number of versions that the model topic keeps. A larger `model.ring` takes
+            precedence.
+        example: A batch of at least two of the module's inputs, or a Dataset or DataLoader. It is used to
+            measure training memory, so that sites with a memory limit can train the blocks that fit. Its
+            values are not published. Its column names and digests of its class names are, so that sites can
+            check theirs; see docs/consistent-data.md.
+        micro_batches: Whether the sites' loops process at most `Ask.micro_batch_size` samples at once.
+        base: Where sites get the parameters that do not require gradients. With "kafka", they download them
+            once. With "external", only digests are published, and every site loads the same base itself and
+            keeps it frozen.
+        stages: The number of stages for block-wise training, which requires `example`; see docs/scalefl.md.
+        blocks: The submodules to divide into stages, or their names, in the order in which they run. By
+            default, they are detected. Without `stages`, each one is a stage.
+        rounding: The relative error to which trainable matrices are rounded, so that sites on slow links
+            download less. 0.07 suits random weights, and 0.01 pretrained ones. `model` itself is not changed.
     """
     invited, ours = invitation(where), model_of(built(model))
     manifest = describe(ours, local, ring, example, micro_batches, base, stages, blocks)

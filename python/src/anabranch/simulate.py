@@ -71,40 +71,56 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
              memory: Budgets = None, max_memory: Budgets = None, alone: bool | Literal["live"] = True,
              evaluate: Any = None, floor: PrivacyFloor = PrivacyFloor(),
              on_notice: Callable[[Notice], None] | None = None) -> dict[str, Result]:
-    """Runs a federation on this computer: the broker, the Flink job and a client for each data set.
+    """Runs a federation on this machine: the broker, the Flink job and a site for each dataset.
 
         results = anabranch.simulate(Readmission, fit, [load(f"hospital{n}.csv") for n in range(1, 7)])
 
-    model: the class of a torch.nn.Module, or whatever else makes a model when it is called, or a model
-    fit: fit(model, ask, x, y) trains the model of a site, as the function that `join` takes; behind `ask`
-        comes what the site's data set consists of
-    datasets: of each site, by its name or in a list; each (x, y), a Dataset, a DataLoader, a dict of columns,
-        or a tuple of whatever fit takes
-    test: data on which every site measures, or a function that takes the model and returns its score, as in
-        `join`. Without it, a fifth of each site's samples is kept from fit, and the site measures on these
-    metric: for the test data, as in `join`
-    samples: the rows that each site trains on, by name or in the order of `datasets`; sites that are not
-        named are counted as in `join`
-    rounds: completed ones, after which the federation ends
-    settings: keys of federation.yaml, such as {"training.epochs": 2, "encoding.preset": "top-k(0.1, f16)"}
-    plugins: paths of jars with server-side methods that `settings` can name; see docs/extending.md
-    methods: client methods of your own, as in `join`
-    keys: a folder with your own job.key, opener-*.key or model.key. Other keys that `protection.kind` needs
-        are created and deleted afterwards. The unmasking servers run with the job
-    example, stages, blocks, local, base, micro_batches: as in `publish`
-    memory, max_memory: as in `join`; one size for all sites, a dict by site name, or a list. Each site uses
-        the plan that it would choose in a process of its own, but the sites share this process, whose memory
-        is not limited. If `model` is a factory, sites with `max_memory` call it instead of getting a copy
-    alone: whether to train each site's local-only baseline for the comparison; "live" is as in `join`
-    evaluate, floor, on_notice: as in `join`, for every site. A floor without keys gets the simulation's
-    quiet: prints nothing
+    The sites train one after the other, each with its own random numbers, so the same initial weights lead to
+    the same model unless the federation adds noise. The JVM is kept for five minutes, so that another call
+    starts sooner; see docs/simulation.md.
 
-    Returns what `join` returns, by the sites' names, and prints for each whether it was worth it. The sites
-    train one after the other, with all processors, and with random numbers of their own: the same first
-    weights lead to the same model, unless the federation adds noise. The JVM is kept for five minutes, so
-    that another call starts sooner; see docs/simulation.md.
+    Args:
+        model: A model as for `join`, or a class or function that builds one.
+        fit: The training loop, as for `join`. It gets a site's dataset after `ask`, as in
+            `fit(model, ask, x, y)`.
+        datasets: The sites' training data, in a dict by site name, or in a list for the names "site-1",
+            "site-2" and so on. Each is `(x, y)`, a Dataset, a DataLoader, a dict of columns, or a tuple of
+            whatever `fit` takes.
+        test: The test data or scoring function for all sites, as in `join`. By default, each site holds out a
+            fifth of its rows and is scored on those.
+        rounds: The number of completed rounds after which the federation ends.
+        settings: Keys of federation.yaml, such as `{"training.epochs": 2}`; see docs/configuration.md.
+        quiet: Whether to suppress progress messages and the final table of scores.
+        metric: How to score the test data, as in `join`.
+        samples: The number of rows that each site trains on, by name or in the order of `datasets`. The rows
+            of other sites are counted as in `join`.
+        plugins: The paths of jars with server-side methods that `settings` can name; see docs/extending.md.
+        methods: Instances of your own `ClientMethod` classes, as in `join`.
+        keys: A folder with your own `job.key`, `opener-*.key` or `model.key`. Any other keys that
+            `protection.kind` needs are created, and deleted afterwards. The unmasking servers run with the
+            job.
+        example: A batch of inputs with which training memory is measured, as in `publish`.
+        stages: The number of stages for block-wise training, as in `publish`.
+        blocks: The submodules to divide into stages, as in `publish`.
+        local: Patterns for the names of tensors that stay at each site, as in `publish`.
+        base: Where sites get the frozen parameters, "kafka" or "external", as in `publish`.
+        micro_batches: Whether `fit` processes at most `Ask.micro_batch_size` samples at once.
+        memory: The memory available for training, as in `join`. Give one size for all sites, a dict by site
+            name, or a list. It requires `example`.
+        max_memory: The memory budget, as in `join`, in the same forms as `memory`. Each site trains as it
+            would in a process of its own, but the sites share this process, whose memory is not limited. If
+            `model` is a class or function, these sites call it instead of getting a copy.
+        alone: Whether to train each site's local-only baseline for comparison, which doubles the training
+            time. "live" trains it round by round.
+        evaluate: A function that returns each site's metrics for evaluation rounds, as in `join`.
+        floor: The `PrivacyFloor` of every site. A floor without keys gets those of the simulation.
+        on_notice: A function that is called with each `Notice` of any site.
 
-    AnabranchError says what somebody has to mend, or install.
+    Returns:
+        Each site's `Result`, in a dict by site name.
+
+    Raises:
+        AnabranchError: If something must be fixed or installed, or if rounds keep failing.
     """
     data: Sites = {name: each if isinstance(each, (tuple, list)) else (each,)
                    for name, each in named(datasets)}

@@ -42,27 +42,34 @@ class _Baseline:
 
 @dataclasses.dataclass(frozen=True, repr=False)
 class Result:
-    """The outcome of `join`. Printing or copying it never trains the baseline. Pickling it reads `alone`.
+    """The outcome of `join`, and of one site in `simulate`.
 
-    model: the model that was passed in, with the federation's latest weights
-    counted: the number of rounds in which this client's update was aggregated
-    together: the model's score on the test data; None without test data
-    alone: the local-only baseline: the best score in as many rounds of training on this site's data only,
-        from the model's initial weights. Reading it trains the baseline, unless `alone=` was passed. None
-        without test data, if nothing was trained, or if a warning says why it is withheld
-    rounds: for each receipt, the outcome of the update, its metrics, and its size as "bytes" (None if an
-        earlier process sent it)
-    finished: whether the federation has ended, as opposed to this client having left
-    notices: each round that this client skipped, and each of its updates that was rejected, clipped or
-        capped
-    base: the tensors of a PEFT model that no round has changed, which `save_adapter` leaves out
-    plan: the last memory plan that the site chose for `max_memory`
-    personal: the site's own model under a client method that keeps one, else None. It is a copy of `model`
-        that shares its frozen tensors
-    personal_score: the personal model's score on the test data
-    best_version: the version with the best `stop.metric`, or else with the best held-out score over all
-        sites; see `load_best`. None if the run has not ended, or the server keeps no such version
-    best_score: that version's score on the test data
+    Printing it gives a one-line summary of the scores. Printing or copying never trains the local-only
+    baseline, but pickling does, because it reads `alone`.
+
+    Attributes:
+        model: The model that you passed in, with the federation's latest weights.
+        counted: The number of rounds in which this site's update was aggregated.
+        together: The `Score` of `model` on the test data, or None without test data.
+        alone: The `Score` of the local-only baseline. The site trains from its initial weights on its own
+            data, for as many rounds as it took part in, and keeps the best score. Reading this field starts
+            that training, unless you passed `alone=`. It is None without test data, if nothing was trained,
+            or if the baseline was withheld with a warning.
+        rounds: A dict for each update that the server has answered during this call. It has the "round", the
+            "outcome" ("FOLDED" if it was aggregated), the "metrics", the Unix time of the answer as "at", and
+            the update's size as "bytes", which is None if an earlier process sent it.
+        finished: True if the federation has ended, and False if this site left before that.
+        notices: A `Notice` for each round that this site skipped, and for each of its updates that was
+            rejected, clipped or capped.
+        base: The names of a PEFT model's tensors that no round has changed. `save_adapter` leaves them out.
+        plan: A description of how the site last chose to stay within `max_memory`, or None without a budget.
+        personal: The site's own model under a client method that keeps one, such as Ditto, and otherwise
+            None. It is a copy of `model` that shares its frozen tensors.
+        personal_score: The personal model's `Score` on the test data.
+        best_version: The number of the version with the best `stop.metric`, or without that setting the best
+            held-out score over all sites. `load_best` loads it. It is None if the run has not ended, or if
+            the server keeps no such version.
+        best_score: The `Score` of `best_version` on this site's test data.
     """
 
     model: Any
@@ -89,7 +96,11 @@ class Result:
         return self.model
 
     def save_adapter(self, folder: str | os.PathLike[str]) -> None:
-        """Saves the model's PEFT adapter, for `peft.PeftModel.from_pretrained`."""
+        """Saves the model's PEFT adapter.
+
+        Args:
+            folder: Where to write it. `peft.PeftModel.from_pretrained` loads it from there.
+        """
         adapter.save_adapter(self.model, folder, self.base)
 
     def __getstate__(self) -> dict[str, Any]:

@@ -34,37 +34,47 @@ def _private() -> Any:
 class Ask:
     """The round's training settings, passed to `fit(model, ask)`.
 
-    round: the round number, from 1; 0 in dry runs and for the local-only baseline
-    purpose: "train" in the one call per round whose result is uploaded; write your own files only then.
-        Extra calls, which are undone, have "baseline" (local-only training), "plan" (planning for
-        max_memory), "count" (counting rows) or "personal" (a second pass, as in Ditto). `evaluate=` gets
-        "evaluate"
-    epochs: passes over the data, at least 1. If the federation sets `training.steps`, the last may be partial
-    batch_size: samples per step
-    learning_rate: the optimizer's learning rate
-    momentum: the optimizer's momentum, from 0 to below 1
-    proximal: mu in FedProx's term mu/2 * |w - w_global|^2. For a PyTorch module the term is added to the
-        gradients automatically before each optimizer step; for a model of arrays, call `adjust`
-    steps: the total number of optimizer steps
-    trained: names of the tensors that may change; the others are frozen and are not uploaded
-    stage: the stage of block-wise training, from 1
-    lambda_, gamma: weights of nHSIC(X; Z) and nHSIC(Y; Z) in the loss; 0 without a curriculum
-    seed: random seed for this client and round, from 0 to 2^63 - 1. It is derived from the public plan,
-        unless noise_multiplier is above 0: then it is secret and differs on every call. See also `seed32`
-    extra: the strings in the federation's `training.extra`
-    folder: a folder for your own checkpoints. It is empty when a round's training starts, survives a crash,
-        and is deleted when the training ends
-    micro_batch_size: the most samples that fit into memory in one pass. If it is below batch_size,
-        accumulate the gradients of a batch's parts before each step
-    mask_absent_labels: whether to set the logits of labels that this client lacks to 0 in its loss
-    noise_multiplier, noise_clip: above 0 if the loop must use DP-SGD; see `dp_sgd`. Each of `steps` steps
-        samples every row with probability batch_size / samples, clips its gradient to the norm noise_clip,
-        and adds noise with standard deviation noise_multiplier * noise_clip to the sum. The global random
-        generators are then seeded by the operating system: do not reseed them. The loop must return
-        {"noisySteps": ask.steps}, or nothing is sent. The local-only baseline gets noise_clip but no noise
-    samples: the rows that this site joined with; 0 while they are being counted
-    schedule_round: the round for schedules such as gradual unfreezing. It counts completed training rounds,
-        or those of the local-only baseline, from 1
+    Attributes:
+        round: The round number, from 1. It is 0 in dry runs and for the local-only baseline.
+        purpose: Why `fit` is being called. It is "train" in the one call per round whose result is uploaded,
+            so write your own files only then. Extra calls are undone afterwards, and have "baseline"
+            (local-only training), "plan" (planning for `max_memory`), "count" (counting rows) or "personal"
+            (a second pass, as in Ditto). The `evaluate` function gets "evaluate".
+        epochs: The number of passes over the data, at least 1. If the federation sets `training.steps`, the
+            last pass may be partial.
+        batch_size: The number of samples per optimizer step.
+        learning_rate: The optimizer's learning rate.
+        momentum: The optimizer's momentum, at least 0 and below 1.
+        proximal: The `mu` in FedProx's term `mu/2 * |w - w_global|^2`. For a PyTorch module, the term is
+            added to the gradients automatically before each optimizer step. For a model of arrays, call
+            `adjust`.
+        steps: The number of optimizer steps in this round, over all epochs.
+        trained: The names of the tensors that may change. The others are frozen and are not uploaded.
+        stage: The stage of block-wise training, from 1.
+        lambda_: In block-wise training, the weight of the loss term nHSIC(X; Z), which measures how much a
+            block's output retains of the input. It is 0 without a curriculum; see docs/scalefl.md.
+        gamma: The weight of the term nHSIC(Y; Z), which measures how much a block's output says about the
+            labels. It is 0 without a curriculum.
+        seed: A random seed for this site and round, from 0 to 2^63 - 1. It is derived from the public plan,
+            except under DP-SGD, where it is secret and differs on every call. See also `seed32`.
+        extra: The federation's `training.extra` settings, as strings by name.
+        folder: A folder for your own checkpoints. It is empty when a round's training starts, survives a
+            crash, and is deleted when the training ends.
+        micro_batch_size: The largest number of samples that fit into memory at once. If it is below
+            `batch_size`, accumulate gradients over the parts of a batch; `micro_batches` splits one.
+        mask_absent_labels: Whether your loss should set to 0 the logits of labels that this site has no
+            samples of.
+        noise_multiplier: Above 0 if the loop must use DP-SGD, which `dp_sgd` implements. Each step then
+            samples every row with probability `batch_size / samples`, clips each row's gradient, and adds
+            noise with standard deviation `noise_multiplier * noise_clip` to their sum. The loop must return
+            `{"noisySteps": ask.steps}`, or nothing is sent. Do not reseed the global random generators, which
+            the operating system seeds in these rounds.
+        noise_clip: The norm to which DP-SGD clips each row's gradient, or 0 without DP-SGD. The local-only
+            baseline gets this value too, but no noise.
+        samples: The number of rows that this site joined with. It is 0 while they are being counted.
+        schedule_round: The round number to use for schedules, such as a decaying learning rate or gradual
+            unfreezing. It starts at 1, and advances only with completed training rounds. Unlike `round`, it
+            also counts the rounds of the local-only baseline.
     """
 
     round: int
@@ -113,8 +123,9 @@ class Ask:
         Call it before training, with the same objects in the same order in every round. They may be created
         inside or outside `fit`. A skipped round does not advance them, and `each_epoch` checkpoints them too.
 
-        state: anything with state_dict and load_state_dict, a torch.Generator, a numpy.random.Generator, or a
-            dict of values that can be pickled
+        Args:
+            *state: Anything with `state_dict` and `load_state_dict`, a `torch.Generator`, a
+                `numpy.random.Generator`, or a dict of values that can be pickled.
         """
         for each in state if self._persisted else ():
             self._persisted.add(each, self)
@@ -124,6 +135,10 @@ class Ask:
 
         Returns a loss of the same value, whose gradient includes the terms. PyTorch's common loss functions
         get them without this call, and they never count twice. Does nothing if lambda_ and gamma are 0.
+
+        Args:
+            loss: The batch's mean loss, as a scalar tensor.
+            labels: The batch's targets.
         """
         return self._mentor(loss, labels) if self._mentor else loss
 
@@ -135,7 +150,9 @@ class Ask:
 
         A single argument, such as a dict, yields its parts without a tuple.
 
-        weights: of each row in the mean, if the loss weights them
+        Args:
+            *batch: The batch's inputs and targets, which are all split by rows.
+            weights: The weight of each row in the mean, if the loss weights them.
         """
         size = self.micro_batch_size if self.micro_batch_size < self.batch_size else None
         return micro_batches(batch, size, weights)
@@ -148,9 +165,10 @@ class Ask:
         It always yields at least one epoch: the last is complete only when `fit` has returned, and `fit` is
         then not called again for this round.
 
-        state: the objects to checkpoint: anything with state_dict and load_state_dict, a torch.Generator, a
-            numpy.random.Generator, or a dict of arrays. The global random generators of Python, NumPy and
-            PyTorch are saved too, unless they supply noise.
+        Args:
+            *state: The objects to checkpoint: anything with `state_dict` and `load_state_dict`, a
+                `torch.Generator`, a `numpy.random.Generator`, or a dict of arrays. The global random
+                generators of Python, NumPy and PyTorch are saved too, unless they supply noise.
         """
         store = self._rank or self
         kept = store.kept()
@@ -181,7 +199,8 @@ class Ask:
     def keep(self, state: Any) -> None:
         """Saves a checkpoint of this round's training, replacing the previous one.
 
-        state: any object that can be pickled. Of several ranks, the first one's is saved
+        Args:
+            state: Any object that can be pickled. Under torchrun, only the first rank's is saved.
         """
         if self._rank and self._rank.position:
             return
@@ -200,6 +219,12 @@ class Ask:
 
         It adds the proximal term and removes the components that the round's encoding cannot send. For
         PyTorch modules this happens automatically, with any optimizer.
+
+        Args:
+            gradients: The gradient of each tensor, by name.
+
+        Returns:
+            The gradients to use for the step.
         """
         return self._adjust(gradients) if self._adjust else gradients
 

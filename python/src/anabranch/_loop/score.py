@@ -33,14 +33,17 @@ MOST_SAMPLES = 20_000  # of each draw
 
 @dataclasses.dataclass(frozen=True)
 class Score:
-    """A score, higher is better.
+    """A model's score on test data. Higher is better.
 
-    name: AUC, macro AUC, accuracy, element accuracy, next-token accuracy, Dice, R², or score for the user's
-        own function
-    answers, truth: behind it, where they are known. Large outputs are reduced to a few numbers per row
-    note: why the value is undefined or incomplete
-    measure: the user's `metric` function, which is not pickled
-    loss: a causal language model's mean cross-entropy per token
+    Attributes:
+        name: "AUC", "macro AUC", "accuracy", "element accuracy", "next-token accuracy", "Dice", "R²", or
+            "score" for your own function.
+        value: The score, which is NaN if it is undefined.
+        answers: The model's outputs, if they are known. Large outputs are reduced to a few numbers per row.
+        truth: The targets that correspond to `answers`.
+        note: Why the value is undefined or incomplete; otherwise empty.
+        measure: Your `metric` function, if you passed one. It is not pickled.
+        loss: A causal language model's mean cross-entropy per token.
     """
 
     name: str
@@ -58,7 +61,7 @@ class Score:
         return f"{self.name} {self.value:.2f}" + (f" ({self.note})" if self.note else "")
 
     def metrics(self) -> dict[str, float]:
-        """As the federation's reports have it: docs/protocol.md, Networks."""
+        """Returns the score under the names that round reports use, such as "heldOutAuc"."""
         name = REPORTED_AS.get(self.name, "heldOutScore")
         samples = {} if self.truth is None else {"heldOutSamples": float(len(self.truth))}
         loss = {"heldOutLoss": self.loss} if self.loss is not None and math.isfinite(self.loss) else {}

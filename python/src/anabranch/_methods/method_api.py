@@ -13,7 +13,13 @@ PERSONAL = "personal/"  # the prefix of the state's entries that make up `Result
 
 
 class Grid(NamedTuple):
-    """The 2^bits values lo + code * step."""
+    """A quantization grid, with the values `lo + code * step`.
+
+    Attributes:
+        bits: The bits per code, which gives 2^bits values.
+        lo: The lowest value.
+        step: The distance between adjacent values.
+    """
 
     bits: int
     lo: float
@@ -45,32 +51,37 @@ class Site(Protocol):
 class MethodRound:
     """One round at one site, as a client method sees it.
 
-    number: the round number, from 1
-    model_version: the version of the received model
-    parameters: the method's parameters, as in `training.method: name(rate=0.1)`
-    learning_rate: the plan's learning rate
-    samples: the number of rows that the site joined with
-    seed: random seed for this site and round; the same if the round is resumed
-    extra: the plan's `training.extra`
-    received: the global values of the parameters that this round trains, read-only. Frozen parameters,
-        buffers and local tensors are not included. One that `fit` unfreezes is added after training
-    weights: the same tensors. Training starts from them, and afterwards the update is computed from them
-    metrics: sent with the update. In `after_training` they include those of `fit`, and `steps`
-    state: arrays that the method keeps between rounds and across restarts, empty at first. Changes count
-        only if the server aggregates this round's update
-    uploads: set it to False to send an update without changes, which still counts in the round
-    steps: optimizer steps that the plan asks for
-    steps_taken: after training, those that `fit` took; 0 if that is unknown
-    blocks: the block of each shared tensor in the manifest
-    buffers: the other tensors that training can change: buffers, and tensors that stay at the site
-    started: after training, the weights and buffers from which it started, read-only
-    proximal, anchor: training adds proximal/2 * |w - anchor|^2 to the loss. By default these are
-        `training.proximal` and `received`
-    walked: after training, if the method `assumes_sgd`: how far a constant gradient of 1 would have moved
-        each tensor, which for plain SGD is the sum of the learning rates. Missing where it is unknown
-    silent: names of tensors whose changes are not sent
-    grid: quantizes all values on this grid instead of one that is fitted to each segment
-    scratch: passes anything from one hook to the next, and is not stored
+    Attributes:
+        number: The round number, from 1.
+        model_version: The version of the received model.
+        parameters: The method's parameters, as in `training.method: name(rate=0.1)`.
+        learning_rate: The plan's learning rate.
+        samples: The number of rows that the site joined with.
+        seed: A random seed for this site and round. It is the same if the round is resumed.
+        extra: The plan's `training.extra`.
+        received: The global values of the parameters that this round trains, read-only. Frozen parameters,
+            buffers and local tensors are not included. A parameter that `fit` unfreezes is added after
+            training.
+        weights: The site's values of the same tensors. Training starts from them, and afterwards the update
+            is computed from them.
+        metrics: The metrics to send with the update. In `after_training`, they include those of `fit`, and
+            `steps`.
+        state: Arrays that the method keeps between rounds and across restarts, empty at first. Changes count
+            only if the server aggregates this round's update.
+        uploads: Set it to False to send an update without changes, which still counts in the round.
+        steps: The number of optimizer steps that the plan asks for.
+        steps_taken: After training, the number of steps that `fit` took, or 0 if that is unknown.
+        blocks: The block of each shared tensor in the manifest.
+        buffers: The other tensors that training can change: buffers, and tensors that stay at the site.
+        started: After training, the weights and buffers from which it started, read-only.
+        proximal: Training adds `proximal/2 * |w - anchor|^2` to the loss. The default is `training.proximal`.
+        anchor: The weights towards which the proximal term pulls. The default is `received`.
+        walked: How far a constant gradient of 1 would have moved each tensor, which for plain SGD is the sum
+            of the learning rates. It is set after training if the method `assumes_sgd`, for the tensors where
+            it is known.
+        silent: The names of tensors whose changes are not sent.
+        grid: A `Grid` on which to quantize all values, instead of one that is fitted to each segment.
+        scratch: A dict that passes anything from one hook to the next, and is not stored.
     """
 
     number: int
@@ -100,7 +111,11 @@ class MethodRound:
     site: Site | None = dataclasses.field(default=None, repr=False)
 
     def skip(self, reason: str) -> NoReturn:
-        """Skips the round: nothing is sent, the state stays as it was, and the operator sees the reason."""
+        """Skips the round: nothing is sent, the state stays as it was, and the operator sees the reason.
+
+        Args:
+            reason: The text for the operator. Other sites can read it too.
+        """
         raise SitOut(reason)
 
     def score(self) -> dict[str, float]:
@@ -110,8 +125,16 @@ class MethodRound:
     def train(self, start: Arrays, anchor: Arrays | None = None, proximal: float = 0) -> Pass | None:
         """Calls `fit` once more, from other weights and buffers. Only available in `after_training`.
 
-        The result is not uploaded, and `adjust_gradients` is not called. Returns None without training if
-        there is a proximal term but the loop does not let its gradients be adjusted.
+        The result is not uploaded, and `adjust_gradients` is not called.
+
+        Args:
+            start: The weights and buffers to start from, by name.
+            anchor: The weights towards which the proximal term pulls. The default is `received`.
+            proximal: The weight of the proximal term.
+
+        Returns:
+            A named tuple of the trained `tensors` and the `metrics`. It is None, and nothing is trained, if
+            there is a proximal term but the loop does not let its gradients be adjusted.
         """
         return self._site().train_again(start, anchor or self.received, proximal)
 
@@ -119,15 +142,26 @@ class MethodRound:
         """What earlier updates have left out of a tensor of `received`; 0 without error feedback.
 
         Only available in `before_training` and `after_training`.
+
+        Args:
+            name: The tensor's name.
         """
         return self._site().residual(name)
 
     def warn(self, text: str) -> None:
-        """Issues an `AnabranchWarning`, once for each text."""
+        """Issues an `AnabranchWarning`, once for each text.
+
+        Args:
+            text: The warning's message.
+        """
         self._site().warn(text)
 
     def say(self, text: str) -> None:
-        """Prints a line on the site's console."""
+        """Prints a line on the site's console.
+
+        Args:
+            text: The line to print.
+        """
         self._site().say(text)
 
     def _site(self) -> Site:
@@ -142,18 +176,21 @@ class ClientMethod:
     Set `name` and override any of the hooks, which are called in the order below. One instance can serve
     several sites and a round can be repeated after a crash, so keep everything in `round.state`.
 
-    name: the value of `training.method` that selects it, in kebab case
-    mirrors_server: whether the state is valid only if it reflects every update in the global model. If so,
-        it is cleared after a rollback, and when the site cannot learn whether its update was aggregated
-    mirrored: the prefixes of the only entries to clear in the second case, if `mirrors_server` is false
-    survives_rollback: whether the state is kept after a rollback, if `mirrors_server` is false
-    counts_steps: whether to warn if `fit` takes a number of steps other than `training.steps`
-    assumes_sgd: whether to warn if `fit` uses another learning rate or momentum, and to skip the round if
-        it uses another optimizer
-    copies: peak number of copies of the trained tensors that a round with this method holds, for
-        `max_memory`. The default allows for two in the state
-
     Entries of the state named "personal/" + a tensor's name become `Result.personal`.
+
+    Attributes:
+        name: The value of `training.method` that selects the method, such as "my-method".
+        mirrors_server: Whether the state is valid only if it reflects every update in the global model. If
+            so, it is cleared after a rollback, and when the site cannot learn whether its update was
+            aggregated.
+        mirrored: If `mirrors_server` is false, the prefixes of the entries to clear when the site cannot
+            learn whether its update was aggregated.
+        survives_rollback: Whether the state is kept after a rollback, if `mirrors_server` is false.
+        counts_steps: Whether to warn if `fit` takes a number of steps other than `training.steps`.
+        assumes_sgd: Whether to warn if `fit` uses another learning rate or momentum than the plan, and to
+            skip the round if it uses another optimizer than SGD.
+        copies: The peak number of copies of the trained tensors that a round with this method holds, which
+            `max_memory` plans for. The default allows for two in the state.
     """
 
     name: str
@@ -165,22 +202,37 @@ class ClientMethod:
     copies: float = 8
 
     def before_training(self, round: MethodRound) -> None:
-        """Called before `fit`. Change `round.weights` to start from other values than the received ones."""
+        """Called before `fit`. Change `round.weights` to start from other values than the received ones.
+
+        Args:
+            round: The current `MethodRound`.
+        """
 
     def adjust_gradients(self, round: MethodRound, gradients: dict[str, Array]) -> None:
         """Called before each optimizer step, to change the gradients in place.
 
         The round is read-only here, because a resumed round does not repeat its earlier steps. A loop over
         NumPy arrays must call `ask.adjust`.
+
+        Args:
+            round: The current `MethodRound`.
+            gradients: The gradient of each trained tensor, by name.
         """
 
     def after_training(self, round: MethodRound) -> None:
-        """Called after `fit`, with the trained values in `round.weights`. Change them to upload others."""
+        """Called after `fit`, with the trained values in `round.weights`. Change them to upload others.
+
+        Args:
+            round: The current `MethodRound`.
+        """
 
     def before_encoding(self, round: MethodRound, values: dict[str, Array]) -> None:
         """Called with what is about to be encoded, to change it in place. Weights can no longer change.
 
-        values: float32 deltas, or weights under `encoding.reference: weights`, before error feedback
+        Args:
+            round: The current `MethodRound`.
+            values: The float32 deltas before error feedback, or the weights under
+                `encoding.reference: weights`.
         """
 
     def after_encoding(self, round: MethodRound, sent: Mapping[str, Array]) -> None:
@@ -188,5 +240,8 @@ class ClientMethod:
 
         Only `round.state` can still change.
 
-        sent: deltas, or weights under `encoding.reference: weights`; 0 where nothing is sent
+        Args:
+            round: The current `MethodRound`.
+            sent: The deltas, or the weights under `encoding.reference: weights`. Values that are not sent are
+                0.
         """

@@ -37,9 +37,10 @@ class Runs:
         runs = anabranch.Runs()
         run = runs.wait(runs.submit("readmission", {"training.learning-rate": 0.01}))
 
-    state: the server's state folder. The default is that of `serve` in the working directory
-
     Methods take a run or its id, and raise AnabranchError for problems that you must fix.
+
+    Args:
+        state: The server's state folder. The default is the one that `serve` uses in the working directory.
     """
 
     def __init__(self, state: str | os.PathLike[str] | None = None) -> None:
@@ -50,11 +51,15 @@ class Runs:
                statistics: Run | int | None = None) -> Run:
         """Builds the app's initial model in this process, and queues a run. It then survives any crash.
 
-        app: the app's folder
-        settings: keys of federation.yaml, which override the app's settings.yaml and the server's file
-        sites: the names of those that take part; by default all enrolled sites
-        start_from: a run whose final model gives the initial weights, or a text such as "3:best"
-        statistics: a finished statistics run, whose result the app gets at every site
+        Args:
+            app: The app's folder.
+            settings: Keys of federation.yaml, which override the app's settings.yaml and the server's file.
+            sites: The names of the sites that take part. The default is all enrolled sites that train.
+            start_from: A run whose final model gives the initial weights, or a string such as "3:best".
+            statistics: A finished statistics run, whose result the app gets at every site.
+
+        Returns:
+            The new `Run`.
         """
         weights = None if start_from is None else self._model(start_from)[1]
         code = App.of_folder(AppFolder(app), settings, self._statistics(statistics))
@@ -73,17 +78,27 @@ class Runs:
                           ) -> Run:
         """Queues a run that summarizes a table at the sites. See docs/statistics.md.
 
-        dataset: the table's name under `data` in each site.yaml
-        numeric: names of columns, or a dict with (low, high), (low, high, bins) or None for each histogram
-        categories: the values to count, by column
-        settings: {"protection.kind": "masked"} lets the server learn only the totals
-        sites: by default all that train
+        Args:
+            dataset: The table's name under `data` in each site.yaml.
+            numeric: The names of numeric columns. To choose their histograms, pass a dict with `(low, high)`,
+                `(low, high, bins)` or None for each column.
+            categories: A dict with the values to count in each categorical column.
+            settings: Keys of federation.yaml. With `{"protection.kind": "masked"}`, the server learns only
+                the totals.
+            sites: The names of the sites that take part. The default is all that train.
+
+        Returns:
+            The new `Run`, which `Runs.statistics` takes.
         """
         query = Query.of(dataset, numeric, categories)
         return self.show(Submission(self._store, sites).statistics(query, settings or {}))
 
     def statistics(self, run: Run | int) -> Any:
-        """Waits for a statistics run, and returns a pandas DataFrame with a row for each column."""
+        """Waits for a statistics run, and returns a pandas DataFrame with a row for each column.
+
+        Args:
+            run: The run or its id.
+        """
         return as_frame(self._result(run, "statistics"))
 
     def submit_evaluation(self, model: Run | int | str | os.PathLike[str], *,
@@ -92,11 +107,18 @@ class Runs:
                           ) -> Run:
         """Queues a run in which sites score a model on their test data. See docs/evaluation.md.
 
-        model: a run for its final model, a text such as "3:best", or a safetensors file
-        app, statistics: as in `submit`. A run's model has its own, and a file needs the app
-        settings: {"protection.kind": "masked"} hides each site's histogram, which is the default for the
-            model of a masked run. With `app`, also its training.extra
-        sites: by default all, including evaluators
+        Args:
+            model: A run, which stands for its final model, a string such as "3:best", or a safetensors file.
+            app: The folder of the app that builds the model. A file needs it; a run has its own.
+            statistics: A finished statistics run for the app. The default is the one that the model's run
+                used.
+            settings: Keys of federation.yaml. `{"protection.kind": "masked"}` hides each site's histogram,
+                and is the default for the model of a masked run. With `app`, you can also set
+                `training.extra`.
+            sites: The names of the sites that take part. The default is all, including evaluators.
+
+        Returns:
+            The new `Run`, which `Runs.evaluation` takes.
         """
         given, code = dict(settings or {}), None
         if isinstance(model, Run) or re.fullmatch(r"\d+(:\w+)?", str(model)):
@@ -120,6 +142,9 @@ class Runs:
         """Waits for evaluation runs, and returns a pandas DataFrame of models by sites.
 
         Its `attrs` have the points of the "roc" and "calibration" curves, in a list with one for each row.
+
+        Args:
+            runs: One or more runs, or their ids.
         """
         chosen = [runs] if isinstance(runs, (Run, int)) else runs
         results = [self._result(run, "evaluation") for run in chosen]
@@ -145,7 +170,11 @@ class Runs:
         return sorted(runs, key=lambda run: run.id)
 
     def show(self, run: Run | int | str) -> Run:
-        """Returns a run's current state."""
+        """Returns a run's current state.
+
+        Args:
+            run: The run or its id.
+        """
         name = str(run.id if isinstance(run, Run) else run)
         with contextlib.suppress(FileNotFoundError):
             if name.isdecimal():
@@ -155,7 +184,9 @@ class Runs:
     def wait(self, run: Run | int, timeout: float = math.inf) -> Run:
         """Returns a run once it has finished, stopped or failed. It waits through restarts of the server.
 
-        timeout: seconds after which it raises TimeoutError. The run continues
+        Args:
+            run: The run or its id.
+            timeout: The seconds after which to raise TimeoutError. The run continues in that case.
         """
         deadline = time.monotonic() + timeout
         while (current := self.show(run)).state not in ENDED:
@@ -168,20 +199,30 @@ class Runs:
                 ) -> builtins.list[dict[str, Any]]:
         """Returns a row for each run, with the settings that differ and the last value of each metric.
 
-        runs: by default all training runs
-        metrics: by default the scores and losses that the sites have reported
+        Args:
+            runs: The runs or their ids. The default is all training runs.
+            metrics: The names of the metrics to show. The default is the scores and losses that the sites
+                have reported.
         """
         chosen = ([run for run in self.list() if run.task == "training"] if runs is None
                   else [self.show(run) for run in runs])
         return comparison.compare(chosen, [metrics] if isinstance(metrics, str) else metrics)
 
     def stop(self, run: Run | int) -> Run:
-        """Ends a run at once, without its open round. Its reports and models are kept."""
+        """Ends a run at once, without its open round. Its reports and models are kept.
+
+        Args:
+            run: The run or its id.
+        """
         Manager(self._store).send(f"{self.show(run).id}/stop")
         return self.wait(run, COMMAND_SECONDS)
 
     def delete(self, run: Run | int) -> None:
-        """Deletes a run that has ended or never started, with its reports and models."""
+        """Deletes a run that has ended or never started, with its reports and models.
+
+        Args:
+            run: The run or its id.
+        """
         found, deadline = self.show(run), time.monotonic() + COMMAND_SECONDS
         Manager(self._store).send(f"{found.id}/delete")
         while found.folder.exists():
@@ -194,10 +235,13 @@ class Runs:
                tensorboard: str | os.PathLike[str] | None = None) -> None:
         """Copies a run's results.
 
-        output: a .safetensors file for one model, or a new folder for the models, code, settings and reports
-        version: the model for a file: "final" (the default), "best" or "average"
-        mlflow: an MLflow tracking URI for the settings and metrics
-        tensorboard: a TensorBoard log directory for the metrics
+        Args:
+            run: The run or its id.
+            output: A `.safetensors` file for one model, or a new folder for the models, code, settings and
+                reports.
+            version: Which model to write to a file: "final" (the default), "best" or "average".
+            mlflow: An MLflow tracking URI for the settings and metrics.
+            tensorboard: A TensorBoard log directory for the metrics.
         """
         found, target = self.show(run), pathlib.Path(output).expanduser() if output else None
         if found.task != "training" and found.state == "finished":

@@ -19,17 +19,25 @@ VERSIONS = "final", "best", "average"
 class Run:
     """A run at the time when it was read. `Runs.show` reads it again.
 
-    code: the SHA-256 of the app's code
-    state: "submitting", "queued", "running", "ending", "finished", "stopped" or "failed"
-    reason: what it waits for, or why it has ended
-    sites: the "state" and "detail" of each site
-    settings: the keys that it sets or has inherited from the server
-    effective_settings: every key, including defaults
-    start_from: the result that its initial weights came from, such as "3:best"
-    federation: the name of its topics and of its job in Flink's web UI
-    version, digest, best_version: of the stored models, once it has ended. Equal weights have equal digests
-    folder: where the server keeps it
-    task: "training", "statistics" or "evaluation"
+    Attributes:
+        id: The run's number on its server.
+        app: The app's name.
+        code: The SHA-256 of the app's code.
+        state: "submitting", "queued", "running", "ending", "finished", "stopped" or "failed".
+        reason: What the run is waiting for, or why it has ended.
+        sites: A dict with the "state" and "detail" of each site, by site name.
+        settings: The keys that the run sets or has inherited from the server.
+        effective_settings: Every key, including defaults.
+        start_from: The result that its initial weights came from, such as "3:best", or None.
+        federation: The prefix of its topics, and its name in Flink's web UI.
+        submitted_at: When it was submitted, in ISO 8601 format.
+        started_at: When it started, or None.
+        ended_at: When it ended, or None.
+        version: The version number of the final model, once the run has ended.
+        digest: The digest of the final model. Equal weights have equal digests.
+        best_version: The version number of the best model, if the run has kept one.
+        folder: Where the server keeps the run.
+        task: "training", "statistics" or "evaluation".
     """
 
     id: int
@@ -62,7 +70,11 @@ class Run:
             raise AnabranchError(f"{file} cannot be read: {problem}") from None
 
     def model_file(self, version: str = "final") -> pathlib.Path:
-        """The safetensors file of the "final", "best" or "average" model, also by its version number."""
+        """Returns the path of a model's safetensors file, once the run has ended.
+
+        Args:
+            version: "final", "best" or "average", or the number of the final or best version as a string.
+        """
         if self.task != "training":
             raise AnabranchError(f"run {self.id} has trained no model: its task is {self.task}")
         version = {str(self.best_version): "best", str(self.version): "final"}.get(version, version)

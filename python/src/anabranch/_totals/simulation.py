@@ -29,11 +29,15 @@ def simulate_statistics(tables: Mapping[str, Any] | Iterable[Any], numeric: Nume
                         categories: Categories = None, *, masked: bool = False) -> Any:
     """Computes pooled statistics with the broker, the Flink job and a site for each table on this machine.
 
-    tables: by site name or in a list; each is a pandas DataFrame, or the path of a CSV or Parquet file
-    numeric, categories: as in `Runs.submit_statistics`
-    masked: whether to use secure aggregation, which needs three sites
+    Args:
+        tables: The sites' tables, in a dict by site name or in a list. Each is a pandas DataFrame, or the
+            path of a CSV or Parquet file.
+        numeric: The numeric columns to summarize, as in `Runs.submit_statistics`.
+        categories: A dict with the values to count in each categorical column.
+        masked: Whether to use secure aggregation, which needs three sites.
 
-    Returns the DataFrame that `Runs.statistics` would.
+    Returns:
+        A pandas DataFrame with a row for each column, as from `Runs.statistics`.
     """
     optional("pandas", "tables")
     query, sites = Query.of(NAME, numeric, categories), {}

@@ -15,8 +15,12 @@ REMEMBERED = 800  # twice what one announcement can hold
 class Notice(NamedTuple):
     """What happened to one site's update in one round.
 
-    kind: SKIPPED, REJECTED, CLIPPED, CAPPED, OUTLIER, REPLACED, MISSED, UNTRAINED or MISMATCH
-    message: the cause, with the tensor and the setting involved
+    Attributes:
+        round: The round number.
+        site: The site's name.
+        kind: SKIPPED, REJECTED, CLIPPED, CAPPED, OUTLIER, REPLACED, MISSED, UNTRAINED or MISMATCH; see
+            docs/rounds.md.
+        message: The cause, with the tensor and the setting involved.
     """
 
     round: int

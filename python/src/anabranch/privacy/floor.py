@@ -29,16 +29,23 @@ class PrivacyFloor:
 
     Anyone who can write to Kafka can replace the keys in a plan, so obtain the keys below from their owners.
 
-    protection: "plain", "sealed", "masked" or "encrypted", in order of increasing protection
-    job_key: the job's public key in hexadecimal; updates are encrypted to no other
-    openers: fingerprint of the unmasking servers; updates are masked for no others
-    model_key: the key file of an encrypted federation
-    noise: who must add noise: "job", "clients" or "training"
-    epsilon, delta: this client's privacy budget, tracked in its state folder; 0 means no limit.
-        With noise by "clients" or "training" the ε is self-declared; see caveats().
-    allow_signs: whether "masked" also accepts the top-binary encoding, whose sum shows single signs
-    min_rows: the fewest rows that an update or a held-out score may rest on
-    metrics: the names of the only metrics that may be sent, such as ["heldOutAuc"]; None permits all
+    Attributes:
+        protection: The weakest protection that the site accepts. In increasing order, these are "plain",
+            "sealed", "masked" and "encrypted"; see docs/privacy.md.
+        job_key: The job's public key in hexadecimal, which "sealed" and "masked" require. The site encrypts
+            updates to no other key.
+        openers: The fingerprint of the unmasking servers, which "masked" requires. The site masks updates for
+            no other servers.
+        model_key: The file with the model's key, which "encrypted" requires.
+        noise: Who must add noise for differential privacy: "job", "clients" or "training". None requires no
+            noise.
+        epsilon: The site's privacy budget, which it tracks in its state folder. 0 means no limit. With noise
+            by "clients" or "training", nobody verifies the ε that is spent; see `caveats`.
+        delta: The δ at which `epsilon` is computed.
+        allow_signs: Whether "masked" also accepts the `top-binary` encoding, whose sum shows the signs of
+            single sites' values.
+        min_rows: The minimum number of rows from which an update or a held-out score may be computed.
+        metrics: The names of the only metrics that may be sent, such as `["heldOutAuc"]`. None permits all.
     """
 
     protection: str = "plain"
