@@ -28,6 +28,7 @@ validation:
 
 nav:
   - Overview: README.md
+  - Installation: docs/installation.md
   - Tutorials:
       - Quickstart: docs/quickstart.md
       - Your first study: docs/tutorial.md
