@@ -21,7 +21,7 @@ def _transformers(module: Any) -> Iterator[Any]:
     """Yields the outermost Hugging Face models inside any wrappers."""
     if any(each.__name__ == "PreTrainedModel" for each in type(module).__mro__):
         yield module
-    else:
+    elif not isinstance(module, dict):  # a model of arrays
         for child in module.children():
             yield from _transformers(child)
 

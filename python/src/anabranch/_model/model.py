@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import copy
 import pathlib
 import sys
 from typing import Any, Callable, Collection, ContextManager, Iterator, Mapping, Protocol
@@ -161,10 +162,16 @@ class ArrayModel:
         with self.predicting() as predict:
             return predict(x)
 
-    def predicting(self) -> ContextManager[Callable[[Any], Array]]:
-        raise AnabranchError(
-            "a model of arrays cannot be called: pass `test` as a function that takes the model and "
-            "returns its score")
+    @contextlib.contextmanager
+    def predicting(self) -> Iterator[Callable[[Any], Array]]:
+        predict = getattr(type(self.module), "predict", None)  # an attribute dict would look for a tensor
+        if predict is None:
+            raise AnabranchError(
+                "a model of arrays cannot be called: pass `test` as a function that takes the model and "
+                "returns its score, or use a subclass of dict with a method predict(x)")
+        with self.evaluating():
+            # Copies, because predict may scale its inputs in place or reuse its output.
+            yield lambda batch: to_numpy(predict(self.module, copy.deepcopy(batch)), "the predictions").copy()
 
 
 class TorchModel:
