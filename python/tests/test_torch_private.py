@@ -22,6 +22,13 @@ def test_a_scheduler_marks_its_optimizer():
     assert hasattr(optimizer.step, torch_private.HAS_SCHEDULER)
 
 
+def test_a_lazy_module_is_marked_until_its_first_call():
+    module = torch.nn.LazyLinear(1)
+    assert torch_private.LAZY_HOOK in vars(module)
+    module(torch.ones(2))
+    assert torch_private.LAZY_HOOK not in vars(module)
+
+
 @pytest.mark.parametrize("interface, name", [
     ("graph_task", "torch._C._current_graph_task_id"), ("SAVE_ARCHIVE", "torch.serialization._save"),
     ("DispatchMode", "torch.utils._python_dispatch.TorchDispatchMode"),

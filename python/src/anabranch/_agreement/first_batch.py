@@ -10,6 +10,7 @@ from typing import Any
 import numpy as np
 
 from anabranch._agreement.input_columns import MAX_COLUMNS, column_of, traced_columns
+from anabranch._base import torch_private
 from anabranch._data.inputs import to_numpy
 from anabranch._model.model import Array, Model, TorchModel
 from anabranch._model.wrappers import unwrap
@@ -28,7 +29,7 @@ class FirstBatch:
     @contextlib.contextmanager
     def watching(self, model: Model) -> Iterator[None]:
         """Records the first calls of the model. Compiled modules are left alone."""
-        if (isinstance(model, TorchModel) and not hasattr(model.module, "_orig_mod")
+        if (isinstance(model, TorchModel) and not hasattr(model.module, torch_private.COMPILED_MODULE)
                 and not isinstance(unwrap(model.module), sys.modules["torch"].jit.ScriptModule)):
             self._module, self._torch = unwrap(model.module), sys.modules["torch"]
             self._is_compiling = getattr(getattr(self._torch, "compiler", None), "is_compiling", bool)

@@ -19,6 +19,7 @@ OLDEST, NEWEST = "2.6", "2.16"
 # Attributes that only some objects have, so that their absence is no error.
 COMPILED_MODULE = "_orig_mod"  # of the wrapper from torch.compile
 HAS_SCHEDULER = "_wrapped_by_lr_sched"  # of an optimizer's step
+LAZY_HOOK = "_initialize_hook"  # of a lazy module before its first call
 
 WRITE_STORAGE: tuple[Any, str]  # an owner and the name of its function
 SAVE_ARCHIVE: tuple[Any, str]
@@ -27,6 +28,9 @@ INTERFACES: dict[str, Callable[[], Any]] = {
     "pytree": lambda: _find("torch.utils._pytree"),
     "DispatchMode": lambda: _find("torch.utils._python_dispatch:TorchDispatchMode"),
     "BatchNorm": lambda: _find("torch.nn.modules.batchnorm:_BatchNorm"),
+    "Norm": lambda: _find("torch.nn.modules.batchnorm:_NormBase"),
+    "Convolution": lambda: _find("torch.nn.modules.conv:_ConvNd"),
+    "default_store": lambda: _find("torch.distributed.distributed_c10d:_get_default_store"),
     "without_dispatch": lambda: _find("torch:_C._DisableTorchDispatch"),
     "dispatch_depth": lambda: _find("torch:_C._len_torch_dispatch_stack"),
     "graph_task": lambda: _find("torch:_C._current_graph_task_id"),  # -1 outside a backward pass
@@ -38,6 +42,7 @@ INTERFACES: dict[str, Callable[[], Any]] = {
     "generator_id": lambda: _getter(_torch().default_generator, "_cdata"),
     "schema_of": lambda: _getter(_torch().ops.aten.mm.default, "_schema"),
     "backward_hooks_of": lambda: _getter(_torch().nn.Module(), "_backward_hooks"),
+    "parameters_of": lambda: _getter(_torch().nn.Module(), "_parameters"),
     "buffers_of": lambda: _getter(_torch().nn.Module(), "_buffers"),
     "non_persistent_buffers_of": lambda: _getter(_torch().nn.Module(), "_non_persistent_buffers_set"),
     "WRITE_STORAGE": lambda: _target("UntypedStorage", "_write_file"),

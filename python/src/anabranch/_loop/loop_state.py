@@ -22,6 +22,7 @@ from typing import Any
 
 import numpy as np
 
+from anabranch._base import torch_private
 from anabranch._base.randomness import exclusive, global_random, set_global_random
 from anabranch._base.step_hooks import around_steps
 from anabranch._loop.references import References, attributes
@@ -206,7 +207,7 @@ class LoopState:
             self.optimizers.append(value)
         elif "last_epoch" in fields:
             self.schedulers.append(value)
-        elif "_initialize_hook" in fields:  # a lazy module changes its class in its first call
+        elif torch_private.LAZY_HOOK in fields:  # a lazy module changes its class in its first call
             self._undo.append((value, functools.partial(setattr, value, "__class__", type(value))))
         self._found.append(type(value))
         return (fields,)

@@ -8,6 +8,7 @@ import sys
 from collections.abc import Collection
 from typing import Any
 
+from anabranch._base import torch_private
 from anabranch._base.step_observer import Step, StepObserver
 
 METRIC = "steps"
@@ -25,7 +26,7 @@ class StepCounter:
         resumed: whether an earlier process may have taken steps in this round
         """
         torch = sys.modules.get("torch")
-        inner = getattr(module, "_orig_mod", module)  # torch.compile adds a prefix to the names
+        inner = torch_private.uncompiled(module)  # torch.compile adds a prefix to the names
         named = inner.named_parameters() if torch and isinstance(inner, torch.nn.Module) else ()
         self._parameters = {name: parameter for name, parameter in named if name not in local}
         self._counts: collections.Counter[str] = collections.Counter()

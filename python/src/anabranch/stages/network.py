@@ -9,6 +9,7 @@ from typing import Any, cast
 import torch
 from torch import Tensor, nn
 
+from anabranch._base import torch_private
 from anabranch._model.model import TorchModel
 from anabranch._model.wrappers import unwrap, unwrapped_name
 from anabranch.errors import AnabranchError
@@ -78,7 +79,8 @@ class StagedNetwork:
     @contextlib.contextmanager
     def _replaced(self, original: Tensor, store: nn.Module, key: str) -> Iterator[None]:
         places = [(owner, name) for owner in self.module.modules()
-                  for name, tensor in (*owner._parameters.items(), *owner._buffers.items())
+                  for name, tensor in (*torch_private.parameters_of(owner).items(),
+                                       *torch_private.buffers_of(owner).items())
                   if tensor is original]
         with contextlib.ExitStack() as stack:
             for owner, name in places:

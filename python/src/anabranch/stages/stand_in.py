@@ -10,12 +10,13 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
 
+from anabranch._base import torch_private
 from anabranch.stages.description import Layer
 from anabranch.stages.trace import Call
 from anabranch.stages.values import first_tensor
 
 POOLS: dict[int, Any] = {1: F.adaptive_avg_pool1d, 2: F.adaptive_avg_pool2d, 3: F.adaptive_avg_pool3d}
-CHANNELS_FIRST = (nn.modules.conv._ConvNd, nn.modules.batchnorm._NormBase, nn.GroupNorm)
+CHANNELS_FIRST = (torch_private.Convolution, torch_private.Norm, nn.GroupNorm)
 
 
 def layer_of(call: Call, path: str, channels_first: bool) -> Layer:

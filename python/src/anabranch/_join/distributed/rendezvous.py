@@ -11,6 +11,7 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from anabranch._base import torch_private
 from anabranch._join.distributed.channel import Channel, pauses
 from anabranch.errors import AnabranchError
 from anabranch.invitation import Invitation
@@ -87,7 +88,7 @@ def _launch() -> tuple[Any, int, int] | None:
     dist, env = sys.modules.get("torch.distributed"), os.environ
     if dist and dist.is_available() and dist.is_initialized():
         size = dist.get_world_size()
-        return (dist.distributed_c10d._get_default_store(), dist.get_rank(), size) if size > 1 else None
+        return (torch_private.default_store(), dist.get_rank(), size) if size > 1 else None
     if env.get("TORCHELASTIC_USE_AGENT_STORE") == "True" and (size := int(env.get("WORLD_SIZE", 1))) > 1:
         # Trainer, Accelerate and Lightning create the process group only inside fit.
         dist = importlib.import_module("torch.distributed")
