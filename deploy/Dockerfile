@@ -44,8 +44,9 @@ COPY --chown=flink:flink deploy/flink/config.yaml conf/
 RUN mkdir state
 
 FROM eclipse-temurin:17-jre AS command-line
-RUN useradd --create-home anabranch
-USER anabranch
+RUN useradd --create-home --uid 1001 anabranch
+# Kubernetes' runAsNonRoot accepts only a number.
+USER 1001
 WORKDIR /anabranch
 # What the doctor has Flink run.
 COPY --from=build /anabranch/job/target/job-*-cluster.jar job/target/

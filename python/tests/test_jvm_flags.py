@@ -50,5 +50,6 @@ def test_serve_keeps_both_compilers_and_accepts_another_collector(own, collector
 def test_the_container_passes_the_flags_of_the_command(tmp_path, command, own):
     (tmp_path / "java").symlink_to("/bin/echo")
     script = pathlib.Path(__file__).parents[2] / "deploy/anabranch"
-    said = subprocess.check_output(["/bin/sh", script, command], env={"PATH": tmp_path}, text=True)
-    assert re.findall(r"@lib/jvm-(\w+)\.options", said) == own
+    said = subprocess.check_output(["/bin/sh", script, command], env={"PATH": f"{tmp_path}:/usr/bin"},
+                                   cwd=tmp_path, text=True)
+    assert re.findall(rf"@{re.escape(str(script.resolve().parent))}/lib/jvm-(\w+)\.options", said) == own
