@@ -3,6 +3,7 @@
 import contextlib
 import pathlib
 import re
+import runpy
 import shutil
 import socket
 import subprocess
@@ -11,6 +12,7 @@ import tempfile
 import time
 
 from playwright.sync_api import expect, sync_playwright
+from safetensors.numpy import save_file
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 PAGE = (ROOT / "docs/operations.md").read_text(encoding="utf-8")
@@ -38,8 +40,8 @@ class Day(contextlib.ExitStack):
         (self.folder / "federation.yaml").write_text(config + settings)
 
     def type(self, commands):
-        subprocess.run(["sh", "-exc", commands.replace("./anabranch", f"'{ROOT}/anabranch'")],
-                       cwd=self.folder, check=True, timeout=PATIENCE)
+        script = re.sub(r"(?m)^anabranch ", f"'{ROOT}/anabranch' ", commands)
+        subprocess.run(["sh", "-exc", script], cwd=self.folder, check=True, timeout=PATIENCE)
 
     def start(self, name, command, folder):
         folder.mkdir(exist_ok=True)
@@ -93,6 +95,8 @@ def press_buttons(address):
 
 def play(day):
     server, address = day.serve()
+    network = runpy.run_path(str(ROOT / "python/tests/site.py"))["network"]
+    save_file(network(hidden=64), day.folder / "initial.safetensors")
     day.type(START)
     sites = {"anna": day.site("anna", 100)}
     day.said("serve", "1 of 2 clients are here")

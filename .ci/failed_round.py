@@ -94,7 +94,7 @@ def check_metrics(page: Page, markup: bool) -> None:
 def check_download(page: Page, day: Day) -> None:
     with page.expect_download() as started:
         page.get_by_role("button", name="Download model").click()
-    day.type("./anabranch model export --output exported.safetensors")
+    day.type("anabranch model export --output exported.safetensors")
     assert started.value.suggested_filename == f"clinics-{FAILING - 1}.safetensors"
     assert Path(started.value.path()).read_bytes() == (day.folder / "exported.safetensors").read_bytes()
     try:
@@ -128,7 +128,7 @@ def main(screenshot: str | None) -> None:
         )
         brokers = re.findall(r"localhost:\d+", config.read_text())[0]
         server, address = day.serve()
-        day.type("\n".join(f"./anabranch invite {name}" for name in [*SAMPLES, "dora"]))
+        day.type("\n".join(f"anabranch invite {name}" for name in [*SAMPLES, "dora"]))
         anabranch.publish(model(), anabranch.Invitation("clinics", [brokers]))
         browser = playwright.chromium.launch(executable_path=shutil.which("chromium"))
         page, errors = browser.new_page(viewport={"width": 1200, "height": 900}), []

@@ -65,6 +65,8 @@ class ManualCommandsITCase {
   @Test
   void clientReceivesTheDealersModelKey() throws IOException {
     String page = "docs/privacy.md";
+    published("model init --config federation.yaml --model mlp");
+    succeed("model export --config federation.yaml --output initial.safetensors");
     String fingerprint = succeed(only(page, "keys model"));
     createFederation("protection.kind: encrypted");
     succeed(only(page, "model init") + " --config federation.yaml");

@@ -84,7 +84,7 @@ final class SecuredFederation implements AutoCloseable {
           }
         }
       }
-      case "./anabranch" -> {
+      case "anabranch" -> {
         for (String line : commands.lines().toList()) {
           boolean own = line.contains(SecurityPage.CLIENT);
           for (String user : own ? CLIENTS : List.of("nobody")) {
@@ -138,7 +138,7 @@ final class SecuredFederation implements AutoCloseable {
    * @param client that it is about
    */
   private void followLine(String line, String client) throws IOException {
-    String[] commandAndUser = line.replace("./anabranch ", "").split(" +# ");
+    String[] commandAndUser = line.replaceFirst("^(\\./)?anabranch ", "").split(" +# ");
     String command = commandAndUser[0].replace(" --config federation.yaml", "");
     if (command.contains("PUBLIC")) {
       command = command.replace("PUBLIC", key(client).toString());

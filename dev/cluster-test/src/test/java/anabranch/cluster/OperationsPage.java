@@ -57,7 +57,7 @@ final class OperationsPage {
       }
       switch (command.get(0)) {
         case "flink" -> flink(arguments);
-        case "./anabranch" -> anabranch(arguments);
+        case "anabranch" -> anabranch(arguments);
         default -> {
           assertThat(command)
               .containsExactly("\"$FLINK_HOME/bin/jobmanager.sh\"", "start-foreground");

@@ -29,7 +29,7 @@ import org.apache.kafka.common.resource.ResourcePattern;
  */
 public final class RightsTable {
 
-  private static final String FOR_THE_DOCTOR = "`./anabranch doctor`";
+  private static final String FOR_THE_DOCTOR = "`anabranch doctor`";
 
   private RightsTable() {}
 
@@ -85,9 +85,9 @@ public final class RightsTable {
         new Right(
             WRITE,
             new ResourcePattern(TRANSACTIONAL_ID, topics.initialTransaction(), LITERAL),
-            "`./anabranch model init`"),
-        new Right(DESCRIBE, all(topics), "`./anabranch topics describe`"),
-        new Right(DESCRIBE_CONFIGS, all(topics), "`./anabranch topics describe`"));
+            "`anabranch model init`"),
+        new Right(DESCRIBE, all(topics), "`anabranch topics describe`"),
+        new Right(DESCRIBE_CONFIGS, all(topics), "`anabranch topics describe`"));
   }
 
   /** No other federation's topics begin so, since no name has a dot. */

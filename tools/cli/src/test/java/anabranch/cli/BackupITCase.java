@@ -147,12 +147,12 @@ class BackupITCase {
 
     FileUtils.deleteDirectory(serve.state.toFile());
     copy("cp -a backup");
-    serve.start(step("./anabranch serve --without-job").get(1));
+    serve.start(step("anabranch serve --without-job").get(1));
     assertThat(serve.refusal("mark-restored", "--last-round=1")).contains("has reached round 2");
-    assertThat(serve.run(step("./anabranch mark-restored").toArray(String[]::new)))
+    assertThat(serve.run(step("anabranch mark-restored").toArray(String[]::new)))
         .contains("The backup has version 1", "round 13");
     serve.stop();
-    serve.start(step("./anabranch serve --rewind").get(1));
+    serve.start(step("anabranch serve --rewind").get(1));
     Site returned = new Site(bert, "bert", 13);
     returned.awaitRound(14);
     assertThat(returned.folded).containsExactly(13L);

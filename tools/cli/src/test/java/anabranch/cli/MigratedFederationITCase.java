@@ -50,13 +50,13 @@ class MigratedFederationITCase {
             "model.safetensors", directory.resolve("model.safetensors"));
     List<String> commands =
         Files.readAllLines(Path.of("../../docs/migrating.md")).stream()
-            .filter(line -> line.startsWith("./anabranch "))
+            .filter(line -> line.startsWith("anabranch "))
             .toList();
     assertThat(commands).hasSize(5);
     for (String command : commands) {
       old.succeed(
           command.contains("--config old.yaml") ? "staged" : "documented",
-          Stream.of(command.replaceAll("^./anabranch | --config \\S+", "").split(" "))
+          Stream.of(command.replaceAll("^anabranch | --config \\S+", "").split(" "))
               .map(word -> values.getOrDefault(word, word))
               .toArray());
     }

@@ -22,7 +22,7 @@ class SizeCommandTest {
 
   private static final int WRONG_USAGE = 2;
   private static final Path PAGE = Path.of("../..", "docs", "size.md");
-  private static final String PROMPT = "./anabranch ";
+  private static final String PROMPT = "anabranch ";
   private static final String FENCE = "```\n";
 
   /** With {@code -Ddocs.write=true} the page is written anew. */
