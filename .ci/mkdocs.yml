@@ -73,7 +73,7 @@ nav:
       - Operations: docs/operations.md
       - Backup and restore: docs/backup.md
       - Upgrading: docs/upgrading.md
-      - Migrating from 7e029bc: docs/migrating.md
+      - Migrating from the preview release: docs/migrating.md
       - Security: docs/security.md
       - Sizing: docs/size.md
       - Diagnostics: docs/doctor.md
