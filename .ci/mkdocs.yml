@@ -113,6 +113,7 @@ nav:
       - docs/benchmarks/pytorch.md
       - docs/benchmarks/protections.md
       - docs/benchmarks/runs.md
+      - docs/benchmarks/simulation.md
       - docs/benchmarks/kernels.md
   - Development:
       - Contributing: CONTRIBUTING.md

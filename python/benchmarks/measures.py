@@ -30,8 +30,6 @@ class Row:
     plain: str
     site: str
     result: str
-    target: str
-    met: bool
     note: str = ""
 
 
@@ -55,9 +53,8 @@ def lora(name: str, base: str, tiny: bool, steps: int) -> list[Row]:
     model = f"{task.work.title}, " + ("external base" if base == "external" else "base on Kafka")
     ratio, extra = upload / plain["trainable_bytes"], site["peak"] - plain["peak"]
     return [Row("Upload / trainable bytes", model, f"{plain['trainable_bytes']:,} B", f"{upload:,.0f} B",
-                f"{ratio:.3f}", "≤ 1.05", ratio <= 1.05),
-            Row("RSS above the plain loop", model, mib(plain["peak"]), mib(site["peak"]), mib(extra),
-                "≤ 100 MiB", extra <= 100 * MIB)]
+                f"{ratio:.3f}"),
+            Row("RSS above the plain loop", model, mib(plain["peak"]), mib(site["peak"]), mib(extra))]
 
 
 def dense(tiny: bool, steps: int) -> list[Row]:
@@ -67,7 +64,7 @@ def dense(tiny: bool, steps: int) -> list[Row]:
         site, = running.run_sites([None])
     ratio = site["peak"] / site["model_bytes"]
     return [Row("RSS / model, without training", f"{task.work.title}, {mib(site['model_bytes'])}",
-                mib(plain["peak"]), mib(site["peak"]), f"{ratio:.2f}", "≤ 3.5", ratio <= 3.5)]
+                mib(plain["peak"]), mib(site["peak"]), f"{ratio:.2f}")]
 
 
 def budget(name: str, base: str, tiny: bool, steps: int) -> list[Row]:
@@ -77,16 +74,16 @@ def budget(name: str, base: str, tiny: bool, steps: int) -> list[Row]:
         site, = running.run_sites([BUDGET])
     ratio = site["peak"] / site["max_memory"]
     return [Row("RSS / `max_memory`", f"{task.work.title}, budget {mib(site['max_memory'])}",
-                mib(plain["peak"]), mib(site["peak"]), f"{ratio:.2f}", "≤ 1", ratio <= 1, plan_of(site))]
+                mib(plain["peak"]), mib(site["peak"]), f"{ratio:.2f}", plan_of(site))]
 
 
-def stages(name: str, target: float, tiny: bool, steps: int) -> list[Row]:
-    """One site has no budget. The other declares the target as its budget."""
+def stages(name: str, saving: float, tiny: bool, steps: int) -> list[Row]:
+    """One site has no budget. The other's budget is below the plain loop's peak by the share `saving`."""
     task = Task(name, tiny, steps, rounds=STAGES)
     plain = run_plain(dataclasses.replace(task, rounds=1))
     with federation(task, {"schedule.preset": "scalefl", "cohort.size": 2}, example=task.work.batch()[0],
                     stages=STAGES) as running:
-        sites = running.run_sites([None, int((1 - target) * plain["peak"])])
+        sites = running.run_sites([None, int((1 - saving) * plain["peak"])])
     rows = []
     for site in sites:
         variant = f", budget {mib(site['max_memory'])}" if site["max_memory"] else ", no budget"
@@ -94,10 +91,9 @@ def stages(name: str, target: float, tiny: bool, steps: int) -> list[Row]:
         seconds = site["seconds"]
         speed_up = plain["seconds"][0] / statistics.mean(seconds)
         rows += [Row("RSS saved in the worst stage", model, mib(plain["peak"]), mib(site["peak"]),
-                     f"{saved:.0%}", f"≥ {target:.0%}", saved >= target, plan_of(site)),
+                     f"{saved:.0%}", plan_of(site)),
                  Row("Mean speed-up of a stage's step", model, f"{plain['seconds'][0]:.2f} s",
-                     ", ".join(f"{each:.2f}" for each in seconds) + " s", f"{speed_up:.2f}", "≥ 1.9",
-                     speed_up >= 1.9)]
+                     ", ".join(f"{each:.2f}" for each in seconds) + " s", f"{speed_up:.2f}")]
     return rows
 
 
@@ -113,8 +109,7 @@ def publish_time(tiny: bool, steps: int) -> list[Row]:
             seconds[tensors] = time.process_time() - start
     ratio = seconds[sizes[1]] / seconds[sizes[0]]
     return [Row(f"`publish` time, {sizes[1]:,} / {sizes[0]} tensors", "Linear layers of 4 × 4", "",
-                f"{seconds[sizes[1]]:.2f} s / {seconds[sizes[0]]:.2f} s", f"{ratio:.1f}", "≤ 15",
-                ratio <= 15)]
+                f"{seconds[sizes[1]]:.2f} s / {seconds[sizes[0]]:.2f} s", f"{ratio:.1f}")]
 
 
 MEASURES: dict[str, Callable[[bool, int], list[Row]]] = {

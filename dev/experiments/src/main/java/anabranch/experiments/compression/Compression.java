@@ -263,8 +263,6 @@ public final class Compression extends Experiment<CompressionSettings> {
     if (loss(runs, SHARDS).isEmpty()) {
       return Optional.empty();
     }
-    var recommended = runs.of(RECOMMENDED.name(), SHARDS).values();
-    var reference = runs.of(FEDAVG, SHARDS).values();
     String bounds =
         Stream.concat(Stream.of(SHARDS), OTHER_PARTITIONS.stream())
             .flatMap(split -> loss(runs, split).stream())
@@ -272,24 +270,20 @@ public final class Compression extends Experiment<CompressionSettings> {
     return Optional.of(
         Page.format(
             "**On slow links, use [`bounded-error`](../presets.md#bounded-error).** The other presets are here for comparison and for special cases.\n\n"
-                + "`%s` sends the least, but it can diverge. Clients upload %.0f times less and download %.0f times less than"
-                + " without compression. With 95%% confidence, the model loses at most %s.\n\n"
+                + "`%s` sends the least, but it can diverge. %s\n\n"
                 + "`both ways` rows use `downlink.feedback: plain` unless they say `damped`, which is"
-                + " the [default](../aggregation.md#compressed-downlink). %s",
-            RECOMMENDED,
-            Runs.mean(reference, Run::uplinkBytes) / Runs.mean(recommended, Run::uplinkBytes),
-            Runs.downlinkBytes(reference) / Runs.downlinkBytes(recommended),
-            bounds,
-            damped(runs)));
+                + " the [default](../aggregation.md#compressed-downlink). With `plain`, that preset"
+                + " loses at most %s, with 95%% confidence.",
+            RECOMMENDED, damped(runs), bounds));
   }
 
   private static String damped(Runs<CompressionSettings> runs) {
     List<Double> differences = runs.differences(AS_SHIPPED, FEDAVG, SHARDS);
     var shards = new Figures<>(runs, SHARDS);
     return differences.isEmpty()
-        ? "It has not been measured on this task."
+        ? "It has not been measured with the default downlink feedback."
         : Page.format(
-            "With it, clients upload %.0f times less and download %.0f times less, and accuracy on"
+            "Clients upload %.0f times less and download %.0f times less, and accuracy on"
                 + " `%s` changes by %s points (seeds: %d).",
             shards.uplinkRatio(FEDAVG, AS_SHIPPED),
             shards.downlinkRatio(FEDAVG, AS_SHIPPED),
