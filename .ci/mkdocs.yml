@@ -60,6 +60,7 @@ nav:
       - Runs: docs/runs.md
       - Apps: docs/apps.md
       - Running a site: docs/sites.md
+      - Python sites: python/README.md
       - Statistics: docs/statistics.md
       - Evaluation: docs/evaluation.md
       - What leaves a site: docs/what-leaves.md
@@ -81,7 +82,7 @@ nav:
   - Reference:
       - Configuration: docs/configuration.md
       - Compatibility: docs/compatibility.md
-      - Python API: python/README.md
+      - Python API: docs/python-api.md
       - Datasets and models: docs/data.md
       - API stability: docs/api.md
       - Protocol: docs/protocol.md
