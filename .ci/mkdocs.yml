@@ -83,6 +83,7 @@ nav:
       - Configuration: docs/configuration.md
       - Compatibility: docs/compatibility.md
       - Python API: docs/python-api.md
+      - Commands: docs/commands.md
       - Datasets and models: docs/data.md
       - API stability: docs/api.md
       - Protocol: docs/protocol.md

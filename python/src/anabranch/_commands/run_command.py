@@ -43,7 +43,8 @@ def _parser(name: str) -> argparse.ArgumentParser:
         if takes_run:
             parser.add_argument("run", metavar="RUN", help="the run's id")
         if prints:
-            parser.add_argument("--format", choices=FORMATS, default="table", help="(default: table)")
+            parser.add_argument("--format", choices=FORMATS, default="table",
+                                help="the output format (default: table)")
         parser.add_argument("--state", metavar="DIR", help="the server's folder (default: runs/FEDERATION)")
         return parser
 
@@ -53,7 +54,7 @@ def _parser(name: str) -> argparse.ArgumentParser:
     add_columns(statistics)
     evaluate = add(_evaluate, "have the sites score models, and wait for the result", takes_run=False)
     evaluate.add_argument("models", metavar="MODEL", nargs="+", help="RUN, RUN:best, or a .safetensors file")
-    evaluate.add_argument("--app", metavar="APP", help="the app of the files")
+    evaluate.add_argument("--app", metavar="APP", help="the app that builds the model of a .safetensors file")
     for parser in submit, statistics, evaluate:
         add_settings(parser)
         parser.add_argument("--sites", metavar="NAME", nargs="+", action="extend",
@@ -67,7 +68,7 @@ def _parser(name: str) -> argparse.ArgumentParser:
         parser.add_argument("--wait", action="store_true",
                             help="follow the run to its end, and exit with 1 unless it finishes")
     compare = add(_compare, "show the differing settings and last metrics of runs", takes_run=False)
-    compare.add_argument("runs", metavar="RUN", nargs="*", help="(default: all)")
+    compare.add_argument("runs", metavar="RUN", nargs="*", help="the runs' ids (default: all training runs)")
     compare.add_argument("--metric", metavar="NAME", action="append", default=[],
                          help="a metric to show instead of the scores; repeatable")
     add(_stop, "end a run at once, and keep its results")

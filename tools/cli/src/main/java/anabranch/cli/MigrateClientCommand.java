@@ -28,7 +28,7 @@ final class MigrateClientCommand implements Callable<Integer> {
       names = "--state",
       paramLabel = "DIR",
       required = true,
-      description = "State directory of release 7e029bc.")
+      description = "State directory of the preview release.")
   private Path state;
 
   @Option(

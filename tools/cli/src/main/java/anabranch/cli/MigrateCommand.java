@@ -7,7 +7,7 @@ import picocli.CommandLine.Command;
 @Command(
     name = "migrate",
     description = {
-      "Convert data of release 7e029bc, leaving the original intact.",
+      "Convert data of the preview release, leaving the original intact.",
       "Data of later releases needs no migration. See docs/migrating.md."
     },
     synopsisSubcommandLabel = "COMMAND",

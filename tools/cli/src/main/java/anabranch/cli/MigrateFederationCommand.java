@@ -46,7 +46,7 @@ final class MigrateFederationCommand implements Callable<Integer> {
       names = "--from",
       paramLabel = "NAME",
       required = true,
-      description = "Name of the federation of release 7e029bc.")
+      description = "Name of the federation of the preview release.")
   private String from;
 
   @Option(

@@ -114,7 +114,7 @@ public final class Asynchrony extends Experiment<AsynchronySettings> {
     super(
         "asynchrony",
         "Asynchronous rounds",
-        "Compare how fast each round trigger reaches 80 % accuracy with stragglers, in"
+        "Compare how fast each round trigger reaches 80 percent accuracy with stragglers, in"
             + " simulated time. Takes about two hours.",
         AsynchronySettings.class,
         new Scale(150, Scale.SHIPPED_SAMPLES),
