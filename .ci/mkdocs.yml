@@ -61,6 +61,7 @@ nav:
       - Apps: docs/apps.md
       - Running a site: docs/sites.md
       - Python sites: python/README.md
+      - Recipes: docs/recipes.md
       - Statistics: docs/statistics.md
       - Evaluation: docs/evaluation.md
       - What leaves a site: docs/what-leaves.md

@@ -111,6 +111,20 @@ class OfflineExamplesTest(unittest.TestCase):
             self.assertEqual(changed, unfrozen)
             self.assertFalse(any(each.requires_grad for each in backbone.parameters()))
 
+    def test_the_schedule_recipe_follows_an_exponential_scheduler(self):
+        names, (x, y), expected = {"torch": torch}, rows(12), network()
+        run(example("docs/recipes.md", "ask.schedule_round"), names)
+        site = OfflineSite(self, network(), functools.partial(names["fit"], x=x, y=y), samples=12)
+        optimizer = torch.optim.SGD(expected.parameters(), RATE)
+        scheduler = torch.optim.lr_scheduler.ExponentialLR(optimizer, 0.9)
+        for number in 1, 2, 3:
+            site.train(number, batchSize=12, learningRate=RATE)
+            optimizer.zero_grad()
+            F.cross_entropy(expected(x), y).backward()
+            optimizer.step()
+            scheduler.step()
+        assert_same_weights(newest_version(site, network()), expected)
+
     @needs("opacus")
     def test_dp_sgd_steps_by_the_clipped_gradients_plus_noise(self):
         names = {"anabranch": anabranch, "torch": torch}
@@ -286,6 +300,17 @@ class FederatedExamplesTest(unittest.TestCase):
             [result.together.value for result in results],
             [((output > 0) == self.y).float().mean(), -(self.y - output).abs().mean(), my_score(expected)],
             atol=1e-6)
+
+    def test_the_fedbn_recipe_shares_everything_but_the_normalization(self):
+        def normalized():
+            return sequence(inner=sequence(norm=nn.BatchNorm1d(FEATURES)), rest=network())
+
+        self.names.update(Net=normalized, datasets=[rows(30, seed=1), rows(40, seed=2)])
+        self.simulate(example("docs/recipes.md", "local=local"))
+
+        first, second = (result.model.state_dict() for result in self.names["results"].values())
+        self.assertEqual({name for name in first if not torch.equal(first[name], second[name])},
+                         {f"inner.norm.{name}" for name in ("weight", "bias", "running_mean", "running_var")})
 
     def test_smoothed_uploads_a_moving_average_of_the_deltas(self):
         targets, counts = np.array([[1.0, -2.0, 0.0], [4.0, 0.5, -1.0]]), [10, 30]
