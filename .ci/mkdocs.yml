@@ -44,6 +44,7 @@ nav:
       - Architecture: docs/architecture.md
       - Fault tolerance: docs/fault-tolerance.md
       - Design decisions: docs/decisions.md
+      - Compared with Flower and FLARE: docs/comparison.md
       - Glossary: docs/glossary.md
   - Algorithms:
       - Aggregation: docs/aggregation.md
