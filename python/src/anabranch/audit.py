@@ -26,6 +26,7 @@ from anabranch._audit.audit_methods import OPTIMIZERS, RULES, Choice, Methods, p
 from anabranch._audit.audit_rules import Fold, combine, unit_exponent
 from anabranch._audit.audit_step import ARRAYS, Mixing, State, Step
 from anabranch._audit.bands import Doubles
+from anabranch._base.printable import encodable
 from anabranch._transport.cluster import Record
 from anabranch.codec import Transform, UpdateEncoder, changed
 from anabranch.codec.indices import decode_index
@@ -209,7 +210,7 @@ class Auditor:
     def _cannot_check(self, report: Fields, reason: str) -> bool | None:
         self._history.lose(report)
         self.unchecked[report["round"]] = reason
-        print(f"round {report['round']}: cannot check: {reason}")
+        print(encodable(f"round {report['round']}: cannot check: {reason}"))
         return None
 
     def _obstacle(self, report: Fields) -> str | None:

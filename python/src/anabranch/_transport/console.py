@@ -8,6 +8,7 @@ import sys
 import time
 from typing import Mapping
 
+from anabranch._base.printable import encodable
 from anabranch._wire.records import Fields
 
 OUTCOMES = {
@@ -26,7 +27,8 @@ class Console:
     """Prints lines that stay; on a terminal also one at the bottom that says what goes on now."""
 
     def __init__(self, quiet: bool = False) -> None:
-        self._quiet, self._live = quiet, not quiet and sys.stdout.isatty()
+        self._quiet = quiet or sys.stdout is None  # as under pythonw.exe
+        self._live = not self._quiet and sys.stdout.isatty()
         self._status, self._reason, self._round = "", "", 0
         self._sizes: dict[int, int] = {}  # of the updates that await a receipt, by round
         self._protection = "PLAIN"
@@ -36,7 +38,7 @@ class Console:
         """A line that stays."""
         if not self._quiet:
             self._show("")
-            print(text, flush=True)
+            print(encodable(text), flush=True)
 
     def now(self, text: str) -> None:
         """What goes on now."""
@@ -45,13 +47,18 @@ class Console:
 
     def _show(self, text: str) -> None:
         if self._live:
-            print(f"\r{text[:shutil.get_terminal_size().columns - 1]}\x1b[K", end="", flush=True)
+            width = shutil.get_terminal_size().columns - 1
+            line = encodable(text)[:width]
+            # The classic console of Windows prints escape sequences as text.
+            line = f"{line.ljust(width)}\r" if sys.platform == "win32" else f"{line}\x1b[K"
+            print(f"\r{line}", end="", flush=True)
             self._status = text
 
     def progress(self, what: str, done: int, of: int) -> None:
         """A bar."""
         full = BAR * done // max(1, of)
-        self.now(f"{what}  {'█' * full}{'░' * (BAR - full)}  {done} of {of}")
+        filled, empty = "█░" if encodable("█░") == "█░" else "#-"
+        self.now(f"{what}  {filled * full}{empty * (BAR - full)}  {done} of {of}")
 
     def announced(self, announcement: Fields) -> None:
         """Says why nothing happens, and when something does."""
