@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Reaches TLS brokers through the HTTP proxy in HTTPS_PROXY."""
+"""Reaches TLS brokers through the HTTP proxy in HTTPS_PROXY, or that of the system."""
 from __future__ import annotations
 
 import os
+import sys
 import weakref
 from typing import TYPE_CHECKING
 
@@ -40,12 +41,14 @@ class Route:
 
 def _start_relay(invitation: Invitation) -> Relay | None:
     uses_tls = invitation.kafka.get("security.protocol", "").endswith("SSL")
-    if not uses_tls or not (os.environ.get("https_proxy") or os.environ.get("HTTPS_PROXY")):
+    is_named = os.environ.get("https_proxy") or os.environ.get("HTTPS_PROXY")
+    if not uses_tls or not (is_named or sys.platform in ("win32", "darwin")):
         return None
     # Imported late: asyncio, ssl and urllib would add megabytes to every site.
     from anabranch.proxy.relay import Relay
+    from anabranch.proxy.system import system_proxy
     from anabranch.proxy.tunnel import Address, Proxy
 
     brokers = [Address.parse(broker) for broker in invitation.brokers]
-    proxy = Proxy.from_environment(brokers)
+    proxy = Proxy.from_environment(brokers) if is_named else system_proxy(brokers)
     return Relay(proxy, brokers, invitation.kafka) if proxy else None
