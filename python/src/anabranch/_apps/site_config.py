@@ -8,11 +8,11 @@ import math
 import os
 import pathlib
 import re
-import shlex
 from collections.abc import Callable, Sequence
 from typing import Any, TypeVar
 
 from anabranch._apps.yaml_file import read_yaml
+from anabranch._base import shell_words
 from anabranch._model.spans import bytes_of
 from anabranch.errors import AnabranchError
 from anabranch.privacy.floor import NOISES
@@ -50,7 +50,7 @@ class SiteConfig:
                                  "data:\n  train: /data/train.csv\n  test: /data/test.csv")
         keys = _Keys(file)
         max_memory = keys.one("max_memory", _size, "a size such as 2gb", None)
-        launch = keys.many("launch", lambda text: shlex.split(text, posix=os.name == "posix"))
+        launch = keys.many("launch", shell_words.split)
         metrics = keys.many("privacy.metrics", _names)
         config = SiteConfig(
             file, keys.path("state", "site-state"),
@@ -109,7 +109,11 @@ class _Keys:
         return self.one(key, split, "a list", [])
 
     def path(self, key: str, default: str) -> pathlib.Path:
-        return self._file.parent / os.path.expanduser(self.one(key, str, "one path", default))
+        path = self.one(key, str, "one path", default)
+        if re.search(r"[\x00-\x1f]", path):
+            raise AnabranchError(f"{self._file}: {key} contains a control character. Between double quotes, "
+                                 "a backslash starts one: put the path in single quotes")
+        return self._file.parent / os.path.expanduser(path)
 
     def word(self, key: str, allowed: Sequence[str]) -> str | None:
         return self.one(key, lambda text: allowed[allowed.index(text.lower())], " or ".join(allowed), None)

@@ -5,13 +5,12 @@ from __future__ import annotations
 
 import argparse
 import pathlib
-import shlex
 from collections.abc import Sequence
 
 from anabranch._apps.folder import AppFolder
 from anabranch._apps.scaffold import write_app
 from anabranch._apps.simulation import simulate_app
-from anabranch._base import documents
+from anabranch._base import documents, shell_words
 
 
 def add_settings(parser: argparse.ArgumentParser) -> None:
@@ -32,8 +31,8 @@ def new(program: str, arguments: Sequence[str]) -> None:
     name = parser.parse_args(arguments).name
     write_app(pathlib.Path(name))
     print(f"wrote the app {name}, with synthetic data for three sites\n"
-          f"  try it here:      {program} simulate {shlex.quote(name)}\n"
-          f"  on your server:   {program} run submit {shlex.quote(name)}")
+          f"  try it here:      {program} simulate {shell_words.quote(name)}\n"
+          f"  on your server:   {program} run submit {shell_words.quote(name)}")
 
 
 def simulate(program: str, arguments: Sequence[str]) -> None:

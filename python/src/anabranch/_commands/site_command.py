@@ -5,12 +5,12 @@ from __future__ import annotations
 
 import argparse
 import pathlib
-import shlex
 import signal
 import sys
 from collections.abc import Sequence
 
 from anabranch._apps.site_config import FILE, SiteConfig
+from anabranch._base import shell_words
 from anabranch._daemon import review
 from anabranch._daemon.service import serve
 from anabranch._daemon.site_folder import SiteFolder
@@ -41,11 +41,13 @@ def site(program: str, arguments: Sequence[str]) -> None:
         if given.action.isalpha() and not pathlib.Path(given.action).exists():
             parser.error(f"{given.action!r} is neither a command nor an invitation file")
         signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
+        if sys.platform == "win32":  # Ctrl-Break, which service wrappers send too
+            signal.signal(signal.SIGBREAK, lambda *_: sys.exit(0))
         serve(pathlib.Path(given.action), config, given.key)
     folder = SiteFolder(config.state)
     if given.action == "review":
-        command = parser.prog + ("" if given.config == FILE else f" --config {shlex.quote(given.config)}")
-        print(_review(config, folder, given.value, command))
+        option = "" if given.config == FILE else f" --config {shell_words.quote(given.config)}"
+        print(_review(config, folder, given.value, parser.prog + option))
     elif given.action == "confirm":
         review.confirm(folder, given.value)
         print(f"confirmed the keys {given.value}")
