@@ -96,6 +96,8 @@
 
     <!-- What Flink's own scripts open on JDK 17, for tests and for the launcher. -->
     <flink.jvm.opens>--add-opens=java.base/java.lang=ALL-UNNAMED --add-opens=java.base/java.net=ALL-UNNAMED --add-opens=java.base/java.io=ALL-UNNAMED --add-opens=java.base/java.nio=ALL-UNNAMED --add-opens=java.base/sun.nio.ch=ALL-UNNAMED --add-opens=java.base/java.lang.reflect=ALL-UNNAMED --add-opens=java.base/java.text=ALL-UNNAMED --add-opens=java.base/java.time=ALL-UNNAMED --add-opens=java.base/java.util=ALL-UNNAMED --add-opens=java.base/java.util.concurrent=ALL-UNNAMED --add-opens=java.base/java.util.concurrent.atomic=ALL-UNNAMED --add-opens=java.base/java.util.concurrent.locks=ALL-UNNAMED</flink.jvm.opens>
+    <!-- JDK 25 otherwise warns at every start that Kafka and Flink use JNI and sun.misc.Unsafe. -->
+    <launcher.jvm.access>--enable-native-access=ALL-UNNAMED -Dsun.misc.unsafe.memory.access=allow</launcher.jvm.access>
     <!-- Of JVMs that live for a minute: the second compiler would cost more than it saves. -->
     <test.jvm>-Xmx1g -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:+UnlockExperimentalVMOptions -XX:SymbolTableSize=524288 -XX:MetaspaceSize=192m</test.jvm>
     <!-- The tests' temporary folder has the characters that URIs and shells treat specially. -->
@@ -658,8 +660,8 @@
                   <message>Anabranch builds with Maven 3.8 or newer.</message>
                 </requireMavenVersion>
                 <requireJavaVersion>
-                  <version>[17,18),[21,22)</version>
-                  <message>Anabranch builds and runs on JDK 17 (or 21): Flink 2.2 supports these two.</message>
+                  <version>[17,18),[21,22),[25,26)</version>
+                  <message>Anabranch builds and runs on JDK 17, 21 or 25. environment.yml installs one.</message>
                 </requireJavaVersion>
                 <requirePluginVersions/>
                 <!-- A version older than the one a library was built with may lack its security fixes. -->

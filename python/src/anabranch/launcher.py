@@ -14,16 +14,23 @@ from typing import NoReturn
 from anabranch._commands import dispatch
 from anabranch._server import jvm
 from anabranch._server._java_locale import with_unicode_paths
+from anabranch._server.platforms import refuse_windows
 from anabranch._wire import signing_key
 from anabranch.errors import AnabranchError
 
 MAIN = "anabranch.cli.Anabranch"
+_SERVER_COMMANDS = "serve", "run-manager", "run", "simulate", "quickstart"
 
 
 def main() -> NoReturn:
     """Runs the command in `sys.argv` and exits with its status."""
     name = typed_name(pathlib.Path(sys.argv[0]))
     first, *rest = sys.argv[1:] or [""]
+    if first in _SERVER_COMMANDS:
+        try:
+            refuse_windows(f"'{first}'")
+        except AnabranchError as problem:
+            sys.exit(f"anabranch: {problem}")
     if first in dispatch.COMMANDS:
         dispatch.execute(name, first, rest)
     if first == "help" and rest and rest[0] in dispatch.COMMANDS:
@@ -58,7 +65,9 @@ def typed_name(program: pathlib.Path) -> str:
 def _shortest(program: str) -> str:
     """A shell passes the full path of a program that it found on the PATH."""
     name = os.path.basename(program)
-    return name if shutil.which(name) == program else program.replace(os.sep, "/")
+    found, given = (os.path.normcase(each).removesuffix(".exe")
+                    for each in (shutil.which(name) or "", program))
+    return name if found == given else program.replace(os.sep, "/")
 
 
 def java_command(name: str, serves: bool = False) -> list[str]:
@@ -77,6 +86,7 @@ def _find_jars() -> tuple[jvm.Build, str]:
             return jvm.of_module(clone / "tools/cli"), f"-Danabranch.home={clone}"
     wheel = jvm.wheel_folder()
     if wheel is None:
+        refuse_windows("an operator command")
         raise AnabranchError(f"the operator commands need the server's jars: {jvm.INSTALL_JARS}. A site "
                              "needs none for 'site', 'new', 'sign' and 'clients key', or for anabranch.join")
     if not (wheel / "cli.options").is_file():

@@ -18,8 +18,10 @@ import warnings
 from typing import Any, Callable, Collection, Iterable, Literal, Mapping, Sequence
 
 from anabranch._agreement.peers import Peers
+from anabranch._base.printable import encodable
 from anabranch._loop.ask import Ask
 from anabranch._data.batches import reusable
+from anabranch._server.platforms import refuse_windows
 from anabranch.budget import shared_process
 from anabranch._transport.cluster import Reader
 from anabranch._transport.console import Console, amount, measured
@@ -122,6 +124,7 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
     Raises:
         AnabranchError: If something must be fixed or installed, or if rounds keep failing.
     """
+    refuse_windows("simulate")
     data: Sites = {name: each if isinstance(each, (tuple, list)) else (each,)
                    for name, each in named(datasets)}
     if not data:
@@ -189,7 +192,7 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
         if result.plan:
             console.say(f"{name}: {result.plan}")
     if not quiet:
-        print(table(results, data, counts))
+        print(encodable(table(results, data, counts)))
     return results
 
 

@@ -6,18 +6,20 @@ import importlib.util
 import os
 import pathlib
 import re
-import shlex
 import shutil
 import subprocess
+import sys
 from types import TracebackType
 from typing import Any, Iterable, Iterator, Mapping, NamedTuple
 
+from anabranch._base import shell_words
+from anabranch._server.platforms import refuse_windows
 from anabranch.errors import AnabranchError
 from anabranch._server.jvm_process import JvmProcess, Launch
 from anabranch._server.kept_jvm import KEPT, keep_seconds
 from anabranch.privacy.floor import PrivacyFloor
 
-RELEASES = 17, 21
+RELEASES = 17, 21, 25
 MAIN = "anabranch.local.LocalFederationMain"
 SECONDS = 20  # for an orderly end
 # The optimizing compiler for the hottest code only, as in jvm-serve.options.
@@ -66,6 +68,7 @@ class Jvm:
         reuse: whether to take over the JVM of an earlier `with` block, and to keep this one for a later
             block unless an exception ends it. The name of each further federation gets a number
         """
+        refuse_windows("a simulation")
         options = [f"--plugin={pathlib.Path(jar).expanduser()}" for jar in plugins]
         # A JVM cannot unload plug-ins, and their static state would reach the next federation.
         self._keep_seconds = keep_seconds() if reuse and not options else 0
@@ -138,11 +141,13 @@ def compiler_flags(run_bytes: int) -> list[str]:
 
 
 def find_java() -> str:
-    """The java of JAVA_HOME, or that on the PATH."""
+    """The java of JAVA_HOME, or that on the PATH, or that of this Python's conda environment."""
     home = os.environ.get("JAVA_HOME")
-    java = shutil.which("java", path=str(pathlib.Path(home, "bin"))) if home else shutil.which("java")
-    install = ("install a JDK 17 or 21 (Debian and Ubuntu: openjdk-17-jdk-headless; conda-forge: openjdk=17; "
-               "others: adoptium.net) and set JAVA_HOME if it is not the java on the PATH")
+    # A service manager starts the command without activating its environment.
+    folders = [os.path.join(home, "bin")] if home else [*os.get_exec_path(), os.path.join(sys.prefix, "bin")]
+    java = shutil.which("java", path=os.pathsep.join(folders))
+    install = ("install a JDK 17, 21 or 25 and set JAVA_HOME if it is not the java on the PATH, or use "
+               "environment.yml, which includes one. See docs/installation.md")
     if not java:
         raise AnabranchError("Kafka and Flink need Java, and there is no java "
                              + (f"in JAVA_HOME, {home}: " if home else "on the PATH: ") + install)
@@ -168,7 +173,8 @@ def find_build() -> Build:
 def java_arguments(build: Build) -> list[str]:
     """The user's JVM options and the class path."""
     class_path = filter(None, [build.class_path, os.environ.get("ANABRANCH_CLASSPATH")])
-    return [*shlex.split(os.environ.get("ANABRANCH_JAVA_OPTS", "")), "-cp", os.pathsep.join(class_path)]
+    options = shell_words.split(os.environ.get("ANABRANCH_JAVA_OPTS", ""))
+    return [*options, "-cp", os.pathsep.join(class_path)]
 
 
 def wheel_folder() -> pathlib.Path | None:

@@ -12,6 +12,7 @@ import java.util.stream.Stream;
 import kafka.server.KafkaConfig;
 import kafka.server.KafkaRaftServer;
 import org.apache.kafka.common.Uuid;
+import org.apache.kafka.common.utils.OperatingSystem;
 import org.apache.kafka.common.utils.Time;
 import org.apache.kafka.metadata.bootstrap.BootstrapDirectory;
 import org.apache.kafka.metadata.properties.MetaPropertiesEnsemble;
@@ -72,6 +73,11 @@ public final class LocalBroker implements AutoCloseable {
    *     when Kafka refuses to start
    */
   public static LocalBroker start(LocalBrokerSettings settings) {
+    if (OperatingSystem.IS_WINDOWS) {
+      throw new BrokerStartException(
+          "the server does not run on native Windows, where Kafka cannot delete its open files:"
+              + " use WSL. See docs/installation.md");
+    }
     int port = settings.port() == 0 ? FreePort.find() : settings.port();
     FreePort.require(port);
     DataDirectory directory = DataDirectory.open(settings);

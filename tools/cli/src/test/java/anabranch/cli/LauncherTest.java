@@ -42,10 +42,10 @@ class LauncherTest {
     String java17 = "echo 'openjdk version \"17.0.15\"' >&2";
     String maven38 = "echo 'Apache Maven 3.8.7'";
     return Stream.of(
-        arguments(Map.of("mvn", maven38), "no java found: install a JDK 17 or 21"),
+        arguments(Map.of("mvn", maven38), "no java found: install a JDK 17, 21 or 25"),
         arguments(
             Map.of("java", "echo 'openjdk version \"11.0.2\"' >&2", "mvn", maven38),
-            "is Java 11: install a JDK 17 or 21 and set JAVA_HOME"),
+            "is Java 11: install a JDK 17, 21 or 25 and set JAVA_HOME"),
         arguments(Map.of("java", "exit 1", "mvn", maven38), "is Java of an unknown version"),
         arguments(Map.of("java", java17), "no mvn found"),
         arguments(
