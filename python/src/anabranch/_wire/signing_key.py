@@ -6,6 +6,7 @@ import argparse
 import os
 import pathlib
 import re
+import sys
 from collections.abc import Sequence
 
 from cryptography.hazmat.primitives import serialization
@@ -45,6 +46,10 @@ def generate_signing_key(file: str | os.PathLike[str]) -> str:
         serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
     try:
         with open(file, "xb", opener=lambda path, flags: os.open(path, flags, 0o600)) as stream:
+            if sys.platform == "win32":
+                from anabranch._base.windows import make_private
+
+                make_private(file)
             stream.write(pem)
             sync_file(stream)
         sync_folder(pathlib.Path(file).parent)
