@@ -247,10 +247,10 @@ class BlockCacheTest(CacheTest):
     def test_a_full_disk_is_reported_and_keeps_the_previous_version(self) -> None:
         self.fetch(self.topics.named(0))
 
-        def full(path: Any, mode: str) -> Any:
+        def full(path: Any, mode: str, **options: Any) -> Any:
             if mode == "r+b":
                 raise OSError(errno.ENOSPC, "No space left on device")
-            return open(path, mode)
+            return open(path, mode, **options)
 
         with mock.patch("anabranch.vector_file.open", full, create=True):
             self.assertRaisesRegex(AnabranchError, r"written \(No space left on device\): free some space",

@@ -165,7 +165,7 @@ class ResumedDownloadTest(unittest.TestCase):
         self.assertEqual(len(self.download(self.publish())), 3)
 
     def test_a_download_completes_without_room_for_the_file(self) -> None:
-        def full(path: Any, mode: str) -> Any:
+        def full(path: Any, mode: str, **options: Any) -> Any:
             raise OSError(errno.ENOSPC, "No space left on device")
 
         for disk in (mock.patch("anabranch.download_journal.open", full, create=True),

@@ -3,7 +3,9 @@
 
 from __future__ import annotations
 
+import pathlib
 import random
+import tempfile
 import unittest
 from typing import Any
 from unittest import mock
@@ -108,6 +110,8 @@ class SeedingTest(unittest.TestCase):
 
 class ClipAtSiteTest(unittest.TestCase):
     def test_clip_is_printed_and_listed(self) -> None:
+        temporary = tempfile.TemporaryDirectory()
+        self.addCleanup(temporary.cleanup)
         for step, expected in (0.1, 0), (3, 1):
             plan = plan_of(3, 100)
             plan["protection"]["clip"] = 1.0
@@ -115,7 +119,7 @@ class ClipAtSiteTest(unittest.TestCase):
             topics.records.encode.return_value = b""
             with mock.patch("anabranch.client.Uplink"), mock.patch("anabranch.client.Protector") as protector:
                 protector.return_value.release.return_value = {}
-                state = mock.MagicMock(samples=9)
+                state = mock.MagicMock(samples=9, folder=pathlib.Path(temporary.name))
                 client = Client(mock.Mock(client="anna"), topics, state, mock.Mock(), listener)
             client.state.residual.return_value = {}
             client.on_notice = lambda notice, console=console: say_if_local(notice, console)

@@ -20,6 +20,7 @@ from typing import Any, Callable, Iterable, Mapping, cast
 
 import numpy as np
 
+from anabranch._base import held_files
 from anabranch._base._durable import replacing
 from anabranch._loop.ask import Ask
 from anabranch._transport.console import Console
@@ -242,10 +243,12 @@ class Site:
     def _state(self, round_: int) -> Fields:
         """What the app has kept until this round."""
         try:
-            kept = pickle.loads(self._file.read_bytes())
+            kept = pickle.loads(held_files.read_bytes(self._file))
             require_format(self._file, kept.get("format", 1))
         except FileNotFoundError:
             return {}
+        except held_files.FileInUse:
+            raise
         except (pickle.UnpicklingError, EOFError, ValueError) as problem:
             raise AnabranchError(f"{self._file} is damaged ({problem}). To continue without the app's "
                                  "Context.state, delete that file") from None

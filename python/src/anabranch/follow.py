@@ -8,11 +8,11 @@ import dataclasses
 import logging
 import os
 import pathlib
-import tempfile
 import threading
 from collections.abc import Generator
 from typing import Any
 
+from anabranch._base import held_files
 from anabranch._base.factory import built
 from anabranch._base.schedule import Backoff
 from anabranch._model.adapter import require_peft_model, save_adapter, unchanged_base
@@ -109,7 +109,7 @@ def _versions(topics: Topics, model: Any, lock: contextlib.AbstractContextManage
               cache: str | os.PathLike[str] | None) -> Generator[ModelVersion, None, None]:
     backoff = Backoff()
     with contextlib.ExitStack() as stack:
-        folder = pathlib.Path(cache or stack.enter_context(tempfile.TemporaryDirectory(prefix="anabranch-")))
+        folder = pathlib.Path(cache or stack.enter_context(held_files.temporary_folder()))
         folder.mkdir(parents=True, exist_ok=True)
         replica = Replica(topics, model, folder, lock)
         feed = _Feed(topics, stack.enter_context(topics.announcements()), replica)

@@ -9,7 +9,6 @@ import inspect
 import linecache
 import pathlib
 import sys
-import tempfile
 import threading
 import types
 from collections.abc import Collection, Iterator, Mapping
@@ -17,6 +16,7 @@ from typing import Any
 
 from anabranch._apps.archive import MAIN, Archive
 from anabranch._apps.requirements import require_installed
+from anabranch._base import held_files
 from anabranch._base.documents import Document
 from anabranch._base.randomness import seeded
 from anabranch._loop.ask import Ask
@@ -120,7 +120,7 @@ def imported(archive: Archive) -> Iterator[types.ModuleType]:
     def unload() -> dict[str, types.ModuleType]:
         return {name: sys.modules.pop(name) for name in list(sys.modules) if name.split(".")[0] in own}
 
-    with _importing, tempfile.TemporaryDirectory(prefix="anabranch-") as temporary:
+    with _importing, held_files.temporary_folder() as temporary:
         folder = pathlib.Path(temporary, "app")
         archive.unpack(folder)
         for name, text in archive.files.items():  # a traceback is printed after the folder is gone

@@ -16,10 +16,12 @@ import sys
 from collections.abc import Iterator
 from typing import BinaryIO
 
+from anabranch._base import held_files
 from anabranch.errors import AnabranchError
 
 # Windows cannot open a folder, and some network file systems cannot sync one.
 _UNSUPPORTED = errno.EACCES, errno.EINVAL, errno.ENOTSUP, errno.EBADF
+_WINDOWS_LONG_PATH = 248  # the default limit for a folder; that for a file is 260
 
 _syncing = contextvars.ContextVar("syncing", default=True)
 
@@ -40,8 +42,12 @@ def writing_to(folder: pathlib.Path) -> Iterator[None]:
     try:
         yield
     except OSError as problem:
+        remedy = "give this user access" if isinstance(problem, PermissionError) else "free some space"
+        if sys.platform == "win32" and isinstance(problem, FileNotFoundError) and (
+                len(os.path.abspath(problem.filename or folder)) >= _WINDOWS_LONG_PATH):
+            remedy = "enable long paths in Windows"
         raise AnabranchError(
-            f"the client's state in {folder} cannot be written ({problem.strerror}): free some space, or "
+            f"the client's state in {folder} cannot be written ({problem.strerror}): {remedy}, or "
             "choose another folder with state="
         ) from None
 
@@ -61,7 +67,7 @@ def replacing(file: pathlib.Path, *, durable: bool = True) -> Iterator[BinaryIO]
     draft = file.with_name(f"{file.name}.unfinished")
     try:
         with writing_to(file.parent):
-            with draft.open("wb") as stream:
+            with open(draft, "wb", opener=held_files.opener) as stream:
                 yield stream
             rename(draft, file, durable=durable)
     except BaseException:
@@ -74,9 +80,9 @@ def rename(source: pathlib.Path, target: pathlib.Path, *, durable: bool = True) 
     """Gives a complete file its final name in the same folder. See `replacing`."""
     with writing_to(target.parent):
         if durable:
-            with source.open("r+b") as stream:
+            with open(source, "r+b", opener=held_files.opener) as stream:
                 sync_file(stream)
-        os.replace(source, target)
+        held_files.replace(source, target)
         if durable:
             sync_folder(target.parent)
 
@@ -84,7 +90,7 @@ def rename(source: pathlib.Path, target: pathlib.Path, *, durable: bool = True) 
 def append(file: pathlib.Path, content: bytes) -> None:
     """Appends to a journal, which is created if necessary. A crash may leave a part of the content."""
     with writing_to(file.parent):
-        with file.open("ab") as stream:
+        with open(file, "ab", opener=held_files.opener) as stream:
             stream.write(content)
             sync_file(stream)
         sync_folder(file.parent)
@@ -93,7 +99,7 @@ def append(file: pathlib.Path, content: bytes) -> None:
 def delete(file: pathlib.Path) -> None:
     """Deletes a file that must not come back."""
     with writing_to(file.parent):
-        file.unlink(missing_ok=True)
+        held_files.remove(file)
         sync_folder(file.parent)
 
 
@@ -106,6 +112,10 @@ def make_private_folder(folder: pathlib.Path) -> None:
     folder = folder.absolute()
     created = [each for each in (folder, *folder.parents) if not each.exists()]
     folder.mkdir(0o700, parents=True, exist_ok=True)
+    if sys.platform == "win32" and created:
+        from anabranch._base.windows import make_private
+
+        make_private(folder)
     for each in created:
         sync_folder(each.parent)
 

@@ -8,6 +8,7 @@ import pathlib
 from collections.abc import Mapping
 from typing import Any
 
+from anabranch._base import held_files
 from anabranch._base._durable import replacing
 from anabranch._base.formats import require_format
 from anabranch.errors import AnabranchError
@@ -32,7 +33,7 @@ def decode(source: object, content: bytes) -> Document:
 
 
 def read(file: pathlib.Path) -> Document:
-    return decode(file, file.read_bytes())
+    return decode(file, held_files.read_bytes(file))
 
 
 def write(file: pathlib.Path, fields: Mapping[str, Any]) -> None:

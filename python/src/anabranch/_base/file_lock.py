@@ -9,6 +9,8 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
+from anabranch._base import held_files
+
 
 def locked(file: Any) -> bool:
     """Locks a file for this process, until it is closed."""
@@ -31,7 +33,7 @@ def locked(file: Any) -> bool:
 @contextlib.contextmanager
 def holding(file: pathlib.Path) -> Iterator[None]:
     """Waits for a lock that others hold only briefly."""
-    with file.open("a") as stream:
+    with open(file, "a", opener=held_files.opener) as stream:
         while not locked(stream):
             time.sleep(0.01)
         yield

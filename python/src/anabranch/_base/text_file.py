@@ -5,6 +5,7 @@ from __future__ import annotations
 import codecs
 import os
 
+from anabranch._base import held_files
 from anabranch.errors import AnabranchError
 
 LIMIT_MIB = 4
@@ -15,7 +16,7 @@ def read_text(file: str | os.PathLike[str]) -> str:
 
     Raises AnabranchError if the file is larger than the limit, and UnicodeError if it is not text.
     """
-    with open(file, "rb") as stream:
+    with open(file, "rb", opener=held_files.opener) as stream:
         content = stream.read(LIMIT_MIB << 20)
         if stream.read(1):
             raise AnabranchError(

@@ -6,6 +6,7 @@ from __future__ import annotations
 import pathlib
 import traceback
 
+from anabranch._base.held_files import FileInUse
 from anabranch._base.optional import MissingPackages
 from anabranch._totals.tables import TableError
 from anabranch.errors import AnabranchError, Away
@@ -41,6 +42,6 @@ def describe(problem: BaseException, code: pathlib.Path, with_message: bool) -> 
 def is_temporary(problem: BaseException) -> bool:
     """Whether the network or the disk has failed, so that a new process may succeed."""
     origin = pathlib.Path(traceback.extract_tb(problem.__traceback__)[-1].filename)
-    return isinstance(problem, Away) or isinstance(problem, AnabranchError) and any(
+    return isinstance(problem, (Away, FileInUse)) or isinstance(problem, AnabranchError) and any(
         origin.is_relative_to(PACKAGE / part)
         for part in ("_transport/cluster.py", "proxy", "_base/_durable.py"))

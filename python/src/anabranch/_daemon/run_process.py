@@ -7,18 +7,17 @@ import contextlib
 import os
 import pathlib
 import secrets
-import shutil
-import signal
 import subprocess
 import sys
 import time
 from typing import IO
 
 from anabranch._apps.archive import Archive
-from anabranch._base import documents
+from anabranch._base import documents, held_files
 from anabranch._base._durable import make_private_folder
 from anabranch._base.file_lock import locked
 from anabranch._daemon.gate import Status
+from anabranch._daemon.process_tree import ProcessTree
 
 WORKER = "anabranch._daemon.worker"
 MAX_CRASHES = 3  # without a completed round in between
@@ -36,7 +35,7 @@ class RunProcess:
         self.task: documents.Document | None = None
         self.failure: Status | None = None
         self.setback = ""
-        self._process: subprocess.Popen[bytes] | None = None
+        self._process: ProcessTree | None = None
         self._lease: IO[str] | None = None
         self._crashes, self._rounds, self._retry_at = 0, 0, 0.0
 
@@ -62,6 +61,8 @@ class RunProcess:
         """Unpacks the verified archive anew, so that nothing else can be in its folder."""
         make_private_folder(self.folder / "work")
         self._tidy()
+        for file in self.folder.glob("failure-*.json"):  # it would be taken for that of the new process
+            held_files.remove(file)
         if archive:
             archive.unpack(self.folder / "code")
         documents.write(self.folder / "task.json", task)
@@ -71,10 +72,9 @@ class RunProcess:
         command = [*(task["launch"] or [sys.executable]), "-m", WORKER, str(self.folder), self._lease.name]
         with self.log.open("ab") as log:
             try:
-                self._process = subprocess.Popen(
+                self._process = ProcessTree(
                     command, cwd=self.folder / "work", stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                    env={**os.environ, "PYTHONUNBUFFERED": "1", "PYTHONIOENCODING": "utf-8"},
-                    start_new_session=True)
+                    env={**os.environ, "PYTHONUNBUFFERED": "1", "PYTHONIOENCODING": "utf-8"})
             except OSError as problem:
                 log.write(f"{command[0]}: {problem.strerror}\n".encode())
                 self.failure = Status("failed", f"the site's launch command cannot run: {problem.strerror}")
@@ -112,15 +112,8 @@ class RunProcess:
         if self._lease:
             self._lease.close()
         process, self._process, self._lease = self._process, None, None
-        if not process:
-            return
-        process.terminate()
-        with contextlib.suppress(subprocess.TimeoutExpired):
-            process.wait(STOP_SECONDS)
-        if sys.platform != "win32":
-            with contextlib.suppress(ProcessLookupError, PermissionError):
-                os.killpg(process.pid, signal.SIGKILL)
-        process.wait()
+        if process:
+            process.stop(STOP_SECONDS)
 
     def retire(self) -> None:
         """Keeps the log, the models, the local tensors and the app's own files."""
@@ -132,7 +125,7 @@ class RunProcess:
                     file.unlink()
 
     def _tidy(self) -> None:
-        shutil.rmtree(self.folder / "code", ignore_errors=True)
+        held_files.discard_folder(self.folder / "code")
         for file in [*self.folder.glob("failure-*"), *self.folder.glob("lease-*")]:
             with contextlib.suppress(OSError):
                 file.unlink()

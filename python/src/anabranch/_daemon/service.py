@@ -10,6 +10,8 @@ from typing import NoReturn
 
 from anabranch._apps import signatures
 from anabranch._apps.site_config import SiteConfig
+from anabranch._base import held_files
+from anabranch._base.documents import Document
 from anabranch._base.file_lock import locked
 from anabranch._base.printable import printable
 from anabranch._base.schedule import Backoff
@@ -36,7 +38,7 @@ def serve(invite: pathlib.Path, config: SiteConfig, key: pathlib.Path | None) ->
         config.require_data()
     folder = SiteFolder(config.state)
     with contextlib.ExitStack() as stack:
-        if not locked(stack.enter_context(open(folder.path / "lock", "a"))):
+        if not locked(stack.enter_context(open(folder.path / "lock", "a", opener=held_files.opener))):
             raise AnabranchError(f"a site is already running with the state in {folder.path}")
         folder.enter(invitation)
         mailbox = stack.enter_context(contextlib.closing(Mailbox(invitation, SentLog(folder.path))))
@@ -53,8 +55,16 @@ class _Loop:
         self._config, self._folder, self._mailbox, self._supervisor = config, folder, mailbox, supervisor
         self._own_key, self._backoff = own_key, Backoff()
         self._offers: list[Offer] | None = None
+        self._unsaved_inbox: Document | None = None
 
     def run(self) -> NoReturn:
+        while True:
+            try:
+                self._serve()
+            except held_files.FileInUse as problem:
+                _say(f"{problem}; retrying")
+
+    def _serve(self) -> NoReturn:
         checked_at, runs = 0.0, {}
         while True:
             has_news = self._receive() | self._supervisor.has_news()
@@ -75,8 +85,10 @@ class _Loop:
         if self._backoff.succeeded():
             _say("the server is reachable again")
         if inbox is not None:
-            self._offers = offers_of(inbox)
-            self._folder.keep_inbox(inbox)
+            self._offers, self._unsaved_inbox = offers_of(inbox), inbox
+        if self._unsaved_inbox is not None:
+            self._folder.keep_inbox(self._unsaved_inbox)
+            self._unsaved_inbox = None
         return inbox is not None
 
 

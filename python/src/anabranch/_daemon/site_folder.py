@@ -9,7 +9,7 @@ import pathlib
 import re
 
 from anabranch._apps.archive import Archive
-from anabranch._base import documents
+from anabranch._base import documents, held_files
 from anabranch._base._durable import append, make_private_folder, rename, replacing
 from anabranch._daemon.offers import Offer, offers_of
 from anabranch._site.state import default_folder
@@ -42,7 +42,7 @@ class SiteFolder:
                 f"{invitation.client} a site.yaml in another folder, or another `state` in it")
         if not self.key_file.exists():
             draft = self.key_file.with_suffix(".unfinished")
-            draft.unlink(missing_ok=True)
+            held_files.remove(draft)
             generate_signing_key(draft)
             rename(draft, self.key_file)
 
@@ -82,7 +82,7 @@ class SiteFolder:
         """Returns None if the site lacks this code, or its copy has been changed."""
         file = self.archive_file(code)
         try:
-            return Archive.read(file.read_bytes(), code)
+            return Archive.read(held_files.read_bytes(file), code)
         except (FileNotFoundError, AnabranchError):
             return None
 

@@ -17,7 +17,7 @@ import numpy as np
 
 from anabranch._apps import requirements
 from anabranch._apps.code import AppCode, import_app
-from anabranch._base import documents
+from anabranch._base import documents, held_files
 from anabranch._base._durable import replacing
 from anabranch._base.file_lock import locked
 from anabranch._base.vectors import chunks
@@ -61,7 +61,7 @@ def main(folder: pathlib.Path, lease: pathlib.Path) -> int:
 
 def _exit_without_service(lease: pathlib.Path) -> None:
     """The service holds this lock. Unlike a signal, it reaches through any launch command."""
-    with lease.open("a") as stream:
+    with open(lease, "a", opener=held_files.opener) as stream:
         while not locked(stream):
             time.sleep(0.2)
     os._exit(1)
@@ -75,7 +75,7 @@ def _take_part(folder: pathlib.Path, task: documents.Document, saves: bool) -> s
                              "that file, and make sure that a launch command can see it")
     floor.journal.parent.mkdir(0o700, parents=True, exist_ok=True)
     if (listed := folder / "code" / requirements.FILE).exists():
-        requirements.require_installed({listed.name: listed.read_text("utf-8")})
+        requirements.require_installed({listed.name: held_files.read_bytes(listed).decode()})
     invitation = dataclasses.replace(Invitation.read(task["invitation"]), federation=task["federation"],
                                      key=read_signing_key(task["key"]))
     paths, state = {name: pathlib.Path(path) for name, path in task["data"].items()}, folder / "state"

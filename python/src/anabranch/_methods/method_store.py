@@ -10,6 +10,7 @@ from typing import Any
 
 import numpy as np
 
+from anabranch._base import held_files
 from anabranch._base._durable import delete, rename, replacing
 from anabranch._methods.method_api import PERSONAL
 from anabranch._model.model import Array
@@ -83,7 +84,7 @@ class MethodStore:
             delete(self._committed(header["method"]))
         elif header["plan"] == plan_id and aggregated is None and header.get("mirrored"):
             self._forget(self._committed(header["method"]), tuple(header["mirrored"]))
-        self._staged.unlink(missing_ok=True)
+        held_files.remove(self._staged)
 
     def forget_lost_rounds(self) -> None:
         """Treats a restored server like a rollback, but keeps personal models."""
@@ -107,11 +108,14 @@ class MethodStore:
 def _read(file: pathlib.Path, prefix: str | None = "") -> tuple[dict[str, Any], dict[str, Array]]:
     """prefix: of the entries to read; None reads only the header."""
     try:
-        with open(file, "rb") as stream, np.load(stream, allow_pickle=False) as stored:
+        with open(file, "rb", opener=held_files.opener) as stream, \
+                np.load(stream, allow_pickle=False) as stored:
             header = json.loads(str(stored["header"]))
             if header["format"] == FORMAT:
                 return header, {name: stored[f"arr_{index}"] for index, name in enumerate(header["names"])
                                 if prefix is not None and name.startswith(prefix)}
+    except held_files.FileInUse:
+        raise
     except (OSError, ValueError, KeyError, TypeError, EOFError, zipfile.BadZipFile) as problem:
         raise AnabranchError(f"{file} is damaged ({problem}): restore it from a backup, or delete it to "
                              "continue without this state of the client method") from None

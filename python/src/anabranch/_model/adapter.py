@@ -10,6 +10,7 @@ import warnings
 from collections.abc import Collection
 from typing import Any
 
+from anabranch._base import held_files
 from anabranch._base.torch_private import uncompiled
 from anabranch._model.base_digests import digested, own_names, tensor_digest
 from anabranch._model.layout import some
@@ -97,12 +98,12 @@ def _append(file: pathlib.Path, tensors: dict[str, Any]) -> list[str]:
     if not tensors:
         return []
     safetensors: Any = importlib.import_module("safetensors.torch")
-    saved = safetensors.load(file.read_bytes())
+    saved = safetensors.load(held_files.read_bytes(file))
     # The format rejects tensors that share memory, as tied weights do.
     missing = {name: tensor.detach().to("cpu", copy=True).contiguous()
                for name, tensor in tensors.items() if name not in saved}
     if missing:
         unfinished = file.with_suffix(".unfinished")
         safetensors.save_file({**saved, **missing}, str(unfinished), metadata={"format": "pt"})
-        unfinished.replace(file)
+        held_files.replace(unfinished, file)
     return list(missing)

@@ -12,6 +12,7 @@ from typing import IO, NamedTuple
 
 import numpy as np
 
+from anabranch._base import held_files
 from anabranch._base.vectors import chunks
 from anabranch._model.views import Array, TensorView
 from anabranch.errors import AnabranchError
@@ -63,7 +64,7 @@ class Snapshot(Mapping[str, Array]):
     @classmethod
     def open(cls, path: pathlib.Path, entries: Mapping[str, Entry]) -> Snapshot:
         """The tensors that `append` wrote to a file."""
-        file = _File(path.open("rb"))
+        file = _File(open(path, "rb", opener=held_files.opener))
         return cls({name: (file, entry) for name, entry in entries.items()})
 
     def __len__(self) -> int:

@@ -12,6 +12,7 @@ import struct
 import zlib
 from collections.abc import Mapping
 
+from anabranch._base import held_files
 from anabranch._base._durable import replacing
 from anabranch._base.formats import require_format
 from anabranch._model.snapshot import Entry, Snapshot, append
@@ -32,7 +33,7 @@ def save(file: pathlib.Path, views: Mapping[str, TensorView], extra: bytes = b""
 def load(file: pathlib.Path) -> tuple[Snapshot, bytes]:
     """Returns the tensors and the extra bytes. Raises AnabranchError if the file is damaged."""
     damaged = AnabranchError(f"{file} is damaged. To continue without it, delete that file")
-    with file.open("rb") as stream:
+    with open(file, "rb", opener=held_files.opener) as stream:
         end = stream.seek(0, os.SEEK_END) - _FOOTER.size
         if end < 0:
             raise damaged

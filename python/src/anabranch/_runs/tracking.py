@@ -9,6 +9,7 @@ import pathlib
 import re
 from collections.abc import Iterator
 
+from anabranch._base import held_files
 from anabranch._base.optional import optional
 from anabranch._runs.comparison import rounds
 from anabranch._runs.run import Run
@@ -76,4 +77,4 @@ def to_tensorboard(run: Run, logdir: str | os.PathLike[str]) -> None:
     finally:
         writer.close()
     for file in earlier:
-        file.unlink()
+        held_files.remove(file)

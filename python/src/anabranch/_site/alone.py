@@ -9,6 +9,7 @@ import pathlib
 import tempfile
 from collections.abc import Mapping
 
+from anabranch._base import held_files
 from anabranch._loop.ask import read, write
 from anabranch._transport.console import Console
 from anabranch._site.local import renamed
@@ -98,7 +99,8 @@ class Alone:
 
     def _catch_up(self, continues: bool) -> None:
         training, model, origin = self._training, self._training.model, self._training.origin()
-        self._folder = self._folder or tempfile.TemporaryDirectory(prefix="baseline-", dir=self._kept.folder)
+        self._folder = self._folder or tempfile.TemporaryDirectory(
+            prefix="baseline-", dir=self._kept.folder, ignore_cleanup_errors=True)
         together, folder = model.snapshot(), pathlib.Path(self._folder.name)
         try:
             with training.calls.extra("baseline", folder / PREFIX), stepping(origin.require_original):
@@ -123,8 +125,8 @@ class Alone:
 
         for round_ in range(self._rounds + 1, self._kept.rounds + 1):
             self._console.progress("local-only baseline", round_ - 1, self._kept.rounds)
-            with tempfile.TemporaryDirectory(dir=folder) as checkpoints:
-                training.fit(0, round_, names, None, pathlib.Path(checkpoints), stored=altered,
+            with held_files.temporary_folder(folder) as checkpoints:
+                training.fit(0, round_, names, None, checkpoints, stored=altered,
                              amend=functools.partial(dataclasses.replace, schedule_round=round_))
             self._newest = training.score()
             if self._best is None or math.isnan(self._best.value) or self._newest.value > self._best.value:

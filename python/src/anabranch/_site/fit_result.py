@@ -11,6 +11,7 @@ import pathlib
 from collections.abc import Collection
 from typing import Any, NamedTuple
 
+from anabranch._base import held_files
 from anabranch._base.randomness import global_random, set_global_random
 from anabranch._loop.ask import read, write
 from anabranch._model.model import Model
@@ -39,7 +40,7 @@ def is_worth_storing(model: Model, names: Collection[str], seconds: float) -> bo
 def store(folder: pathlib.Path, model: Model, names: Collection[str], result: FitResult) -> None:
     """Stores the result, these tensors and the global random generators."""
     try:
-        with open(folder / TENSORS, "wb") as out:
+        with open(folder / TENSORS, "wb", opener=held_files.opener) as out:
             entries = {name: tuple(append(out, view))
                        for name, view in model.views().items() if name in names}
     except OSError as problem:

@@ -8,6 +8,7 @@ from collections.abc import Callable, Mapping
 
 import numpy as np
 
+from anabranch._base import held_files
 from anabranch._base._durable import replacing
 from anabranch._loop.ask import read, write
 from anabranch._model.manifest import some
@@ -58,7 +59,7 @@ class LocalTensors:
     def _back_up(self) -> pathlib.Path:
         """The next round overwrites a tensor of the same name."""
         file = self._state.folder / "local.npz"
-        content = file.read_bytes()
+        content = held_files.read_bytes(file)
         copy = file.with_name(f"local-unused-{zlib.crc32(content):08x}.npz")
         with replacing(copy) as out:
             out.write(content)
@@ -80,4 +81,4 @@ class LocalTensors:
             self._state.keep_local(staged[1])
         elif staged and undo:
             undo()
-        self._file.unlink(missing_ok=True)
+        held_files.remove(self._file)

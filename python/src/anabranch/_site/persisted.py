@@ -15,6 +15,7 @@ from typing import Any
 
 import numpy as np
 
+from anabranch._base import held_files
 from anabranch._base._durable import rename
 from anabranch._loop.ask import Ask, held_of, restore
 from anabranch._model import tensor_file
@@ -37,7 +38,7 @@ def commit(folder: pathlib.Path, is_answered: Callable[[int], bool]) -> None:
 def discard(folder: pathlib.Path) -> None:
     """Deletes what a skipped round has staged."""
     for file in list(folder.glob(f"{PREFIX}*{_STAGED}")):
-        file.unlink()
+        held_files.remove(file)
 
 
 class Persisted:
@@ -86,7 +87,7 @@ class Persisted:
             file = pathlib.Path(f"{self._target}{position}")
             if self._plan_id is not None:
                 for outdated in list(file.parent.glob(f"{file.name}.*{_STAGED}")):
-                    outdated.unlink()
+                    held_files.remove(outdated)
                 file = file.with_name(f"{file.name}.{self._plan_id}{_STAGED}")
             self._save(file, value)
 

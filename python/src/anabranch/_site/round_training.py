@@ -6,7 +6,6 @@ import contextlib
 import dataclasses
 import functools
 import pathlib
-import shutil
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 
@@ -27,6 +26,7 @@ from anabranch._site.restriction import Restriction
 from anabranch._site.server_facts import training_round
 from anabranch._site.state import State
 from anabranch._site.trainer import Trained, Vectors
+from anabranch._storage import training_folder
 from anabranch._wire.block_marks import marked
 from anabranch._wire.records import Fields
 from anabranch.codec import UpdateEncoder
@@ -122,7 +122,7 @@ class RoundTraining:
 
         def undo() -> None:
             training.model.write(local)
-            shutil.rmtree(folder.parent, ignore_errors=True)  # its checkpoints hold the discarded values
+            training_folder.forget(folder.parent)  # its checkpoints hold the discarded values
             training.revert()
 
         return undo

@@ -15,6 +15,7 @@ from anabranch._site.early_manifest import downloaded_base
 from anabranch._site.state import State
 from anabranch._site.training import Training, has_checkpoint
 from anabranch._site.trial import ADVICE, Trial, count_of_epoch, count_of_steps, count_samples, watch
+from anabranch._storage import training_folder
 from anabranch._wire.records import Fields
 
 
@@ -51,7 +52,7 @@ class RowCount(SiteExtension):
         self._training.calls.watch = self._watch
         self._training.extensions.insert(0, self)
         state = self._state
-        if not state.pending and not has_checkpoint(state.folder / "training" / "files"):
+        if not state.pending and not has_checkpoint(training_folder.current(state.folder / "training")):
             state.samples = 0
         elif setting := _rules_out_counting(state.asked):
             state.samples = self.by_trial(setting)

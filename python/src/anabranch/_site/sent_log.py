@@ -9,6 +9,7 @@ import os
 import pathlib
 from typing import Any
 
+from anabranch._base import held_files
 from anabranch._base._durable import writing_to
 
 FILE = "sent.jsonl"
@@ -23,7 +24,7 @@ class SentLog:
     def __call__(self, record: str, /, **fields: Any) -> None:
         now = datetime.datetime.now(datetime.timezone.utc).isoformat(timespec="seconds")
         line = json.dumps({"at": now, "record": record, **fields}, default=str).encode() + b"\n"
-        with writing_to(self._file.parent), self._file.open("a+b") as stream:
+        with writing_to(self._file.parent), open(self._file, "a+b", opener=held_files.opener) as stream:
             if stream.seek(0, os.SEEK_END):
                 stream.seek(-1, os.SEEK_END)
                 line = line if stream.read(1) == b"\n" else b"\n" + line  # a crash has cut the last line

@@ -15,6 +15,8 @@ from typing import Any, Iterable, Iterator, Mapping
 
 import numpy as np
 
+from anabranch._base import held_files
+from anabranch._storage import training_folder
 from anabranch._wire import features
 from anabranch._base._durable import make_private_folder, replacing
 from anabranch._base.file_lock import locked as locked
@@ -79,7 +81,7 @@ class State:
         self.folder = folder
         try:
             make_private_folder(folder)
-            self._lock = open(folder / "lock", "a")
+            self._lock = open(folder / "lock", "a", opener=held_files.opener)
         except OSError as problem:
             raise AnabranchError(f"the folder {folder} for this client's state cannot be used "
                                  f"({problem.strerror}): choose another with state=") from None
@@ -115,7 +117,7 @@ class State:
 
     def _read(self) -> Fields:
         try:
-            stored = json.loads(self._file.read_text(encoding="utf-8"))
+            stored = json.loads(held_files.read_bytes(self._file).decode())
             if "clientId" in stored:
                 raise AnabranchError(f"{self.folder} holds the state of a Java client: choose another folder "
                                      "with state=")
@@ -138,7 +140,7 @@ class State:
         if not file.exists():
             return Run()
         try:
-            stored = json.loads(file.read_text(encoding="utf-8"))
+            stored = json.loads(held_files.read_bytes(file).decode())
             require_format(file, dict(stored).get("format", 1))
             return Run(int(stored["started"]), str(stored["manifest"]), int(stored["sequence"]),
                        int(stored["rollbacks"]))
@@ -180,7 +182,7 @@ class State:
         Call `enter_run` afterwards. Until then the restore is detected again after a crash.
         """
         self._keep_run(self.run._replace(rollbacks=AFTER_RESTORE))
-        shutil.rmtree(self.folder / "training", ignore_errors=True)
+        training_folder.forget(self.folder / "training")
         for file in [*self.folder.glob("block-*"), *self.folder.glob("download-*.partial")]:
             with contextlib.suppress(OSError):  # Windows keeps a mapped file, and the cache verifies it
                 file.unlink()
@@ -251,7 +253,7 @@ class State:
         for file in [*self.folder.glob("*.unfinished"), *self.folder.glob("*.records"),
                      *self.folder.glob("residual-*")]:
             if file.name not in named:
-                file.unlink(missing_ok=True)
+                held_files.discard(file)
 
     def _write(self, name: str, content: Iterable[bytes | memoryview], lasting: bool = True) -> None:
         """Replaces a file as a whole. lasting: also if the power fails."""
@@ -360,21 +362,22 @@ class State:
     def missing(self) -> list[int]:
         """Numbers of the pending update's records that the cluster has not acknowledged."""
         assert self.pending
-        with open(self.folder / self.pending.file, "rb") as file:
+        with open(self.folder / self.pending.file, "rb", opener=held_files.opener) as file:
             file.seek(sum(self.pending.lengths))
             return [part for part, done in enumerate(file.read()) if not done]
 
     def record(self, part: int) -> bytes:
         """A record of the pending update."""
         assert self.pending
-        with open(self.folder / self.pending.file, "rb") as file:
+        with open(self.folder / self.pending.file, "rb", opener=held_files.opener) as file:
             file.seek(sum(self.pending.lengths[:part]))
             return file.read(self.pending.lengths[part])
 
     def acknowledge(self, part: int) -> None:
         """The cluster has a record of the pending update."""
         assert self.pending
-        with writing_to(self.folder), open(self.folder / self.pending.file, "r+b") as file:
+        path = self.folder / self.pending.file
+        with writing_to(self.folder), open(path, "r+b", opener=held_files.opener) as file:
             file.seek(sum(self.pending.lengths) + part)
             file.write(b"\1")
 
@@ -408,22 +411,15 @@ class State:
         """Stores the rows that the running training has counted. That training keeps its folder."""
         name = self.folder / "training" / "task"
         with writing_to(self.folder):
-            plan, _, rest = name.read_text(encoding="utf-8").split(" ", 2)
-            name.write_text(f"{plan} {samples} {rest}", encoding="utf-8")
+            plan, _, rest = held_files.read_bytes(name).decode().split(" ", 2)
+            held_files.write_bytes(name, f"{plan} {samples} {rest}".encode())
         self.samples = samples
         self.save()
 
     def task_folder(self, task: str) -> pathlib.Path:
         """The folder of a training that goes by this name; that of another is deleted."""
-        folder = self.folder / "training"
-        name = folder / "task"
         with writing_to(self.folder):
-            # Nothing in this folder is synced, so a power loss may leave any part of it.
-            if not (name.exists() and name.read_bytes() == task.encode() and (folder / "files").is_dir()):
-                shutil.rmtree(folder, ignore_errors=True)
-                (folder / "files").mkdir(parents=True)
-                name.write_bytes(task.encode())
-        return folder / "files"
+            return training_folder.enter(self.folder / "training", task)
 
     def keep_local(self, arrays: Mapping[str, Array]) -> None:
         """Keeps tensors that never leave this client."""
@@ -434,10 +430,13 @@ class State:
     def local(self) -> dict[str, Array]:
         """Those that were kept last."""
         try:
-            with open(self.folder / "local.npz", "rb") as file, np.load(file) as arrays:
+            with open(self.folder / "local.npz", "rb", opener=held_files.opener) as file, \
+                    np.load(file) as arrays:
                 return {name: arrays[name] for name in arrays.files}
         except FileNotFoundError:
             return {}
+        except held_files.FileInUse:
+            raise
         except (zipfile.BadZipFile, zlib.error, ValueError, EOFError, NotImplementedError):
             raise self._damaged(self.folder / "local.npz") from None
 
@@ -449,7 +448,7 @@ class State:
                 self._write(name, [np.ascontiguousarray(held["vector"]).data.cast("B")], lasting=False)
                 for file in self.folder.glob(f"block-{block}-*"):
                     if file.name != name:
-                        file.unlink()
+                        held_files.remove(file)
 
     def blocks(self) -> dict[int, Fields]:
         """The versions that were kept last, by block."""

@@ -5,12 +5,11 @@ from __future__ import annotations
 import contextlib
 import dataclasses
 import functools
-import pathlib
 import sys
-import tempfile
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from anabranch._base import held_files
 from anabranch._data.readings import Readings, is_token_sequence, leaves
 from anabranch._loop.ask import Ask
 from anabranch._model.model import Arrays, batch_rows
@@ -133,8 +132,8 @@ def _run(training: Training, initial: Arrays, settings: Fields, steps: int) -> T
     calls.watch = functools.partial(watch, training.model.module, trial)
     try:
         # Not in the state's training folder, which may hold the checkpoint of an interrupted round.
-        with tempfile.TemporaryDirectory(prefix="anabranch-") as folder, calls.extra("count"):
-            training.fit(0, 0, frozenset(initial), None, pathlib.Path(folder), settings,
+        with held_files.temporary_folder() as folder, calls.extra("count"):
+            training.fit(0, 0, frozenset(initial), None, folder, settings,
                          amend=lambda ask: dataclasses.replace(ask, steps=steps, _explicit=None))
     finally:
         calls.watch = outer

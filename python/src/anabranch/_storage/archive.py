@@ -6,6 +6,7 @@ import itertools
 import os
 import pathlib
 
+from anabranch._base import held_files
 from anabranch._base._durable import delete, make_private_folder, replacing, sync_folder
 from anabranch.errors import AnabranchError
 
@@ -35,10 +36,10 @@ def complete_archiving(folder: pathlib.Path) -> None:
     if not marker.exists():
         return
     try:
-        target = pathlib.Path(marker.read_text(encoding="utf-8"))
+        target = pathlib.Path(held_files.read_bytes(marker).decode())
         make_private_folder(target)
         for file in [file for pattern in FILES_OF_A_RUN for file in folder.glob(pattern)]:
-            os.replace(file, target / file.name)
+            held_files.replace(file, target / file.name)
         sync_folder(target)
         sync_folder(folder)
         delete(marker)

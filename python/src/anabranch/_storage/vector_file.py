@@ -14,6 +14,7 @@ from typing import Any
 
 import numpy as np
 
+from anabranch._base import held_files
 from anabranch._base._durable import rename
 from anabranch._base._durable import writing_to as writing_to
 from anabranch._base.vectors import Sliced, chunks
@@ -29,7 +30,7 @@ CHUNK_BYTES = FLOAT_BYTES * LONGEST
 def checksum_of(path: pathlib.Path, size: int) -> int:
     """Returns the CRC-32 of a file's first bytes. Raises OSError if it has fewer."""
     checksum = 0
-    with open(path, "rb") as file:
+    with open(path, "rb", opener=held_files.opener) as file:
         while size:
             chunk = file.read(min(size, CHUNK_BYTES))
             if not chunk:
@@ -62,7 +63,7 @@ class VectorFile:
         begin, count = self._bounds(where)
         values = np.empty(count, "<f4")
         try:
-            with open(self.path, "rb") as file:
+            with open(self.path, "rb", opener=held_files.opener) as file:
                 file.seek(FLOAT_BYTES * begin)
                 if file.readinto(values.data) == values.nbytes:
                     return values
@@ -88,7 +89,7 @@ class Draft(VectorFile):
     def __init__(self, folder: pathlib.Path, name: str, length: int) -> None:
         super().__init__(folder / f"{name}.unfinished", length)
         try:
-            with writing_to(folder), open(self.path, "wb") as file:
+            with writing_to(folder), open(self.path, "wb", opener=held_files.opener) as file:
                 file.truncate(FLOAT_BYTES * length)
         except BaseException:
             self.discard()
@@ -98,7 +99,7 @@ class Draft(VectorFile):
         begin, count = self._bounds(where)
         if len(values) != count:
             raise ValueError(f"{len(values)} values do not fit a slice of {count}")
-        with writing_to(self.path.parent), open(self.path, "r+b") as file:
+        with writing_to(self.path.parent), open(self.path, "r+b", opener=held_files.opener) as file:
             file.seek(FLOAT_BYTES * begin)
             file.write(np.ascontiguousarray(values, "<f4").data)
 
@@ -124,7 +125,7 @@ class ResumedDraft(Draft):
 
     def __init__(self, path: pathlib.Path, length: int) -> None:
         VectorFile.__init__(self, path, length)
-        with writing_to(path.parent), open(path, "ab") as file:
+        with writing_to(path.parent), open(path, "ab", opener=held_files.opener) as file:
             file.truncate(FLOAT_BYTES * length)
 
 

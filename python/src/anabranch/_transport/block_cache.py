@@ -9,6 +9,7 @@ import pathlib
 import re
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 
+from anabranch._base import held_files
 from anabranch._base.vectors import Sliced, chunks
 from anabranch._storage.vector_file import FLOAT_BYTES, Draft, VectorFile, writing_to
 from anabranch._transport.download import Download, WrongVersion, content_digest, length_of, segments_by_block
@@ -189,7 +190,7 @@ class BlockCache:
                     cached[block] = self._keep(each, draft, identity)
                     if block in segment_digests:
                         with writing_to(self._folder):
-                            self._segments_file(block).write_bytes(segment_digests[block])
+                            held_files.write_bytes(self._segments_file(block), segment_digests[block])
                     held.pop(block, None)
             except WrongVersion:
                 for block in held:  # it may be damaged, so the next attempt starts from a full version
@@ -202,7 +203,7 @@ class BlockCache:
         # Nothing is synced to the disk: a file that a power failure damages fails its verification.
         if identity != announced["digest"]:
             with writing_to(self._folder):
-                self._digests_file(announced["block"]).write_bytes(identity + announced["digest"])
+                held_files.write_bytes(self._digests_file(announced["block"]), identity + announced["digest"])
         vector = draft.commit(file_name(announced))
         vector.identity = identity
         for path in self._folder.glob(f"block-{announced['block']}-*"):

@@ -19,6 +19,7 @@ import struct
 import zlib
 from collections.abc import Callable, Collection, Iterator
 
+from anabranch._base import held_files
 from anabranch._storage.vector_file import Draft, ResumedDraft
 from anabranch._transport.cluster import Record
 from anabranch._wire.records import Records
@@ -109,7 +110,7 @@ class DownloadJournal:
                 ) -> Iterator[Record]:
         """Yields the entries before the first that is incomplete or damaged, and cuts the file off there."""
         try:
-            with open(path, "r+b") as file:
+            with open(path, "r+b", opener=held_files.opener) as file:
                 intact = len(FORMAT) if file.read(len(FORMAT)) == FORMAT else 0
                 while intact and len(header := file.read(HEADER.size)) == HEADER.size:
                     partition, offset, length = HEADER.unpack(header)
@@ -126,7 +127,7 @@ class DownloadJournal:
         value = record.value or b""
         header = HEADER.pack(record.partition, record.offset, len(value))
         try:
-            with open(path, "ab") as file:
+            with open(path, "ab", opener=held_files.opener) as file:
                 file.writelines((b"" if file.tell() else FORMAT, header, value, checksum(header, value)))
         except OSError as problem:
             self._give_up(problem.strerror or str(problem))

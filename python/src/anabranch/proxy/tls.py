@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 import datetime
-import pathlib
 import ssl
-import tempfile
 from collections.abc import Mapping
 
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
+from anabranch._base import held_files
 from anabranch.errors import AnabranchError
 
 
@@ -56,7 +55,7 @@ def loopback_context() -> tuple[ssl.SSLContext, dict[str, str]]:
 
 def _load_identity(context: ssl.SSLContext, chain: str, key: str) -> None:
     # The ssl module reads keys only from files. The folder is private to this user.
-    with tempfile.TemporaryDirectory() as folder:
-        file = pathlib.Path(folder, "identity.pem")
+    with held_files.temporary_folder() as folder:
+        file = folder / "identity.pem"
         file.write_text(f"{chain}\n{key}", encoding="utf-8")
         context.load_cert_chain(file, password="")  # never prompts

@@ -9,6 +9,7 @@ from __future__ import annotations
 import pathlib
 from typing import Any
 
+from anabranch._base import held_files
 from anabranch._loop.ask import read_all, write
 from anabranch._loop.steps import StepCounter
 
@@ -18,7 +19,7 @@ def rewind(folder: pathlib.Path, size: int) -> int:
     done = _completed(folder, size)
     for file in list(folder.glob("kept-rank*")):
         if not file.name.endswith(f"of{size}-{done}"):
-            file.unlink()
+            held_files.remove(file)
     return done
 
 
@@ -55,7 +56,7 @@ class RankCheckpoints:
         done = _completed(self._folder, self._size)
         for epochs in _epochs(self._folder, self.position, self._size):
             if epochs < done:
-                self._file(epochs).unlink()
+                held_files.discard(self._file(epochs))
 
     def _file(self, epochs: int) -> pathlib.Path:
         return self._folder / f"kept-rank{self.position}of{self._size}-{epochs}"
