@@ -2,6 +2,7 @@
 package anabranch.client.legacy;
 
 import anabranch.protocol.storage.Directories;
+import anabranch.protocol.storage.HeldFiles;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;
@@ -61,13 +62,13 @@ public record OutputDirectory(Path path, String identity) {
       content.writeTo(draft);
       Files.writeString(draft.resolve(MARKER), identity);
       for (Path file : list(draft)) {
-        try (FileChannel channel = FileChannel.open(file, StandardOpenOption.WRITE)) {
+        try (FileChannel channel = HeldFiles.open(file, StandardOpenOption.WRITE)) {
           channel.force(true);
         }
       }
       Directories.sync(draft);
-      Files.deleteIfExists(target);
-      Files.move(draft, target, StandardCopyOption.ATOMIC_MOVE);
+      HeldFiles.delete(target);
+      HeldFiles.move(draft, target, StandardCopyOption.ATOMIC_MOVE);
       Directories.syncParents(target);
     } finally {
       delete(draft);
@@ -78,9 +79,9 @@ public record OutputDirectory(Path path, String identity) {
   private static void delete(Path draft) throws IOException {
     if (Files.exists(draft)) {
       for (Path file : list(draft)) {
-        Files.delete(file);
+        HeldFiles.delete(file);
       }
-      Files.delete(draft);
+      HeldFiles.delete(draft);
     }
   }
 

@@ -2,6 +2,7 @@
 package anabranch.client.protection;
 
 import anabranch.protocol.storage.Directories;
+import anabranch.protocol.storage.HeldFiles;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
@@ -68,7 +69,7 @@ final class Journal {
     try {
       return file == null || !Files.exists(file)
           ? List.of()
-          : Files.readAllLines(file, StandardCharsets.ISO_8859_1);
+          : HeldFiles.retry(file, path -> Files.readAllLines(path, StandardCharsets.ISO_8859_1));
     } catch (IOException e) {
       throw new UncheckedIOException(
           file + " cannot be read, so nothing is sent. Check its permissions and the disk", e);
@@ -84,16 +85,23 @@ final class Journal {
       if (file != null) {
         if (!isNameSynced) {
           // Before the first line, which a restarted process would trust without writing it again.
-          Files.write(file, new byte[0], StandardOpenOption.CREATE, StandardOpenOption.APPEND);
+          HeldFiles.retry(
+              file,
+              path ->
+                  Files.write(
+                      path, new byte[0], StandardOpenOption.CREATE, StandardOpenOption.APPEND));
           Directories.syncParents(file);
           isNameSynced = true;
         }
-        Files.writeString(
+        HeldFiles.retry(
             file,
-            "\n" + line + ";",
-            StandardOpenOption.CREATE,
-            StandardOpenOption.APPEND,
-            StandardOpenOption.SYNC);
+            path ->
+                Files.writeString(
+                    path,
+                    "\n" + line + ";",
+                    StandardOpenOption.CREATE,
+                    StandardOpenOption.APPEND,
+                    StandardOpenOption.SYNC));
       }
     } catch (IOException e) {
       throw new UncheckedIOException(

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.client.state;
 
+import anabranch.protocol.storage.HeldFiles;
 import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.nio.ByteBuffer;
@@ -95,7 +96,7 @@ public abstract sealed class EncodedParts {
     static InFile resumed(Path file, List<Integer> lengths) throws IOException {
       InFile parts = new InFile(file, lengths);
       byte[] marks = new byte[lengths.size()];
-      try (RandomAccessFile open = new RandomAccessFile(file.toFile(), "r")) {
+      try (RandomAccessFile open = HeldFiles.randomAccess(file, "r")) {
         open.seek(parts.bytes());
         int read = open.read(marks);
         for (int part = 0; part < read; part++) {
@@ -119,7 +120,7 @@ public abstract sealed class EncodedParts {
     @Override
     public byte[] part(int part) {
       byte[] record = new byte[Math.toIntExact(offsets[part + 1] - offsets[part])];
-      try (RandomAccessFile open = new RandomAccessFile(file.toFile(), "r")) {
+      try (RandomAccessFile open = HeldFiles.randomAccess(file, "r")) {
         open.seek(offsets[part]);
         open.readFully(record);
         return record;
@@ -137,7 +138,7 @@ public abstract sealed class EncodedParts {
     @Override
     public void acknowledge(int part) {
       super.acknowledge(part);
-      try (FileChannel open = FileChannel.open(file, StandardOpenOption.WRITE)) {
+      try (FileChannel open = HeldFiles.open(file, StandardOpenOption.WRITE)) {
         open.write(ByteBuffer.wrap(new byte[] {1}), bytes() + part);
       } catch (IOException e) {
         // After a crash it would be sent once more, which is no reason to stop now.

@@ -5,9 +5,9 @@ import anabranch.protocol.avro.Records;
 import anabranch.protocol.codec.MalformedUpdateException;
 import anabranch.protocol.codec.SegmentUpdate;
 import anabranch.protocol.message.ClientUpdate;
+import anabranch.protocol.storage.HeldFiles;
 import java.io.IOException;
 import java.io.RandomAccessFile;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.AbstractList;
 import java.util.ArrayList;
@@ -64,7 +64,7 @@ public final class EncodedSegments extends AbstractList<SegmentUpdate> implement
 
   /** Nothing is forced to the disk: after a crash the file is of no use. */
   private void write() {
-    try (RandomAccessFile open = new RandomAccessFile(file.toFile(), "rw")) {
+    try (RandomAccessFile open = HeldFiles.randomAccess(file, "rw")) {
       for (SegmentUpdate segment : inMemory) {
         byte[] record = Records.encode(alone(segment));
         long begin = begin(ends.size());
@@ -111,7 +111,7 @@ public final class EncodedSegments extends AbstractList<SegmentUpdate> implement
 
   private SegmentUpdate read(int segment) {
     byte[] record = new byte[Math.toIntExact(ends.get(segment) - begin(segment))];
-    try (RandomAccessFile open = new RandomAccessFile(file.toFile(), "r")) {
+    try (RandomAccessFile open = HeldFiles.randomAccess(file, "r")) {
       open.seek(begin(segment));
       open.readFully(record);
       return Records.decodeClientUpdate(record).segments().get(0);
@@ -125,7 +125,7 @@ public final class EncodedSegments extends AbstractList<SegmentUpdate> implement
   public void close() {
     try {
       if (!ends.isEmpty()) {
-        Files.deleteIfExists(file);
+        HeldFiles.delete(file);
       }
     } catch (IOException e) {
       throw new StateException("%s cannot be deleted: %s".formatted(file, e), e);

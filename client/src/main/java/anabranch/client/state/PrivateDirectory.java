@@ -2,6 +2,7 @@
 package anabranch.client.state;
 
 import anabranch.protocol.storage.Directories;
+import anabranch.protocol.storage.OwnerAcl;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -17,6 +18,7 @@ final class PrivateDirectory {
     boolean isNew = !Files.isDirectory(directory);
     Path created = createUnsynced(directory);
     if (isNew) {
+      OwnerAcl.set(created);
       Directories.syncParents(created);
     }
     return created;

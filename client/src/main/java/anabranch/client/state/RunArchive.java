@@ -2,6 +2,7 @@
 package anabranch.client.state;
 
 import anabranch.protocol.storage.Directories;
+import anabranch.protocol.storage.HeldFiles;
 import java.io.IOException;
 import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
@@ -35,7 +36,7 @@ final class RunArchive {
           StandardOpenOption.CREATE,
           StandardOpenOption.TRUNCATE_EXISTING,
           StandardOpenOption.SYNC);
-      Files.move(draft, directory.resolve(MARKER), StandardCopyOption.ATOMIC_MOVE);
+      HeldFiles.move(draft, directory.resolve(MARKER), StandardCopyOption.ATOMIC_MOVE);
       Directories.sync(directory);
       complete(directory);
       return target;
@@ -53,11 +54,12 @@ final class RunArchive {
     try (DirectoryStream<Path> files = Files.newDirectoryStream(directory, FILES_OF_A_RUN)) {
       Path target = PrivateDirectory.create(Path.of(Files.readString(marker)));
       for (Path file : files) {
-        Files.move(file, target.resolve(file.getFileName()), StandardCopyOption.REPLACE_EXISTING);
+        HeldFiles.move(
+            file, target.resolve(file.getFileName()), StandardCopyOption.REPLACE_EXISTING);
       }
       Directories.sync(target);
       Directories.sync(directory);
-      Files.delete(marker);
+      HeldFiles.delete(marker);
       Directories.sync(directory);
     } catch (IOException e) {
       throw failed(directory, e);

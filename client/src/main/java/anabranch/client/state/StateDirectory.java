@@ -3,6 +3,7 @@ package anabranch.client.state;
 
 import anabranch.client.train.TrainingProgress;
 import anabranch.protocol.storage.Directories;
+import anabranch.protocol.storage.HeldFiles;
 import com.fasterxml.jackson.databind.DeserializationFeature;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
@@ -84,7 +85,7 @@ final class StateDirectory implements VectorStore, AutoCloseable {
     try {
       PrivateDirectory.create(directory);
       FileChannel lock =
-          FileChannel.open(
+          HeldFiles.open(
               directory.resolve("lock"), StandardOpenOption.CREATE, StandardOpenOption.WRITE);
       if (!tryLock(lock)) {
         lock.close();
@@ -134,7 +135,7 @@ final class StateDirectory implements VectorStore, AutoCloseable {
       return Optional.empty();
     }
     try {
-      JsonNode tree = JSON.readTree(file.toFile());
+      JsonNode tree = JSON.readTree(content(file));
       if (!tree.isObject()) {
         throw damaged(file, "it is not a JSON object");
       }
@@ -159,6 +160,15 @@ final class StateDirectory implements VectorStore, AutoCloseable {
     }
   }
 
+  /** A file that cannot be opened is not damaged, so the user must not be told to delete it. */
+  private static byte[] content(Path file) {
+    try {
+      return HeldFiles.retry(file, Files::readAllBytes);
+    } catch (IOException e) {
+      throw new StateException("%s cannot be read: %s".formatted(file, e), e);
+    }
+  }
+
   /** Replaces the state. */
   void write(StoredState state) {
     replace(STATE, state);
@@ -171,7 +181,7 @@ final class StateDirectory implements VectorStore, AutoCloseable {
       return StoredRun.NONE;
     }
     try {
-      JsonNode tree = JSON.readTree(file.toFile());
+      JsonNode tree = JSON.readTree(content(file));
       if (!tree.isObject()) {
         throw damaged(file, "it is not a JSON object");
       }
@@ -192,7 +202,7 @@ final class StateDirectory implements VectorStore, AutoCloseable {
     Path next = directory.resolve(name + ".next");
     try {
       try (FileChannel channel =
-          FileChannel.open(
+          HeldFiles.open(
               next,
               StandardOpenOption.CREATE,
               StandardOpenOption.TRUNCATE_EXISTING,
@@ -208,7 +218,7 @@ final class StateDirectory implements VectorStore, AutoCloseable {
         Directories.sync(directory);
         hasUnsyncedNames = false;
       }
-      Files.move(
+      HeldFiles.move(
           next,
           directory.resolve(name),
           StandardCopyOption.ATOMIC_MOVE,
@@ -230,7 +240,7 @@ final class StateDirectory implements VectorStore, AutoCloseable {
     CRC32C checksum = new CRC32C();
     List<Integer> lengths = new ArrayList<>();
     try (FileChannel channel =
-        FileChannel.open(
+        HeldFiles.open(
             file,
             StandardOpenOption.CREATE,
             StandardOpenOption.TRUNCATE_EXISTING,
@@ -283,7 +293,7 @@ final class StateDirectory implements VectorStore, AutoCloseable {
   private static long checksum(Path file, long length) throws IOException {
     CRC32C checksum = new CRC32C();
     byte[] chunk = new byte[CHUNK_BYTES];
-    try (InputStream in = Files.newInputStream(file)) {
+    try (InputStream in = HeldFiles.retry(file, Files::newInputStream)) {
       long left = length;
       while (left > 0) {
         int read = in.read(chunk, 0, (int) Math.min(chunk.length, left));
@@ -338,7 +348,7 @@ final class StateDirectory implements VectorStore, AutoCloseable {
     try (DirectoryStream<Path> files = Files.newDirectoryStream(directory, pattern)) {
       for (Path file : files) {
         if (!kept.contains(file.getFileName().toString())) {
-          Files.deleteIfExists(file);
+          HeldFiles.delete(file);
         }
       }
     } catch (IOException e) {
@@ -351,7 +361,7 @@ final class StateDirectory implements VectorStore, AutoCloseable {
     CRC32C checksum = new CRC32C();
     ByteBuffer chunk = ByteBuffer.allocate(CHUNK_BYTES).order(ByteOrder.LITTLE_ENDIAN);
     try (FileChannel channel =
-        FileChannel.open(
+        HeldFiles.open(
             directory.resolve(name),
             StandardOpenOption.CREATE,
             StandardOpenOption.TRUNCATE_EXISTING,
@@ -379,7 +389,8 @@ final class StateDirectory implements VectorStore, AutoCloseable {
     CRC32C checksum = new CRC32C();
     float[] vector = new float[length];
     byte[] chunk = new byte[CHUNK_BYTES];
-    try (InputStream in = new CheckedInputStream(Files.newInputStream(file), checksum)) {
+    try (InputStream in =
+        new CheckedInputStream(HeldFiles.retry(file, Files::newInputStream), checksum)) {
       for (int from = 0; from < length; from += CHUNK_BYTES / Float.BYTES) {
         int wanted = Math.min(CHUNK_BYTES / Float.BYTES, length - from);
         int bytes = in.readNBytes(chunk, 0, wanted * Float.BYTES);

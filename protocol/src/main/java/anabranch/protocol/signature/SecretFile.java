@@ -2,6 +2,8 @@
 package anabranch.protocol.signature;
 
 import anabranch.protocol.storage.Directories;
+import anabranch.protocol.storage.HeldFiles;
+import anabranch.protocol.storage.OwnerAcl;
 import java.io.IOException;
 import java.nio.file.FileAlreadyExistsException;
 import java.nio.file.FileSystems;
@@ -31,16 +33,20 @@ public final class SecretFile {
             }
             : new FileAttribute<?>[0];
     Files.createFile(file, ownersAlone);
-    Files.writeString(file, content, StandardOpenOption.WRITE, StandardOpenOption.SYNC);
+    OwnerAcl.set(file);
+    HeldFiles.retry(
+        file,
+        path ->
+            Files.writeString(path, content, StandardOpenOption.WRITE, StandardOpenOption.SYNC));
     Directories.syncParents(file);
   }
 
   /** Writes or replaces a file, so that a crash leaves either the old content or the new. */
   public static void replace(Path file, String content) throws IOException {
     Path draft = file.resolveSibling(file.getFileName() + ".unfinished");
-    Files.deleteIfExists(draft);
+    HeldFiles.delete(draft);
     write(draft, content);
-    Files.move(draft, file, StandardCopyOption.ATOMIC_MOVE);
+    HeldFiles.move(draft, file, StandardCopyOption.ATOMIC_MOVE);
     Directories.syncParents(file);
   }
 }
