@@ -51,6 +51,9 @@ public final class Logins implements AutoCloseable {
   /** Kafka's minimum. Passwords are random, so more iterations would add nothing. */
   private static final int ITERATIONS = 4096;
 
+  /** 1 Gbit/s, unless the upload quota is higher. A model may be far larger than its updates. */
+  private static final double DOWNLOAD_BYTES_PER_SECOND = 125e6;
+
   private static final Duration PATIENCE = Duration.ofSeconds(30);
   private static final SecureRandom RANDOM = new SecureRandom();
 
@@ -100,8 +103,10 @@ public final class Logins implements AutoCloseable {
         new ClientQuotaAlteration(
             new ClientQuotaEntity(Map.of(ClientQuotaEntity.USER, user)),
             List.of(
+                new ClientQuotaAlteration.Op("producer_byte_rate", Math.ceil(uploadBytesPerSecond)),
                 new ClientQuotaAlteration.Op(
-                    "producer_byte_rate", Math.ceil(uploadBytesPerSecond))));
+                    "consumer_byte_rate",
+                    Math.ceil(Math.max(DOWNLOAD_BYTES_PER_SECOND, uploadBytesPerSecond)))));
     await(admin.alterClientQuotas(List.of(quota)).all());
     Set<AclBinding> acls = acls(user, role);
     await(admin.createAcls(acls).all());

@@ -23,6 +23,7 @@ import org.apache.kafka.clients.admin.NewTopic;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.InvalidRecordException;
+import org.apache.kafka.common.quota.ClientQuotaFilter;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -56,6 +57,10 @@ class SiteRequestsTest {
         admin.createTopics(List.of(new NewTopic(topic, 1, (short) 1))).all().get();
       }
       logins.create(user, password, Role.SITE, 1e9);
+      logins.create(Logins.newUser(topics, "slow"), password, Role.FOLLOWER, 1e6);
+      assertThat(admin.describeClientQuotas(ClientQuotaFilter.all()).entities().get().values())
+          .extracting(quota -> quota.get("consumer_byte_rate"))
+          .containsExactlyInAnyOrder(1e9, 125e6);
 
       for (String codec : List.of("zstd", "gzip", "lz4", "snappy")) {
         send(site, codec, topics.updates(), "st.mary");
