@@ -39,6 +39,7 @@ NEW_APP, SERVE_RUNS, INVITE_SITES, START_SITE, SUBMIT, APPROVE, FOLLOW, COMPARE 
 HOST = socket.gethostname().lower()  # a proxy is never used for the name localhost
 PATIENCE = 900  # seconds
 ROUNDS = 20
+PYPI_LIMIT_BYTES = 100_000_000
 
 # The operator's port is on localhost. This sends it through the proxy too, for what only an operator may do.
 WITHOUT_EXEMPTIONS = "import anabranch.proxy.tunnel as t; t.is_exempt = lambda *_: False; "
@@ -181,6 +182,7 @@ class InstallationTest(unittest.TestCase):
     def check_packages(self) -> None:
         operator = self.operator
         for wheel in operator.folder.glob("wheels/*.whl"):
+            self.assertLess(wheel.stat().st_size, PYPI_LIMIT_BYTES, wheel.name)
             with zipfile.ZipFile(wheel) as archive:
                 for name in ("LICENSE", "NOTICE"):
                     entry, = (each for each in archive.namelist() if each.endswith(f"info/licenses/{name}"))
@@ -193,7 +195,7 @@ class InstallationTest(unittest.TestCase):
         self.assertTrue((operator.folder / "anabranch-job.jar").read_bytes() == job.read_bytes())
         self.assertIn("See 'python -m anabranch jar --help'", operator.run("python -m anabranch jar", 2))
         self.assertIn("in a source checkout", operator.run("anabranch quickstart", 1))
-        self.assertIn("install a JDK 17 or 21", operator.run("anabranch serve", 1, JAVA_HOME="nowhere"))
+        self.assertIn("install a JDK 17, 21 or 25", operator.run("anabranch serve", 1, JAVA_HOME="nowhere"))
         self.assertIn("pip install ./python/simulate", self.direct.run("anabranch serve", 1))
         similarity = "mkdir other; cd other; anabranch serve --set report.similarity=true"
         self.assertIn("ANABRANCH_CLASSPATH", operator.run(

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Has Maven build the jars unless they are newer than the sources, and puts them into the wheel."""
+import io
 import os
 import pathlib
 import re
@@ -13,7 +14,9 @@ from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 
 JOB_MODULES = "protocol", "udf", "job"
 MODULES = *JOB_MODULES, "client", "kafka-setup", "tools/local", "tools/dashboard", "tools/cli"
-REQUIREMENTS = "a JDK 17 or 21 (set JAVA_HOME if it is not the default) and Maven 3.8 or newer"
+REQUIREMENTS = ("a JDK 17, 21 or 25 (set JAVA_HOME if it is not the default) and Maven 3.8 or newer. "
+                "environment.yml installs both, and on Windows the server needs WSL; see docs/installation.md")
+COMPILE_TIME_ONLY = "scala-reflect-"  # for the logging macros, which were expanded when Kafka was compiled
 LEGAL = re.compile(r"(META-INF/)?[^/]*(LICENSE|NOTICE)[^/]*")
 
 
@@ -33,23 +36,25 @@ class Jars(BuildHookInterface):  # type: ignore[type-arg]
         files = {root / "tools/local/target/launcher/jvm.options": "jvm.options",
                  launcher / "jvm.options": "cli.options", launcher / "jvm-serve.options": "jvm-serve.options",
                  job: "job/anabranch-job.jar"}
-        self._notices = tempfile.TemporaryDirectory()
+        self._scratch = tempfile.TemporaryDirectory()
+        scratch = pathlib.Path(self._scratch.name)
         # The job jar is on the class path too, so the jars that it contains are left out.
         in_job = contents(job)
         libraries = (launcher / "classpath").read_text().strip().split(os.pathsep)
         for jar in [cli, *map(pathlib.Path, libraries)]:
             own = contents(jar)
             if own and own <= in_job:
-                extract_notices(jar, pathlib.Path(self._notices.name, jar.stem))
-            else:
-                files[jar] = jar.name
-        files[pathlib.Path(self._notices.name)] = "job/licenses"
+                extract_notices(jar, scratch / "licenses" / jar.stem)
+            elif not jar.name.startswith(COMPILE_TIME_ONLY):
+                (scratch / jar.name).write_bytes(decompressed(jar.read_bytes()))
+                files[scratch / jar.name] = jar.name
+        files[scratch / "licenses"] = "job/licenses"
         for file, name in files.items():
             build_data["force_include"][str(file)] = f"anabranch_simulate/{name}"
 
     def finalize(self, version: str, build_data: dict[str, Any], artifact_path: str) -> None:
         """Is called after the wheel is made."""
-        self._notices.cleanup()
+        self._scratch.cleanup()
 
 
 def contents(jar: pathlib.Path) -> set[tuple[str, int]]:
@@ -58,6 +63,21 @@ def contents(jar: pathlib.Path) -> set[tuple[str, int]]:
         return {(entry.filename, entry.CRC) for entry in archive.infolist()
                 if not entry.is_dir() and not LEGAL.fullmatch(entry.filename)
                 and not re.match(r"META-INF/(?!resources/)|module-info\.class", entry.filename)}
+
+
+def decompressed(jar: bytes) -> bytes:
+    """Copies a jar without compression. Signatures stay valid, because they cover only the content.
+
+    A jar compresses each class alone. The wheel compresses the copy as a whole, and finds what neighboring
+    classes share. That keeps it below PyPI's limit of 100 MB.
+    """
+    result = io.BytesIO()
+    with zipfile.ZipFile(io.BytesIO(jar)) as source, zipfile.ZipFile(result, "w") as copy:
+        for entry in source.infolist():
+            content = source.read(entry)
+            copy.writestr(zipfile.ZipInfo(entry.filename, entry.date_time),
+                          decompressed(content) if entry.filename.endswith(".jar") else content)
+    return result.getvalue()
 
 
 def extract_notices(jar: pathlib.Path, folder: pathlib.Path) -> None:
