@@ -1,0 +1,41 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A classifier that is trained with DP-SGD. `train` and `test` are CSV files with the columns below."""
+
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+import pandas as pd
+import torch
+from torch import Tensor, nn
+
+import anabranch
+
+LABEL, CLASSES = "admitted", [0, 1]
+# A typical value and spread of each column. Use public knowledge: epsilon does not cover a fitted scaler.
+FEATURES = {"age": (25, 15), "female": (0.5, 0.5), "child": (0.5, 0.5), "girl": (0, 0.5),
+            "family_size": (4, 2), "education": (12, 3), "coinsurance": (25, 35), "diseases": (10, 7),
+            "physical_limitation": (0, 0.5), "general_health": (75, 15), "mental_health": (75, 15)}
+
+
+def make_model(extra: dict[str, str]) -> nn.Module:
+    """Every weight gets noise, so keep the model small. BatchNorm mixes rows; use GroupNorm instead."""
+    hidden = int(extra["hidden"])
+    return nn.Sequential(nn.Linear(len(FEATURES), hidden), nn.Tanh(), nn.Linear(hidden, len(CLASSES)))
+
+
+def load_data(paths: dict[str, Path], extra: dict[str, str]) -> dict[str, Any]:
+    training = read_table(paths["train"]) if "train" in paths else None  # an evaluator has none
+    return {"data": training, "test": read_table(paths["test"])}
+
+
+def read_table(path: Path) -> tuple[Tensor, Tensor]:
+    table = pd.read_csv(path)
+    center, spread = np.transpose(list(FEATURES.values()))
+    x = ((table[list(FEATURES)] - center) / spread).fillna(0)
+    return torch.tensor(x.to_numpy(np.float32)), torch.tensor(table[LABEL].map(CLASSES.index).tolist())
+
+
+def fit(model: nn.Module, ask: anabranch.Ask, x: Tensor, y: Tensor) -> dict[str, float]:
+    optimizer = torch.optim.SGD(model.parameters(), ask.learning_rate, ask.momentum)
+    return anabranch.dp_sgd(model, ask, optimizer, (x, y), nn.functional.cross_entropy)
