@@ -1,0 +1,64 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Text classification with LoRA and Hugging Face's Trainer. `train` and `test` are CSV files."""
+
+from pathlib import Path
+from typing import Any
+
+import pandas as pd
+import torch
+from peft import LoraConfig, PeftModel, get_peft_model
+from torch.utils.data import Dataset, StackDataset
+from transformers import (
+    AutoModelForSequenceClassification,
+    AutoTokenizer,
+    PrinterCallback,
+    Trainer,
+    TrainingArguments,
+)
+
+import anabranch
+
+PRETRAINED = "sentence-transformers/all-MiniLM-L6-v2"
+TEXT, LABEL = "text", "topic"
+CLASSES = ["asyncio", "email", "importlib", "logging", "unittest", "xml"]
+
+
+def make_model(extra: dict[str, str]) -> PeftModel:
+    base = AutoModelForSequenceClassification.from_pretrained(PRETRAINED, id2label=dict(enumerate(CLASSES)))
+    rank = int(extra["rank"])
+    return get_peft_model(base, LoraConfig(task_type="SEQ_CLS", r=rank, lora_alpha=2 * rank))
+
+
+def publish_options(extra: dict[str, str]) -> dict[str, Any]:
+    """Each site loads the frozen weights itself, so only the adapter and the classifier are sent."""
+    return {"base": "external"}
+
+
+def load_data(paths: dict[str, Path], extra: dict[str, str]) -> dict[str, Any]:
+    tokenizer = AutoTokenizer.from_pretrained(PRETRAINED)
+
+    def read(path: Path) -> Dataset:
+        table = pd.read_csv(path, dtype=str, keep_default_na=False)
+        tokens = tokenizer(table[TEXT].tolist(), max_length=int(extra["tokens"]), truncation=True,
+                           padding=True, return_tensors="pt")
+        return StackDataset(**tokens, labels=torch.tensor([CLASSES.index(name) for name in table[LABEL]]))
+
+    training = read(paths["train"]) if "train" in paths else None  # an evaluator has none
+    return {"data": training, "test": read(paths["test"])}
+
+
+def fit(model: PeftModel, ask: anabranch.Ask, dataset: Dataset) -> dict[str, float]:
+    arguments = TrainingArguments(
+        output_dir=str(ask.folder),
+        max_steps=ask.steps,
+        learning_rate=ask.learning_rate,
+        lr_scheduler_type="constant",  # the default would decay to zero in every round
+        seed=ask.seed32,  # the default would repeat the same batches in every round
+        # A site with max_memory chooses a micro-batch that fits, and must train on the CPU.
+        per_device_train_batch_size=ask.micro_batch_size,
+        gradient_accumulation_steps=ask.batch_size // ask.micro_batch_size,
+        use_cpu=True,
+        save_strategy="no", report_to="none", disable_tqdm=True)
+    trainer = Trainer(model, arguments, train_dataset=dataset)
+    trainer.remove_callback(PrinterCallback)
+    return {"loss": trainer.train().training_loss}

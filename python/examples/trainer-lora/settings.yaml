@@ -1,0 +1,8 @@
+# The memory budget is each site's own choice: max_memory in its site.yaml.
+round.limit: 3
+training:
+  learning-rate: 0.005
+  batch-size: 16
+  extra:
+    rank: 8
+    tokens: 20    # longer texts are truncated
