@@ -91,6 +91,21 @@ class UpdateWeightingTest {
   }
 
   @Test
+  void weightingSeesTheNormBeforeClippingAlsoAfterARestart() {
+    UpdateWeighting normalizing =
+        updates -> updates.stream().mapToDouble(u -> 1 / u.norm()).toArray();
+    ControlPlane plane =
+        ControlPlane.running(
+            policy().clipping(new ByNorm(2)).weighting(normalizing, 10).build(), "a", "b");
+    RecordHeader.Update a = plane.send(answer("a", plane.plan()).norm(8));
+    plane.restart(Duration.ofSeconds(1));
+    RecordHeader.Update b = plane.send(answer("b", plane.plan()).norm(0.25));
+
+    assertThat(factor(plane, a, 0)).isCloseTo(1 / 8.0 * 2 / 8, within(1e-12));
+    assertThat(factor(plane, b, 0)).isCloseTo(4, within(1e-12));
+  }
+
+  @Test
   void excessiveAndMissingStepsAreReplacedAndReported() {
     UpdateWeighting bySteps =
         updates -> updates.stream().mapToDouble(UpdateWeighting.Update::steps).toArray();

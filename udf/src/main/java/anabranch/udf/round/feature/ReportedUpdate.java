@@ -30,6 +30,11 @@ record ReportedUpdate(
   }
 
   @Override
+  public double norm() {
+    return update.norm();
+  }
+
+  @Override
   public double steps() {
     double steps = update.metrics().getOrDefault(UpdateWeighting.STEPS, 0.0);
     if (!(steps >= 1)) {

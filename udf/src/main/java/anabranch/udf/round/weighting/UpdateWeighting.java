@@ -41,6 +41,14 @@ public interface UpdateWeighting extends Serializable, DeclaresCapabilities {
      * The metrics as the client sent them. They are not verified, and any of them may be absent.
      */
     Map<String, Double> metrics();
+
+    /**
+     * The L2 norm of the delta over all parameters, before clipping. The job measures it on the
+     * decoded update. Buffers are not included, and the norm can be 0.
+     */
+    default double norm() {
+      throw new UnsupportedOperationException(getClass().getName() + " does not implement norm()");
+    }
   }
 
   /** Whether {@link #factors} is called. If so, aggregation starts only when the round closes. */
