@@ -26,7 +26,7 @@ public final class CoordinatorGauges {
 
   /** What clients measure of the global model, and of their own while they train. */
   private static final List<String> MEASURED =
-      List.of("heldOutAccuracy", "heldOutAuc", "heldOutLoss", "accuracy", "loss");
+      List.of("heldOutAccuracy", "heldOutAuc", "heldOutScore", "heldOutLoss", "accuracy", "loss");
 
   private CoordinatorGauges() {}
 

@@ -8,7 +8,6 @@ import java.math.MathContext;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
-import java.util.Objects;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
@@ -21,9 +20,10 @@ import java.util.stream.Stream;
 record RoundTexts(List<Block> blocks, int stages, String stopMetric) {
 
   private static final List<String> SCORES =
-      List.of("heldOutAccuracy", "heldOutAuc", "heldOutLoss", "accuracy", "loss");
+      List.of("heldOutAccuracy", "heldOutAuc", "heldOutScore", "heldOutLoss", "accuracy", "loss");
   private static final MathContext DIGITS = new MathContext(4);
   private static final int MAX_BLOCK_NAMES = 8;
+  private static final int MAX_SCORES = 12;
   private static final int MAX_LINE = 2_000;
 
   /** One line, whatever text the clients have put into the report. */
@@ -72,12 +72,17 @@ record RoundTexts(List<Block> blocks, int stages, String stopMetric) {
     return "lambda %s, gamma %s".formatted(number(lambda), number(gamma));
   }
 
-  /** The standard metrics and {@code stop.metric}; empty if the clients sent none of them. */
+  /** {@code stop.metric}, the standard metrics and other held-out ones; empty if there is none. */
   String scores(Map<String, Double> metrics) {
-    return Stream.concat(Stream.of(stopMetric).filter(Objects::nonNull), SCORES.stream())
+    Stream<String> heldOut =
+        metrics.keySet().stream()
+            .filter(name -> name.startsWith("heldOut") && !name.equals("heldOutSamples"))
+            .sorted();
+    return Stream.concat(Stream.concat(Stream.ofNullable(stopMetric), SCORES.stream()), heldOut)
         .distinct()
         .filter(metrics::containsKey)
-        .map(name -> label(name) + " " + number(metrics.get(name)))
+        .limit(MAX_SCORES)
+        .map(name -> oneLine(label(name)) + " " + number(metrics.get(name)))
         .collect(Collectors.joining(", "));
   }
 

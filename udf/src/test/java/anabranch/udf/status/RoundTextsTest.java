@@ -24,6 +24,15 @@ class RoundTextsTest {
   }
 
   @Test
+  void scoreIncludesEveryHeldOutMetricButTheRowCount() {
+    Map<String, Double> metrics =
+        Map.of("loss", 2.0, "heldOutScore", 0.5, "heldOutDice\n", 0.25, "heldOutSamples", 9.0);
+
+    assertThat(new RoundTexts(List.of(), 1, null).scores(metrics))
+        .isEqualTo("heldOutScore 0.5, training loss 2, heldOutDice<U+000A> 0.25");
+  }
+
+  @Test
   void scoreBeginsWithTheStopMetricAndOmitsOtherNamesThatClientsChose() {
     Map<String, Double> metrics = Map.of("loss", 1200.0, "f1", 0.123456, "evil\n", 1.0);
 
