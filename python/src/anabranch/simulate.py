@@ -171,6 +171,8 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
     config = {"cohort.size": len(data), "round.limit": rounds, "round.deadline": "30d", **retry,
               **(settings or {}), "federation": NAME, "auth": "open"}
     jars = [plugins] if isinstance(plugins, (str, os.PathLike)) else plugins
+    if "plugins" in config:
+        raise AnabranchError("settings cannot name plug-ins in a simulation: pass the jars as plugins=[...]")
     size = FLOAT_BYTES * sum(segment["length"] for segment in manifest["segments"])
     with Jvm(config, jars, keys=keys, sites=len(data), run_bytes=size * rounds, reuse=True) as jvm, \
             tempfile.TemporaryDirectory(prefix="sites-", dir=jvm.folder, ignore_cleanup_errors=True) as folder:

@@ -102,6 +102,54 @@ class PluginLoadingTest {
     assertThatThrownBy(() -> configured("mix")).hasMessageContaining("pass its jar with --plugin");
   }
 
+  private Path configuration(String plugins) throws Exception {
+    return Files.writeString(
+        Files.createDirectories(folder.resolve("study, 2")).resolve("federation.yaml"),
+        """
+        federation: f
+        kafka.bootstrap-servers: localhost:1
+        aggregation.rule: mix(0.25)
+        plugins: %s
+        """
+            .formatted(plugins));
+  }
+
+  @Test
+  void configurationNamesJarsRelativeToItsFolder() throws Exception {
+    Path first = jar("with space", rule("Blend", "mix").provider("One", "Blend"));
+    Path second = jar("second", rule("Other", "other").provider("Two", "Other"));
+    Path file =
+        configuration("[../with space.jar, '%s']".formatted(second.toString().replace("'", "''")));
+    Plugins.install(List.of(second));
+
+    for (int load = 0; load < 2; load++) {
+      AggregationRule rule = FederationConfigLoader.load(file).policy().aggregation().rule();
+
+      assertThat(((GatheringRule) rule).combine(new float[] {4, 5, 8})).isEqualTo(5);
+      assertThat(Plugins.jars()).containsExactly(second.toRealPath(), first.toRealPath());
+    }
+  }
+
+  @Test
+  void settingNamesJarsRelativeToTheWorkingDirectory() throws Exception {
+    Path jar = jar("mix", rule("Blend", "mix").provider("One", "Blend"));
+    Path relative = Path.of("").toAbsolutePath().relativize(jar);
+
+    FederationConfigLoader.load(configuration("gone.jar"), List.of("plugins=" + relative));
+
+    assertThat(Plugins.jars()).containsExactly(jar.toRealPath());
+  }
+
+  @Test
+  void missingJarIsTheOnlyErrorAndNamesItsLine() throws Exception {
+    Path file = configuration("gone.jar");
+
+    assertThatThrownBy(() -> FederationConfigLoader.load(file))
+        .isInstanceOf(ConfigException.class)
+        .hasMessageContainingAll("line 4", file.resolveSibling("gone.jar") + " does not exist")
+        .hasMessageNotContaining("aggregation.rule");
+  }
+
   @Test
   void recordOnTheClassPathNeedsNoProviderIfItsClassIsNamedAfterIt() throws Exception {
     Path jar = jar("bare", rule("MidRange", "mid-range"));

@@ -22,6 +22,7 @@ import org.slf4j.LoggerFactory;
 /**
  * Reads a configuration from a file, from settings of the form {@code key=value}, or from a file
  * with settings on top of it. Whatever is wrong is told at once, in one {@link ConfigException}.
+ * The jars of the key {@code plugins} are installed in the calling thread.
  */
 public final class FederationConfigLoader {
 
@@ -159,6 +160,10 @@ public final class FederationConfigLoader {
     String source = source(file);
     ConfigErrors errors = new ConfigErrors();
     Map<String, ConfigEntry> entries = entries(file, settings, errors, warnings);
+    if (!ConfiguredPlugins.install(file, entries, errors)) {
+      // Their methods would be reported as unknown.
+      errors.throwIfAny(source);
+    }
     defaults.forEach(each -> each.addTo(entries));
     ConfigValues values = new ConfigValues(entries, errors);
     ConfigValidation.find(values, errors);

@@ -6,9 +6,10 @@ import anabranch.job.config.ValueType.OrWord;
 import anabranch.job.config.ValueType.Text;
 import anabranch.job.config.ValueType.Toggle;
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 
-/** How the job saves its state, and what it reports. */
+/** How the job saves its state, what it reports, and which jars it loads. */
 final class OperationKeys {
 
   static final KeyTable TABLE = new KeyTable();
@@ -35,6 +36,13 @@ final class OperationKeys {
           new Toggle(),
           "false",
           "Report the similarity of each round's updates. Requires ND4J.");
+
+  static final ConfigKey<Optional<List<String>>> PLUGINS =
+      TABLE.key(
+          "plugins",
+          new OrWord<>("none", new ValueType.Listed<>(Text.of("\\S.*", "a path"))),
+          "none",
+          "[Plug-in](extending.md) jars to load, relative to the configuration file.");
 
   private OperationKeys() {}
 }

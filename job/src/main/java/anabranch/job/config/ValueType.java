@@ -287,7 +287,8 @@ sealed interface ValueType<T> {
     @Override
     public Optional<String> explain(String text, IllegalArgumentException rejection) {
       if (rejection instanceof UnknownChoiceException) {
-        return Optional.of("for a method of a plug-in, pass its jar with --plugin");
+        return Optional.of(
+            "for a method of a plug-in, pass its jar with --plugin or list it under plugins");
       }
       // Without the closing parenthesis, the message would only repeat the list of methods.
       return text.contains("(") && !text.endsWith(")")

@@ -55,6 +55,12 @@ public final class FederationOptions {
   public void loadPlugins() {
     if (!plugins.isEmpty()) {
       Plugins.install(plugins);
+      checkClientMethods();
+    }
+  }
+
+  private static void checkClientMethods() {
+    if (!Plugins.jars().isEmpty()) {
       // Reports a faulty client method to the operator before any site runs it.
       ClientMethods.available(List.of());
     }
@@ -71,7 +77,9 @@ public final class FederationOptions {
    */
   public FederationConfig load() throws ConfigException {
     loadPlugins();
-    return withLogin(FederationConfigLoader.load(file(), settings));
+    FederationConfig config = FederationConfigLoader.load(file(), settings);
+    checkClientMethods();
+    return withLogin(config);
   }
 
   /**
@@ -99,7 +107,9 @@ public final class FederationOptions {
   /** Like {@link #load()}, which logs its warnings about deprecated keys. */
   FederationConfig load(Consumer<String> warnings) throws ConfigException {
     loadPlugins();
-    return withLogin(FederationConfigLoader.load(file(), settings, warnings));
+    FederationConfig config = FederationConfigLoader.load(file(), settings, warnings);
+    checkClientMethods();
+    return withLogin(config);
   }
 
   private static boolean isPlaintext(FederationConfig config) {
@@ -126,9 +136,14 @@ public final class FederationOptions {
         file(), settingsWith(login), defaults, warning -> {});
   }
 
-  /** The keys that the file, the options and the login state. */
+  /**
+   * The keys that the file, the options and the login state, except the plug-ins, which {@link
+   * #load()} has installed.
+   */
   Map<String, String> given(Optional<LocalLogin> login) throws ConfigException {
-    return FederationConfigLoader.given(file(), settingsWith(login));
+    Map<String, String> given = FederationConfigLoader.given(file(), settingsWith(login));
+    given.remove("plugins");
+    return given;
   }
 
   private List<String> settingsWith(Optional<LocalLogin> login) {

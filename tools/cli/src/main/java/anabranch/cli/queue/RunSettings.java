@@ -27,7 +27,7 @@ import java.util.stream.Stream;
 final class RunSettings {
   private static final Pattern OF_SERVER =
       Pattern.compile(
-          "(format|federation|auth|checkpoint)\\b.*|kafka(?!\\.keep-updates$).*|protection\\.(job-key|key-file|openers)");
+          "(format|federation|auth|checkpoint|plugins)\\b.*|kafka(?!\\.keep-updates$).*|protection\\.(job-key|key-file|openers)");
   private static final String SIZE = "cohort.size";
   private static final String AVAILABLE = "cohort.min-available";
   private static final String QUORUM = "round.quorum";

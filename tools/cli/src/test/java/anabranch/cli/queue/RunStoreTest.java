@@ -106,7 +106,8 @@ class RunStoreTest {
     assertThat(settings.resolve(Map.of("round.quorum", "4"), 5, false))
         .containsEntry("cohort.min-available", "4")
         .doesNotContainKey("aggregation.optimizer");
-    for (String key : List.of("auth", "protection.key-file", "kafka.properties.sasl.jaas.config")) {
+    for (String key :
+        List.of("auth", "plugins", "protection.key-file", "kafka.properties.sasl.jaas.config")) {
       assertThatThrownBy(() -> settings.resolve(Map.of(key, "x"), 5, true))
           .hasMessageContaining("a setting of the server");
     }
