@@ -1,0 +1,82 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Replays the instructions of a Dockerfile. One that it does not know is an error."""
+from __future__ import annotations
+
+import os
+import re
+import shutil
+import subprocess
+from pathlib import Path
+
+from base_images import pull
+from container import Image, run
+
+
+def build_context(repository: Path, root: Path) -> Image:
+    """Copies the files of a clean checkout that .dockerignore, which is an allow list, lets through."""
+    rules = (repository / ".dockerignore").read_text().splitlines()
+    paths = [rule[1:] for rule in rules if rule.startswith("!")]
+    paths += [f":(glob,exclude){rule}{end}" for rule in rules if rule.startswith("**") for end in ("", "/**")]
+    names = subprocess.check_output(["git", "ls-files", "-co", "--exclude-standard", "-z", "--", *paths],
+                                    cwd=repository, text=True)
+    for name in filter(None, names.split("\0")):
+        (root / name).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(repository / name, root / name, follow_symlinks=False)
+    return Image(root)
+
+
+def build(dockerfile: Path, context: Image, folder: Path, cache: Path) -> dict[str, Image]:
+    """Builds all stages in the folder, and returns them by name."""
+    stages: dict[str, Image] = {}
+    text = re.sub(r"(?m)^#.*\n|\\\n", "", dockerfile.read_text())
+    for line in filter(None, text.splitlines()):
+        print(line, flush=True)
+        instruction, rest = line.split(maxsplit=1)
+        options = {}
+        while option := re.match(r"--(\w+)=(\S+)\s+", rest):
+            options[option[1]], rest = option[2], rest[option.end():]
+        match instruction, rest.split():
+            case "FROM", [base, "AS", name]:
+                image = stages[base].copy(folder / name) if base in stages else pull(base, folder / name)
+                stages[name] = image
+            case "USER", [user]:
+                image.user = user
+            case "WORKDIR", [workdir]:
+                image.chown(image.owner, image.mkdir(workdir))
+                image.workdir = workdir
+            case "COPY", [*sources, target]:
+                origin = stages[options.pop("from")] if "from" in options else context
+                owner, mode = options.pop("chown", image.owner), options.pop("chmod", None)
+                for source in sources:
+                    _copy(origin.root, source, image, target, owner, mode)
+            case "RUN", _:
+                mounts = {}
+                if mount := options.pop("mount", None):
+                    mounts[mount.removeprefix("type=cache,target=")] = cache
+                    image.chown(image.user, cache)
+                run(*image.command(["sh", "-c", rest], mounts))
+            case _:
+                raise ValueError(f"{dockerfile}: cannot replay {line}")
+        if options:
+            raise ValueError(f"{dockerfile}: cannot replay the options {options}")
+    return stages
+
+
+def _copy(origin: Path, pattern: str, image: Image, target: str, owner: str, mode: str | None) -> None:
+    sources = list(origin.glob(pattern.strip("/")))
+    if not sources:
+        raise FileNotFoundError(f"COPY: {origin.name} has no {pattern}")
+    uid = int(image.account(owner)[0])
+    for source in sources:
+        to = image.path(target)
+        if source.is_file() and (target.endswith("/") or to.is_dir()):
+            to /= source.name
+        for file in (path for path in (source, *source.rglob("*")) if not path.is_dir()):
+            copy = to / file.relative_to(source)
+            created = [copy, *(folder for folder in copy.parents if not folder.exists())]
+            copy.parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(file, copy, follow_symlinks=False)
+            if mode:
+                copy.chmod(int(mode, 8))
+            for path in created:
+                os.lchown(path, uid, uid)
