@@ -47,7 +47,7 @@ class ExamplePluginITCase {
         DocumentedCommands.in(
             page.replaceAll("(?s)```(java|python)\n.*?```", "").replace(TARGET, "" + folder));
     for (List<String> command : commands) {
-      if (!List.of("flink", "./anabranch").contains(command.get(0))) {
+      if (!List.of("flink", "anabranch").contains(command.get(0))) {
         String path = Path.of(Repository.java()).getParent() + ":" + System.getenv("PATH");
         List<String> shell = List.of("sh", "-c", String.join(" ", command));
         try (ChildProcess build =
