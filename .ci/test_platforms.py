@@ -8,6 +8,7 @@ import json
 import os
 import pathlib
 import re
+import signal
 import subprocess
 import sys
 import tempfile
@@ -116,6 +117,7 @@ class TestFederation:
         assert "WARNING:" not in study.output("operator")
         if "windows" in SITES:
             assert re.search("win32 .* cp1252", study.output("windows"))
+            assert "cannot" not in study.output("windows")
             assert "state.json" in study.output("scanner")
 
     def test_standing_sites_approve_an_app_and_survive_a_kill(self, study):
@@ -150,6 +152,9 @@ class TestFederation:
             study.said(site, ": finished")
             kept, = study.home(site).glob("site-state/runs/*/model.npz")
             np.testing.assert_array_equal(np.load(kept)["w"], final)
+        if "windows" in SITES:
+            study.processes["windows"].send_signal(signal.SIGINT)  # Wine turns it into Ctrl-C
+            assert study.processes["windows"].wait(PATIENCE) == 128 + signal.SIGINT
 
 
 @pytest.mark.parametrize("site", SITES)
