@@ -134,7 +134,7 @@ class SlowServeITCase {
             "round.limit: 1",
             "protection.kind: masked",
             "protection.job-key: '%s'".formatted(jobKey),
-            "protection.key-file: " + path("job.key"),
+            "protection.key-file: '%s'".formatted(path("job.key").toString().replace("'", "''")),
             openers));
     start(
         "serve",
@@ -159,7 +159,9 @@ class SlowServeITCase {
     Process process =
         new ProcessBuilder(command(arguments)).redirectError(path("errors").toFile()).start();
     String output = new String(process.getInputStream().readAllBytes());
-    assertThat(process.waitFor()).as(Files.readString(path("errors"))).isZero();
+    int status = process.waitFor();
+    servers.forEach(ChildProcess::requireAlive);
+    assertThat(status).as(Files.readString(path("errors"))).isZero();
     return output;
   }
 
