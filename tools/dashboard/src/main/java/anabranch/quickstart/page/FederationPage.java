@@ -29,6 +29,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Semaphore;
+import java.util.concurrent.ThreadFactory;
 import java.util.concurrent.TimeUnit;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -52,7 +53,7 @@ public final class FederationPage implements AutoCloseable {
   private static final int MAX_FORM_BYTES = 256;
 
   private final String token = HexFormat.of().formatHex(KeyStream.freshKey(), 0, 16);
-  private final ExecutorService threads = Executors.newFixedThreadPool(THREADS);
+  private final ExecutorService threads = Executors.newFixedThreadPool(THREADS, withPlugins());
   private final Map<Long, Double> scores = new ConcurrentHashMap<>();
   private final FederationView view;
   private final RemoteControl job;
@@ -98,6 +99,19 @@ public final class FederationPage implements AutoCloseable {
     server.setExecutor(threads);
     server.start();
     view.followers().forEach(threads::execute);
+  }
+
+  /**
+   * On JDK 21, threads that the HTTP server starts would not inherit the plug-ins' class loader.
+   */
+  private static ThreadFactory withPlugins() {
+    ClassLoader plugins = Thread.currentThread().getContextClassLoader();
+    ThreadFactory usual = Executors.defaultThreadFactory();
+    return task -> {
+      Thread thread = usual.newThread(task);
+      thread.setContextClassLoader(plugins);
+      return thread;
+    };
   }
 
   /** With the token. */
