@@ -39,6 +39,10 @@
     <Logger name="org.apache.flink.connector.kafka.sink.internal.KafkaCommitter" level="WARN">
       <RegexFilter regex="(?s)Unable to commit transaction .* already fenced.*" onMatch="DENY" onMismatch="NEUTRAL"/>
     </Logger>
+    <!-- Deleting a topic renames the indexes of its empty segments, which were never created. -->
+    <Logger name="org.apache.kafka.common.utils.Utils" level="WARN">
+      <RegexFilter regex="Failed atomic move of .*-delete/\d+\.(time)?index to .*" onMatch="DENY" onMismatch="NEUTRAL"/>
+    </Logger>
     <Root level="WARN">
       <AppenderRef ref="stderr"/>
     </Root>

@@ -198,7 +198,8 @@ final class ServeCommand implements Callable<Integer> {
       ServeTerminal.skipEarlier(reports);
       List<Announcement> news = plans.poll(Duration.ZERO);
       if (news.isEmpty()) {
-        out.println("waiting  for a model: 'anabranch model init', or anabranch.publish in Python");
+        out.println(
+            "waiting  for a model: 'anabranch model init', or anabranch.publish in Python. Submitted runs need neither");
       }
       while (news.isEmpty()) {
         news = next(plans);
