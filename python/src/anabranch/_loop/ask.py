@@ -14,6 +14,7 @@ from typing import Any, Callable, Collection, Iterator, Mapping
 
 import numpy as np
 
+from anabranch._base import held_files
 from anabranch._base._durable import replacing
 from anabranch._memory.context import reading_from
 from anabranch._data.micro_batches import micro_batches
@@ -249,7 +250,7 @@ def read_all(file: pathlib.Path) -> list[Any]:
     """All values that were written together; none if the file is missing or incomplete."""
     reading_from.set(file.parent)  # a checkpoint may refer to files beside it
     try:
-        content = file.read_bytes()
+        content = held_files.read_bytes(file)
     except FileNotFoundError:
         return []
     if zlib.crc32(content[4:]).to_bytes(4, "little") != content[:4]:
