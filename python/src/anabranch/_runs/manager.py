@@ -28,7 +28,8 @@ def find_store(state: str | os.PathLike[str] | None) -> pathlib.Path:
     store = pathlib.Path(state).expanduser().absolute() / STORE
     if not os.path.isdir(store):
         raise AnabranchError(f"no server keeps runs in {store.parent}. Work in the folder and as the user "
-                             "that started 'anabranch serve', or name its state folder with --state")
+                             "that started 'anabranch serve', or name its state folder with --state, "
+                             "such as SERVER/runs/default")
     return store
 
 
