@@ -141,13 +141,12 @@ class PluginLoadingTest {
   }
 
   @Test
-  void missingJarIsTheOnlyErrorAndNamesItsLine() throws Exception {
+  void missingJarIsReportedWithItsLine() throws Exception {
     Path file = configuration("gone.jar");
 
     assertThatThrownBy(() -> FederationConfigLoader.load(file))
         .isInstanceOf(ConfigException.class)
-        .hasMessageContainingAll("line 4", file.resolveSibling("gone.jar") + " does not exist")
-        .hasMessageNotContaining("aggregation.rule");
+        .hasMessageContainingAll("line 4", file.resolveSibling("gone.jar") + " does not exist");
   }
 
   @Test

@@ -3,6 +3,7 @@ package anabranch.job.config;
 
 import anabranch.udf.choice.PluginException;
 import anabranch.udf.choice.Plugins;
+import java.nio.file.InvalidPathException;
 import java.nio.file.Path;
 import java.util.Map;
 import java.util.function.Function;
@@ -17,12 +18,11 @@ final class ConfiguredPlugins {
 
   /**
    * @param file the configuration file, or null
-   * @return false if the jars could not be installed, which is added to the errors
    */
-  static boolean install(Path file, Map<String, ConfigEntry> entries, ConfigErrors errors) {
+  static void install(Path file, Map<String, ConfigEntry> entries, ConfigErrors errors) {
     ConfigEntry entry = entries.get(OperationKeys.PLUGINS.path());
     if (entry == null || entry.text() == null) {
-      return true;
+      return;
     }
     Function<String, Path> resolve =
         entry.origin().equals("--set") ? Path::of : file::resolveSibling;
@@ -31,15 +31,10 @@ final class ConfiguredPlugins {
           .type()
           .parse(entry.text())
           .ifPresent(jars -> Plugins.install(jars.stream().map(resolve).toList()));
-      return true;
-    } catch (PluginException e) {
+    } catch (PluginException | InvalidPathException e) {
       errors.add(entry, e.getMessage());
     } catch (IllegalArgumentException e) {
-      errors.add(
-          entry,
-          "found '%s', expected %s"
-              .formatted(entry.text(), OperationKeys.PLUGINS.type().allowed()));
+      // ConfigValues reports a malformed list, as it does for every key.
     }
-    return false;
   }
 }

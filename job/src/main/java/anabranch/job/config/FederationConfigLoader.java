@@ -160,10 +160,7 @@ public final class FederationConfigLoader {
     String source = source(file);
     ConfigErrors errors = new ConfigErrors();
     Map<String, ConfigEntry> entries = entries(file, settings, errors, warnings);
-    if (!ConfiguredPlugins.install(file, entries, errors)) {
-      // Their methods would be reported as unknown.
-      errors.throwIfAny(source);
-    }
+    ConfiguredPlugins.install(file, entries, errors);
     defaults.forEach(each -> each.addTo(entries));
     ConfigValues values = new ConfigValues(entries, errors);
     ConfigValidation.find(values, errors);
