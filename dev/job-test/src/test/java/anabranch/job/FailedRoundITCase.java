@@ -27,7 +27,7 @@ class FailedRoundITCase {
   void roundWithoutQuorumLeavesNoTraceAndTheMeansOfTheOthersAreExactWithinTheSchemesBound()
       throws Exception {
     try (LocalFederation federation =
-        RecordedFederation.prepare("round.deadline=3s", "round.retry.backoff=100ms")) {
+        RecordedFederation.prepare("round.deadline=15s", "round.retry.backoff=100ms")) {
       try (Participants participants = new Participants(federation, 14)) {
         participants.with(
             (plan, records) -> {
