@@ -16,6 +16,7 @@ from anabranch import AnabranchError
 from anabranch._base import held_files
 from anabranch._daemon.service import _Loop
 from anabranch._site.state import State
+from anabranch.proxy.tls import loopback_context
 
 
 @pytest.fixture
@@ -92,3 +93,12 @@ def test_a_standing_site_outlasts_a_held_file_and_then_saves_its_inbox(capsys):
         _Loop(mock.Mock(), folder, mailbox, mock.MagicMock(), "key").run()
     assert folder.keep_inbox.call_args_list == [mock.call(inbox)] * 2
     assert capsys.readouterr().out == "held; retrying\n"
+
+
+def test_the_temporary_copy_of_a_private_key_is_deleted_once_it_is_released(hold, monkeypatch, tmp_path):
+    monkeypatch.setattr(held_files, "BRIEF_SECONDS", 0)
+    monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
+    denials = iter([True] * 5)
+    hold(lambda operation, file: operation == "unlink" and next(denials, False))
+    loopback_context()
+    assert list(tmp_path.iterdir()) == []

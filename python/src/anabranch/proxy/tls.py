@@ -58,4 +58,7 @@ def _load_identity(context: ssl.SSLContext, chain: str, key: str) -> None:
     with held_files.temporary_folder() as folder:
         file = folder / "identity.pem"
         file.write_text(f"{chain}\n{key}", encoding="utf-8")
-        context.load_cert_chain(file, password="")  # never prompts
+        try:
+            context.load_cert_chain(file, password="")  # never prompts
+        finally:
+            held_files.remove(file)  # the folder's own cleanup gives up silently
