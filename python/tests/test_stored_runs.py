@@ -2,6 +2,7 @@
 """Reads and exports the runs that a server has stored, and opens a site's folder. Both have format 1."""
 
 import csv
+import dataclasses
 import io
 import json
 import pathlib
@@ -14,6 +15,7 @@ from safetensors.numpy import load_file
 import anabranch
 from anabranch import AnabranchError, AnabranchWarning
 from anabranch._apps.site_config import SiteConfig
+from anabranch._commands.run_command import _state
 from anabranch._commands.run_command import run as run_command
 from anabranch._daemon.gate import UNAPPROVED, objection
 from anabranch._daemon.site_folder import SiteFolder
@@ -57,6 +59,13 @@ def test_text_stays_text_in_tables_and_csv(state, capsys):
     assert (rows["5"]["task"], rows["5"]["value"]) == ("evaluation", "")
     assert float(rows["8"]["value"]) == reported(8, "heldOutScore")[-1] < 0
     assert [str(row["run"]) for row in json.loads(printed["json"])] == list(rows)
+
+
+def test_an_ending_run_states_the_error_of_its_site_once(runs):
+    sites = {"north": {"state": "failed", "detail": "KeyError"},
+             "south": {"state": "failed", "detail": "OSError"}}
+    run = dataclasses.replace(runs.list()[0], state="ending", reason="north: KeyError", sites=sites)
+    assert _state(run) == "ending: north: KeyError; south failed with OSError"
 
 
 def test_a_damaged_run_hides_no_other_and_commands_need_the_server(state, runs):
