@@ -76,3 +76,7 @@ class PluginTest(unittest.TestCase):
     def test_a_missing_jar_is_named(self) -> None:
         with self.assertRaisesRegex(anabranch.AnabranchError, "absent.jar does not exist"):
             anabranch.simulate(model, fit, DATASETS, plugins=self.folder / "absent.jar", quiet=True)
+
+    def test_jars_in_the_settings_are_refused_with_the_argument_to_use(self) -> None:
+        with self.assertRaisesRegex(anabranch.AnabranchError, r"pass the jars as plugins=\["):
+            anabranch.simulate(model, fit, DATASETS, settings={"plugins": "rule.jar"}, quiet=True)
