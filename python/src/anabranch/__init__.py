@@ -11,6 +11,7 @@ from anabranch import _moved
 from anabranch._loop.ask import Ask
 from anabranch._runs.client import Runs
 from anabranch._runs.run import Run
+from anabranch._totals.frames import read_table
 from anabranch._totals.simulation import simulate_statistics
 from anabranch.dp_sgd import dp_sgd
 from anabranch.errors import AnabranchError, AnabranchWarning
@@ -24,6 +25,6 @@ from anabranch.simulate import simulate
 
 __all__ = ["AnabranchError", "AnabranchWarning", "Ask", "ClientMethod", "Invitation", "MethodRound",
            "ModelVersion", "PrivacyFloor", "Result", "Run", "Runs", "dp_sgd", "export_adapter", "follow",
-           "join", "publish", "simulate", "simulate_statistics"]
+           "join", "publish", "read_table", "simulate", "simulate_statistics"]
 
 _moved.keep_attributes(__name__)

@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import collections
 import math
 import re
 from collections.abc import Sequence
@@ -15,6 +14,7 @@ from anabranch._totals.query import MAX_MAGNITUDE
 from anabranch._totals.tables import Cells, TableError, normalized
 
 MISSING = frozenset(("", "na", "n/a", "#n/a", "<na>", "nan", "null", "none"))
+OTHER, ABSENT = -1, -2
 _WORDS = {"true": "1", "false": "0", **dict.fromkeys(MISSING, "nan")}
 # A mark that is not followed by exactly three digits, or follows a lone 0, cannot group thousands.
 _SURELY_DECIMAL = re.compile(r"[.,](?!\d{3}\b)|\b0[.,]|\d{4}[.,]")
@@ -29,9 +29,13 @@ class Numbers:
 
     def read(self, name: str, cells: Cells) -> Array:
         """Returns the values that are not missing."""
+        values = self.read_all(name, cells)
+        return np.asarray(values[~np.isnan(values)])
+
+    def read_all(self, name: str, cells: Cells) -> Array:
+        """Returns NaN for a missing value."""
         values = np.asarray(cells, np.float64) if isinstance(cells, np.ndarray) else self._parse(name, cells)
-        values = values[~np.isnan(values)]
-        if not (np.abs(values) <= MAX_MAGNITUDE).all():
+        if (np.abs(values) > MAX_MAGNITUDE).any():
             raise TableError(f"the column {name!r} has a value that is infinite or beyond {MAX_MAGNITUDE:g}")
         return np.asarray(values)
 
@@ -58,24 +62,30 @@ class Numbers:
                              f"thousands separators: save the numbers with decimal {usual} and no grouping")
 
 
-def count_categories(cells: Cells, categories: Sequence[str]) -> Array:
-    """Returns the count of each category, and then that of all other values that are not missing."""
+def category_indices(cells: Cells, categories: Sequence[str]) -> Array:
+    """Returns each cell's index in `categories`, or else OTHER, or ABSENT if its value is missing."""
     exact = {normalized(name): place for place, name in enumerate(categories)}
     value_of = _number if isinstance(cells, np.ndarray) else _code
     by_value = {value_of(name): place for name, place in exact.items()}
-    if isinstance(cells, np.ndarray):
-        values, times = np.unique(cells[~np.isnan(cells)], return_counts=True)
-        found = dict(zip(map(str, values), times.tolist(), strict=True))
-    else:
-        found = collections.Counter(cells)
-    counts = np.zeros(len(categories) + 1, np.int64)
-    for cell, count in found.items():
+
+    def index_of(cell: object) -> int:
         text = normalized(cell)
         if text in exact:
-            counts[exact[text]] += count
-        elif text.lower() not in MISSING:
-            counts[by_value.get(value_of(text), -1)] += count
-    return counts
+            return exact[text]
+        return ABSENT if text.lower() in MISSING else by_value.get(value_of(text), OTHER)
+
+    if isinstance(cells, np.ndarray):
+        values, places = np.unique(cells, return_inverse=True)
+        return np.array([ABSENT if math.isnan(each) else index_of(each) for each in values], np.int64)[places]
+    indices = {cell: index_of(cell) for cell in set(cells)}
+    return np.fromiter(map(indices.__getitem__, cells), np.int64, len(cells))
+
+
+def count_categories(cells: Cells, categories: Sequence[str]) -> Array:
+    """Returns the count of each category, and then that of all other values that are not missing."""
+    indices = category_indices(cells, categories)
+    indices[indices == OTHER] = len(categories)
+    return np.bincount(indices[indices != ABSENT], minlength=len(categories) + 1)
 
 
 def _code(text: str) -> str:

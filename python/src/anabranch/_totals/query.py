@@ -66,13 +66,9 @@ class Query:
     def of(dataset: str, numeric: Numeric, categories: Categories) -> Query:
         if not isinstance(numeric, Mapping):
             numeric = dict.fromkeys([numeric] if isinstance(numeric, str) else numeric)
-        if not isinstance(categories or {}, Mapping) or any(
-                isinstance(each, str) for each in (categories or {}).values()):
-            raise AnabranchError('categories must list the values of each column, as in {"sex": ["F", "M"]}')
         return Query(dataset, [
             *(_numeric(name, bins) for name, bins in numeric.items()),
-            *(Column(name, [str(value).strip() for value in values])
-              for name, values in (categories or {}).items())])
+            *(Column(name, values) for name, values in category_names(categories).items())])
 
     @staticmethod
     def read(fields: Any) -> Query:
@@ -81,6 +77,13 @@ class Query:
             return Query(str(fields["dataset"]), [Column(**each) for each in fields["columns"]])
         except (KeyError, TypeError):
             raise AnabranchError("the run's list of columns is invalid, or from a newer release") from None
+
+
+def category_names(categories: Categories) -> dict[str, list[str]]:
+    if not isinstance(categories or {}, Mapping) or any(
+            isinstance(each, str) for each in (categories or {}).values()):
+        raise AnabranchError('categories must list the values of each column, as in {"sex": ["F", "M"]}')
+    return {name: [str(value).strip() for value in values] for name, values in (categories or {}).items()}
 
 
 def _numeric(name: str, bins: Any) -> Column:

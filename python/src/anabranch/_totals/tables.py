@@ -33,7 +33,7 @@ class TableError(AnabranchError):
 
     def __init__(self, shared: str, private: str = "") -> None:
         super().__init__(f"{shared} ({private})" if private else shared)
-        self.shared = shared
+        self.shared, self.private = shared, private
 
 
 def normalized(text: object) -> str:

@@ -1,0 +1,54 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`read_table` gives the same values however a site has saved its file."""
+
+import numpy as np
+import pytest
+
+from anabranch import AnabranchError, read_table
+from anabranch._totals import tables
+
+pd = pytest.importorskip("pandas")
+TABLE = pd.DataFrame({"note": ['said "no"; left', "NA", "", "two\nlines, é"], "unused": [1, 2, 3, 4],
+                      "größe": [1.75, np.nan, -0.5, 1e6], "stage": ["01", "1", "II", "01"],
+                      "died": [1.0, 0.0, 0.0, 1.0]})
+COLUMNS = {"numeric": ["größe"], "categories": {"stage": ["II", "1", "01"], "died": [0, 1]}, "text": "note"}
+EXPECTED = TABLE.assign(stage=[2, 1, 0, 2], died=[1, 0, 0, 1])[["größe", "stage", "died", "note"]]
+
+
+@pytest.mark.parametrize("options", [
+    {}, {"encoding": "utf-8-sig", "lineterminator": "\r\n"}, {"sep": "\t", "encoding": "utf-16"},
+    {"sep": ";", "decimal": ",", "encoding": "cp1252"}, {"compression": "gzip", "na_rep": "#N/A"}, None])
+@pytest.mark.parametrize("chunk", [1, 1000])
+def test_every_format_gives_the_same_table(tmp_path, monkeypatch, options, chunk):
+    monkeypatch.setattr(tables, "CHUNK_CELLS", chunk)
+    if options is None:
+        pytest.importorskip("pyarrow")
+        TABLE.to_parquet(tmp_path / "data")
+    else:
+        TABLE.to_csv(tmp_path / "data", **options)
+    pd.testing.assert_frame_equal(read_table(tmp_path / "data", **COLUMNS), EXPECTED)
+
+
+@pytest.mark.parametrize(("content", "shared", "private"), [
+    ("x,y\n1,a\n2,secret\n", "'y' has a value that is not among its categories", "row 2 has 'secret'"),
+    ("x,y\n1,a\n2,b\n3,\n", "'y' has a value that is not among its categories", "row 3 has ''"),
+    ("x,y\nsecret,a\n", "'x' is not numeric", "secret"),
+    ("x,secret\n1,a\n", "'y' is missing", "secret"),
+    ("x;y\n1.234;a\n", "could be decimal marks or thousands separators", "ward.csv"),
+    ("x,y\n", "has no rows", "ward.csv")])
+def test_an_error_names_file_and_value_only_at_the_site(tmp_path, monkeypatch, content, shared, private):
+    monkeypatch.setattr(tables, "CHUNK_CELLS", 4)
+    (tmp_path / "ward.csv").write_text(content)
+    with pytest.raises(AnabranchError, match=r"ward\.csv") as raised:
+        read_table(tmp_path / "ward.csv", ["x"], {"y": ["a", "b"]})
+    assert private in str(raised.value) and shared in raised.value.shared
+    assert private not in raised.value.shared and "ward" not in raised.value.shared
+
+
+@pytest.mark.parametrize(("columns", "message"), [
+    ({}, "at least one column"), ({"numeric": ["x"], "text": ["x"]}, "only once"),
+    ({"categories": ["y"]}, "list the values"), ({"categories": {"y": "ab"}}, "list the values"),
+    ({"categories": {"y": ["a", "a"]}}, "different categories")])
+def test_wrong_arguments_are_explained(columns, message):
+    with pytest.raises(AnabranchError, match=message):
+        read_table("never-opened.csv", **columns)
