@@ -86,6 +86,18 @@ def test_the_tabular_example_adapts_to_other_columns_and_classes(tmp_path, reque
     assert score.name == "accuracy" and score.value > 0.9  # the most common class has 40%
 
 
+@pytest.mark.parametrize("name", ["sklearn-tabular", "dp-sgd"])
+def test_a_site_may_save_its_table_from_a_european_spreadsheet(name, tmp_path):
+    write_sites(name, tmp_path)
+    clean, saved = tmp_path / "site-1/test.csv", tmp_path / "saved.csv"
+    table = pd.read_csv(clean).assign(ward="Pädiatrie")
+    table.to_csv(saved, sep=";", decimal=",", encoding="cp1252", lineterminator="\r\n", index=False)
+    app = code_of(name)
+    x, y = app["load_data"]({"test": saved}, {})["test"]
+    np.testing.assert_allclose(x, scaled(table, app["FEATURES"]), rtol=1e-6)
+    np.testing.assert_array_equal(y, table["admitted"])
+
+
 def test_sites_with_other_class_folders_agree_on_the_indices(tmp_path):
     pytest.importorskip("torchvision")
     from PIL import Image

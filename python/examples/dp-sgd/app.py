@@ -5,7 +5,6 @@ from pathlib import Path
 from typing import Any
 
 import numpy as np
-import pandas as pd
 import torch
 from torch import Tensor, nn
 
@@ -25,15 +24,15 @@ def make_model(extra: dict[str, str]) -> nn.Module:
 
 
 def load_data(paths: dict[str, Path], extra: dict[str, str]) -> dict[str, Any]:
-    training = read_table(paths["train"]) if "train" in paths else None  # an evaluator has none
-    return {"data": training, "test": read_table(paths["test"])}
+    training = read_rows(paths["train"]) if "train" in paths else None  # an evaluator has none
+    return {"data": training, "test": read_rows(paths["test"])}
 
 
-def read_table(path: Path) -> tuple[Tensor, Tensor]:
-    table = pd.read_csv(path)
+def read_rows(path: Path) -> tuple[Tensor, Tensor]:
+    table = anabranch.read_table(path, numeric=FEATURES, categories={LABEL: CLASSES})
     center, spread = np.transpose(list(FEATURES.values()))
     x = ((table[list(FEATURES)] - center) / spread).fillna(0)
-    return torch.tensor(x.to_numpy(np.float32)), torch.tensor(table[LABEL].map(CLASSES.index).tolist())
+    return torch.tensor(x.to_numpy(np.float32)), torch.tensor(table[LABEL].tolist())
 
 
 def fit(model: nn.Module, ask: anabranch.Ask, x: Tensor, y: Tensor) -> dict[str, float]:

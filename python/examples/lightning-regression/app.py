@@ -48,12 +48,12 @@ def make_model(extra: dict[str, str]) -> Regressor:
 
 
 def load_data(paths: dict[str, Path], extra: dict[str, str]) -> dict[str, Any]:
-    training = read_table(paths["train"]) if "train" in paths else None  # an evaluator has none
-    return {"data": training, "test": read_table(paths["test"])}
+    training = read_rows(paths["train"]) if "train" in paths else None  # an evaluator has none
+    return {"data": training, "test": read_rows(paths["test"])}
 
 
-def read_table(path: Path) -> TensorDataset:
-    table = pd.read_csv(path)
+def read_rows(path: Path) -> TensorDataset:
+    table = anabranch.read_table(path, numeric=[*FEATURES, *TARGETS])
     return TensorDataset(scaled(table, FEATURES).nan_to_num(), scaled(table, TARGETS))
 
 

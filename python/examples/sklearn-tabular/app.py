@@ -5,7 +5,6 @@ from pathlib import Path
 from typing import Any
 
 import numpy as np
-import pandas as pd
 from sklearn.linear_model import SGDClassifier
 
 import anabranch
@@ -37,15 +36,15 @@ def make_model(extra: dict[str, str]) -> Weights:
 
 
 def load_data(paths: dict[str, Path], extra: dict[str, str]) -> dict[str, Any]:
-    training = read_table(paths["train"]) if "train" in paths else None  # an evaluator has none
-    return {"data": training, "test": read_table(paths["test"])}
+    training = read_rows(paths["train"]) if "train" in paths else None  # an evaluator has none
+    return {"data": training, "test": read_rows(paths["test"])}
 
 
-def read_table(path: Path) -> tuple[np.ndarray, np.ndarray]:
-    table = pd.read_csv(path)
+def read_rows(path: Path) -> tuple[np.ndarray, np.ndarray]:
+    table = anabranch.read_table(path, numeric=FEATURES, categories={LABEL: CLASSES})
     center, spread = np.transpose(list(FEATURES.values()))
     x = ((table[list(FEATURES)] - center) / spread).fillna(0)
-    return x.to_numpy(float), table[LABEL].map(CLASSES.index).to_numpy()
+    return x.to_numpy(float), table[LABEL].to_numpy()
 
 
 def fit(model: Weights, ask: anabranch.Ask, x: np.ndarray, y: np.ndarray) -> None:

@@ -4,7 +4,6 @@
 from pathlib import Path
 from typing import Any
 
-import pandas as pd
 import torch
 from peft import LoraConfig, PeftModel, get_peft_model
 from torch.utils.data import Dataset, StackDataset
@@ -38,10 +37,10 @@ def load_data(paths: dict[str, Path], extra: dict[str, str]) -> dict[str, Any]:
     tokenizer = AutoTokenizer.from_pretrained(PRETRAINED)
 
     def read(path: Path) -> Dataset:
-        table = pd.read_csv(path, dtype=str, keep_default_na=False)
+        table = anabranch.read_table(path, text=[TEXT], categories={LABEL: CLASSES})
         tokens = tokenizer(table[TEXT].tolist(), max_length=int(extra["tokens"]), truncation=True,
                            padding=True, return_tensors="pt")
-        return StackDataset(**tokens, labels=torch.tensor([CLASSES.index(name) for name in table[LABEL]]))
+        return StackDataset(**tokens, labels=torch.tensor(table[LABEL].tolist()))
 
     training = read(paths["train"]) if "train" in paths else None  # an evaluator has none
     return {"data": training, "test": read(paths["test"])}
