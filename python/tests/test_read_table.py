@@ -52,3 +52,19 @@ def test_an_error_names_file_and_value_only_at_the_site(tmp_path, monkeypatch, c
 def test_wrong_arguments_are_explained(columns, message):
     with pytest.raises(AnabranchError, match=message):
         read_table("never-opened.csv", **columns)
+
+
+@pytest.mark.parametrize("head", ["AGE;Died", "Ward report;;\n# Exported 2025-11-27, 9:00\n\nage;died",
+                                  "age;outcome\nage;died"])
+def test_the_header_is_found_below_titles_and_in_any_case(tmp_path, head):
+    (tmp_path / "data").write_text(f"{head}\n34;0\n51,5;1\n")
+    assert read_table(tmp_path / "data", ["age", "died"]).to_numpy().tolist() == [[34, 0], [51.5, 1]]
+
+
+def test_columns_that_differ_only_in_case_are_never_confused(tmp_path):
+    (tmp_path / "data").write_text("Ca,CA,pH\n1,2,3\n")
+    assert read_table(tmp_path / "data", ["CA", "Ca"]).to_numpy().tolist() == [[2, 1]]
+    with pytest.raises(AnabranchError, match="'ca' appears twice"):
+        read_table(tmp_path / "data", ["ca"])
+    with pytest.raises(AnabranchError, match="'PH' is missing"):
+        read_table(tmp_path / "data", ["pH", "PH"])

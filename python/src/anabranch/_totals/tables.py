@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import codecs
+import collections
 import csv
 import gzip
 import itertools
@@ -23,6 +24,7 @@ from anabranch.errors import AnabranchError
 CHUNK_CELLS = 100_000
 SEPARATORS = ",;\t|"
 MAX_HEADER = 1 << 20
+MAX_TITLE_LINES = 10
 
 # An array of floats with NaN for missing values, or else text that is empty for them.
 Cells = Array | Sequence[str]
@@ -71,19 +73,7 @@ class Table:
             raise TableError("the data is not a readable CSV or Parquet file", f"{path}: {problem}") from None
 
     def _of_csv(self, text: IO[str], names: Sequence[str]) -> Iterator[list[Cells]]:
-        skipped, header, separators = 0, "", SEPARATORS
-        for header in iter(lambda: text.readline(MAX_HEADER), ""):
-            skipped += 1
-            if hint := re.fullmatch(r'"?sep=(.)"?\s*', header):  # for Excel
-                separators = hint[1]
-            elif header.strip(f'{SEPARATORS}" \r\n'):
-                break
-        wanted = set(map(normalized, names))
-        splits = {each: next(csv.reader([header], delimiter=each, skipinitialspace=True))
-                  for each in separators}
-        self.separator = max(splits, key=lambda each: (
-            len(wanted & set(map(normalized, splits[each]))), len(splits[each]), each == ";"))
-        titles = splits[self.separator]
+        skipped, self.separator, titles = _header(text, names)
         places = _places(titles, names)
         width = max(place for place, title in enumerate(titles, 1) if title.strip())
         reader = csv.reader(text, delimiter=self.separator, skipinitialspace=True, strict=True)
@@ -114,13 +104,42 @@ def _open_text(path: pathlib.Path, opener: Any) -> Any:
     return opener(path, "rt", encoding=encoding, newline="")
 
 
+def _header(text: IO[str], names: Sequence[str]) -> tuple[int, str, list[str]]:
+    """Returns the number, separator and cells of the first line that has all names, or else most of them."""
+    wanted, separators = set(map(_caseless, names)), SEPARATORS
+
+    def matches(titles: list[str]) -> int:
+        return len(wanted & set(map(_caseless, titles)))
+
+    seen: list[tuple[int, str, list[str]]] = []
+    for number, line in enumerate(iter(lambda: text.readline(MAX_HEADER), ""), 1):
+        if hint := re.fullmatch(r'"?sep=(.)"?\s*', line):  # for Excel
+            separators = hint[1]
+        elif line.strip(f'{SEPARATORS}" \r\n'):
+            splits = [(number, each, next(csv.reader([line], delimiter=each, skipinitialspace=True)))
+                      for each in separators]
+            seen.append(max(splits, key=lambda each: (matches(each[2]), len(each[2]), each[1] == ";")))
+            if matches(seen[-1][2]) == len(wanted) or len(seen) > MAX_TITLE_LINES:
+                break
+    return max(seen, key=lambda each: matches(each[2]), default=(0, ",", []))
+
+
+def _caseless(title: object) -> str:
+    return normalized(title).casefold()
+
+
 def _places(titles: Sequence[object], names: Sequence[str]) -> list[int]:
-    found = list(map(normalized, titles))
+    """Ignores case only for a name that the table lacks, and that no other name resembles."""
+    found, similar = list(map(normalized, titles)), list(map(_caseless, titles))
+    spellings, places = collections.Counter(map(_caseless, names)), []
     for name in map(normalized, names):
-        if found.count(name) != 1:
-            raise TableError(f"the column {name!r} {'appears twice' if name in found else 'is missing'}",
+        is_exact = name in found or spellings[_caseless(name)] > 1
+        key, among = (name, found) if is_exact else (_caseless(name), similar)
+        if among.count(key) != 1:
+            raise TableError(f"the column {name!r} {'appears twice' if key in among else 'is missing'}",
                              f"the table has {', '.join(found)[:1000] or 'no columns'}")
-    return [found.index(normalized(name)) for name in names]
+        places.append(among.index(key))
+    return places
 
 
 def _of_frame(frame: Any, names: Sequence[str]) -> Iterator[list[Cells]]:
