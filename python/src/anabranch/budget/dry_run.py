@@ -8,6 +8,7 @@ Operators on the data alone are computed, because shapes and control flow may de
 from __future__ import annotations
 
 import contextlib
+import ctypes
 import mmap
 import weakref
 from collections.abc import Iterable, Iterator
@@ -40,7 +41,7 @@ class _HollowPages(mmap.mmap):
 
 
 class DryRun:
-    """An operator handler. Tensors that existed before it are never modified.
+    """An operator handler. Of the tensors that existed before it, only counters change, until it ends.
 
     live: bytes of the tensors that were created and are still alive
     real, most_real: the part of `live` that is not hollow, and its peak
@@ -57,6 +58,7 @@ class DryRun:
         self._derived = {int(storage_id(each)) for each in self._model}
         self._created: dict[int, Any] = {}
         self._generators: dict[int, tuple[Any, Any]] = {}
+        self._counters: dict[int, tuple[Any, bytes]] = {}
         self._read: dict[int, int] = {}
         self._peaks = [0] * len(Weights)
         self._graph_task = -1
@@ -67,7 +69,7 @@ class DryRun:
 
     @contextlib.contextmanager
     def running(self) -> Iterator[None]:
-        """Handles the operators of the calling thread, and afterwards rewinds the generators they used."""
+        """Handles the operators of the calling thread, and afterwards rewinds generators and counters."""
         token = in_dry_run.set(True)
         try:
             with self._guard.handled_by(self):
@@ -76,6 +78,9 @@ class DryRun:
             in_dry_run.reset(token)
             for generator, state in self._generators.values():
                 generator.set_state(state)
+            while self._counters:
+                _, (storage, content) = self._counters.popitem()
+                ctypes.memmove(storage.data_ptr(), content, min(len(content), storage.nbytes()))
 
     def take_peaks(self) -> Peaks:
         """The peaks since the last call."""
@@ -115,6 +120,8 @@ class DryRun:
             computed = facts.pointwise and all(each.numel() == 1 for each in inputs)
         else:
             computed = size <= INDEXES or self._guard.meter.has_room(size + SMALL)
+        if facts.name in ("add_", "sub_") and len(inputs) == 1 and self._save_counter(args[0]):
+            return operator(*args, **kwargs)
         if written and not (computed and all(map(self.has_created, written))):
             return self._skip_writes(operator, facts, cost, args, kwargs)
         if not computed and cost.result is not None:
@@ -162,6 +169,17 @@ class DryRun:
                  pieces.workspace if pieces else whole)
         held = self.live + self.assumed + cost.outputs
         self._peaks = [max(peak, held + need) for peak, need in zip(self._peaks, needs, strict=True)]
+
+    def _save_counter(self, tensor: Any) -> bool:
+        """Whether it is an earlier scalar. Code divides by step counts, so they must not stay at 0."""
+        if not is_dense(tensor) or self.has_created(tensor):
+            return False
+        storage = tensor.untyped_storage()
+        if storage.nbytes() != tensor.element_size():
+            return False
+        content = ctypes.string_at(storage.data_ptr(), storage.nbytes())
+        self._counters.setdefault(storage_key(tensor), (storage, content))
+        return True
 
     def _skip_writes(self, operator: Any, facts: Facts, cost: Cost, args: Any, kwargs: Any) -> Any:
         written = written_by(facts, args, kwargs)
