@@ -30,6 +30,13 @@ def resnet() -> Any:
                          nn.AdaptiveAvgPool2d(1), nn.Flatten(), nn.Linear(16, CLASSES))
 
 
+def chain() -> Any:
+    """Its blocks are so shallow that their inputs are half of all activations."""
+    units = [nn.Sequential(nn.Conv2d(16 if depth else 3, 16, 1), nn.BatchNorm2d(16), nn.ReLU(inplace=True))
+             for depth in range(36)]
+    return nn.Sequential(nn.Sequential(*units), nn.AdaptiveAvgPool2d(1), nn.Flatten(), nn.Linear(16, CLASSES))
+
+
 def mlp(width: int = 1280, inplace: bool = True) -> Any:
     hidden = [layer for _ in range(4) for layer in (nn.Linear(width, width), nn.ReLU(inplace))]
     return nn.Sequential(nn.Linear(64, width), nn.ReLU(), *hidden, nn.Linear(width, CLASSES))
@@ -172,6 +179,12 @@ def surprising(model: Any, ask: Any, *data: Any) -> None:
     del ballast
 
 
+def unplannable(model: Any, ask: Any, *data: Any) -> None:
+    if ask.purpose == "plan":
+        raise ValueError("all outputs are equal")
+    plain(model, ask, *data)
+
+
 def many_shapes(model: Any, ask: Any, *data: Any) -> None:
     """A long run with texts of many lengths makes oneDNN generate a kernel for each."""
     for length in range(2, 1000 if ask.round else 3):
@@ -198,7 +211,7 @@ def trainer(model: Any, ask: Any, columns: dict[str, Any]) -> None:
 
 MODELS = {"mlp": mlp, "narrow mlp": lambda: mlp(512, inplace=False), "resnet": resnet, "vit": vit,
           "bert": bert, "gpt2": lambda: with_lora(gpt2_base()), "tagger": Tagger,
-          "convnet": group_norm, "lora bert": bert_with_lora, "small gpt2": small_gpt2}
+          "convnet": group_norm, "lora bert": bert_with_lora, "small gpt2": small_gpt2, "chain": chain}
 LOOPS = {"plain": plain, "split": split, "surprising": surprising, "trainer": trainer,
-         "many_shapes": many_shapes, "private": private,
+         "many_shapes": many_shapes, "private": private, "unplannable": unplannable,
          "persisting": lambda *arguments: plain(*arguments, persist=True)}

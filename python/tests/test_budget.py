@@ -58,6 +58,18 @@ class BudgetTest(unittest.TestCase):
         self.assertIsNotNone(site.alone)
         self.assert_same_in_less_memory(site, "resnet", **arguments)
 
+    def test_many_shallow_blocks_are_checkpointed_in_segments(self) -> None:
+        site = self.within("chain", 200, rows=32)  # the inputs of its blocks alone take 158 MiB
+        self.assertIn("whole batches, activation checkpointing in segments", site.plan)
+        self.assertEqual(site.events, [])
+        self.assert_same_in_less_memory(site, "chain", rows=32)
+
+    def test_a_loop_without_a_dry_run_gets_checkpointing_when_it_needs_it(self) -> None:
+        unlimited = self.sites.join("resnet", budget=None, rows=32)
+        site = self.within("resnet", 190, loop="unplannable", rows=32)
+        self.assertIn("activation checkpointing", site.plan)
+        self.assertEqual(site.digest, unlimited.digest)
+
     def test_mlp_with_adam_checkpoints_and_counted_samples(self) -> None:
         self.smallest("mlp", epochs=2, counted=True, factory=False, test_rows=20, proximal=0.1)
 

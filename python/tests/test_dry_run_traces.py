@@ -97,6 +97,29 @@ class TraceTest(Case):
             with self.subTest(place):
                 self.check(lambda place=place: (caching(place), self.fit), test=(self.x, self.y))
 
+    def test_counters_that_the_model_divides_by(self):
+        class Debiased(torch.nn.Linear):
+            def __init__(self):
+                super().__init__(4, 1)
+                self.register_buffer("calls", torch.zeros(()))
+
+            def forward(self, x):
+                self.calls += 1
+                return super().forward(x) * (1 / (1 - 0.5 ** self.calls.item()))
+
+        for layer in Debiased, lambda: torch.nn.BatchNorm1d(4, momentum=None):
+            self.check(lambda layer=layer: (layer(), self.fit))
+
+    def test_a_failed_dry_run_names_its_line_and_promises_no_peak(self):
+        def fit(model, ask):
+            scale = 1 / model(self.x)[0].item()
+            self.fit(model, ask, lambda model: scale * self.loss(model))
+
+        with warned() as texts:
+            result = self.join(lambda: (torch.nn.Linear(4, 1), fit))
+        self.assertIn(f"test_dry_run_traces.py:{fit.__code__.co_firstlineno + 1}", "".join(texts))
+        self.assertTrue(result.plan.endswith("whole batches; an unknown part of 4096 MiB"), result.plan)
+
     def test_scoring_functions_and_counting(self):
         purposes = []
 

@@ -8,10 +8,13 @@ from typing import NamedTuple
 
 from anabranch._data.micro_batches import largest_divisor
 from anabranch.budget.guard import Weights
+from anabranch.budget.recompute import Recompute
 from anabranch.budget.rehearsal import Measurement
 
 WEIGHTS = {Weights.RESIDENT: "weights in memory", Weights.MAPPED: "mapped weights",
            Weights.TILED: "mapped weights, large matrices in tiles"}
+RECOMPUTE = {Recompute.NOTHING: "", Recompute.BLOCKS: ", activation checkpointing",
+             Recompute.SEGMENTS: ", activation checkpointing in segments"}
 
 
 class Plan(NamedTuple):
@@ -22,7 +25,7 @@ class Plan(NamedTuple):
     """
 
     rows: int
-    recompute: bool
+    recompute: Recompute
     weights: Weights
     peak: int
 
@@ -30,7 +33,7 @@ class Plan(NamedTuple):
         """The plan in words."""
         batches = (f"micro-batches of {self.rows} in batches of {batch_size}" if self.rows < batch_size
                    else "whole batches")
-        return ", ".join([WEIGHTS[self.weights], batches, *["activation checkpointing"] * self.recompute])
+        return f"{WEIGHTS[self.weights]}, {batches}{RECOMPUTE[self.recompute]}"
 
 
 class Planner:
@@ -42,19 +45,20 @@ class Planner:
     any_size: whether the loop keeps the batch size with micro-batches that do not divide it
     """
 
-    def __init__(self, measure: Callable[[int, bool], Measurement | None], batch_size: int,
+    def __init__(self, measure: Callable[[int, Recompute], Measurement | None], batch_size: int,
                  whole: Measurement, divisible: bool, any_size: bool = False) -> None:
         self._any_size = any_size
         self._measure, self.batch_size, self.whole, self._divisible = measure, batch_size, whole, divisible
-        self._measured: dict[tuple[int, bool], Measurement | None] = {(batch_size, False): whole}
+        self._measured: dict[tuple[int, Recompute], Measurement | None] = {
+            (batch_size, Recompute.NOTHING): whole}
 
-    def _plans(self, rows: int, recompute: bool) -> list[Plan]:
+    def _plans(self, rows: int, recompute: Recompute) -> list[Plan]:
         if (rows, recompute) not in self._measured:
             self._measured[rows, recompute] = self._measure(rows, recompute)
         found = self._measured[rows, recompute]
         return [Plan(rows, recompute, each, found.peaks[each]) for each in Weights] if found else []
 
-    def _within(self, rows: int, recompute: bool, room: int) -> Plan | None:
+    def _within(self, rows: int, recompute: Recompute, room: int) -> Plan | None:
         return next((plan for plan in self._plans(rows, recompute) if plan.peak <= room), None)
 
     def _at_most(self, rows: int) -> int:
@@ -70,13 +74,13 @@ class Planner:
         """The smallest micro-batch that helps; the batch size if the loop ignores the request."""
         # Code with squeeze() often fails on a single row.
         for rows in (1, self._next_above(1)) if self._divisible else ():
-            if plans := self._plans(rows, False):
+            if plans := self._plans(rows, Recompute.NOTHING):
                 return rows if plans[-1].peak < self.whole.peaks[-1] else self.batch_size
         return self.batch_size
 
     def choose(self, room: int) -> Plan | None:
         """The fastest plan whose peak is at most `room`."""
-        for recompute in False, True:
+        for recompute in Recompute:
             if plan := self._within(self.batch_size, recompute, room):
                 return plan
             whole = self._plans(self.batch_size, recompute)
@@ -106,11 +110,11 @@ class Planner:
         if plan.rows > self.fewest_rows():
             return plan._replace(rows=max(self.fewest_rows(), self._at_most(plan.rows // 2)))
         rows = self._next_above(plan.rows)
-        plans = [*self._plans(rows, False), *self._plans(rows, True)] if rows <= 3 * plan.rows else []
+        plans = [each for kind in Recompute if rows <= 3 * plan.rows for each in self._plans(rows, kind)]
         return min(plans, key=lambda each: each.peak, default=None)
 
     def leanest(self) -> Plan:
         """The plan with the lowest peak."""
-        options = [plan for recompute in (False, True) if self._plans(self.batch_size, recompute)
+        options = [plan for recompute in Recompute if self._plans(self.batch_size, recompute)
                    for rows in (self.batch_size, self.fewest_rows()) for plan in self._plans(rows, recompute)]
         return min(options, key=lambda plan: plan.peak)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import copy
+import enum
 import functools
 import math
 from collections.abc import Iterator
@@ -15,17 +16,26 @@ from anabranch.budget.pytorch import checkpoint, torch
 nn = torch.nn
 
 
-def blocks_of(module: Any) -> list[Any]:
-    """The outermost composite entries of the module's lists, and its flat Sequentials."""
+class Recompute(enum.IntEnum):
+    """Which activations are kept. Both kinds of checkpointing repeat the forward pass once."""
+
+    NOTHING = 0  # all of them
+    BLOCKS = 1  # the input of each block
+    SEGMENTS = 2  # that of √n among a Sequential's n blocks, which takes less if they are many and shallow
+
+
+def blocks_of(module: Any, kind: Recompute = Recompute.BLOCKS) -> list[Any]:
+    """The outermost composite entries of the module's lists, and its Sequentials that run in segments."""
     children = [child for child in module.children() if _has_parameters(child)]
-    if _is_flat(module):
+    if _has_segments(module, kind):
         return [module]
     is_list = isinstance(module, (nn.Sequential, nn.ModuleList, nn.ModuleDict)) and len(children) > 1
     found = []
     for child in children:
-        inner = blocks_of(child)
+        inner = blocks_of(child, kind)
         # A stage of a network is a list of blocks of one class. Checkpointing it whole would save less.
-        is_stage = len(inner) > 1 and len({type(each) for each in inner}) == 1 and not _is_flat(inner[0])
+        is_stage = (len(inner) > 1 and len({type(each) for each in inner}) == 1
+                    and not _has_segments(inner[0], Recompute.BLOCKS))
         is_block = is_list and any(child.children()) and not isinstance(child, (nn.ModuleList, nn.ModuleDict))
         found += [child] if is_block and not is_stage else inner
     return list(dict.fromkeys(found))
@@ -35,10 +45,17 @@ def _has_parameters(module: Any) -> bool:
     return next(module.parameters(), None) is not None
 
 
-def _is_flat(module: Any) -> bool:
-    """Whether it is a Sequential of at least four layers with parameters, none of them composite."""
+def _has_segments(module: Any, kind: Recompute) -> bool:
+    """Whether it is a Sequential of at least four layers with parameters. Only SEGMENTS groups blocks."""
     return (type(module).forward is nn.Sequential.forward and sum(map(_has_parameters, module)) > 3
-            and not any(list(layer.children()) for layer in module))
+            and (kind is Recompute.SEGMENTS or not any(list(layer.children()) for layer in module)))
+
+
+def kinds_for(module: Any) -> list[Recompute]:
+    """Leaves out SEGMENTS where it equals BLOCKS, which saves its dry runs."""
+    differs = any(not _has_segments(each, Recompute.BLOCKS) for each in blocks_of(module, Recompute.SEGMENTS)
+                  if _has_segments(each, Recompute.SEGMENTS))
+    return [each for each in Recompute if differs or each is not Recompute.SEGMENTS]
 
 
 @contextlib.contextmanager
@@ -55,13 +72,13 @@ def replaced_forward(module: Any, forward: Any) -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def recomputing(module: Any) -> Iterator[None]:
+def recomputing(module: Any, kind: Recompute = Recompute.BLOCKS) -> Iterator[None]:
     """Blocks keep only their inputs, and compute their activations again in the backward pass."""
     with contextlib.ExitStack() as stack:
-        for block in blocks_of(module):
+        for block in blocks_of(module, kind) if kind else ():
             # Unlike a closure, a partial survives deepcopy and torch.save of the model inside the loop.
             forward = (functools.partial(_in_segments, block)
-                       if _is_flat(block) and "forward" not in vars(block)
+                       if _has_segments(block, kind) and "forward" not in vars(block)
                        else functools.partial(_checkpointed, [block], block.forward))
             stack.enter_context(replaced_forward(block, forward))
         yield

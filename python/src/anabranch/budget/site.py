@@ -7,6 +7,7 @@ import dataclasses
 import gc
 import pathlib
 import tempfile
+import traceback
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any, TypeVar
 
@@ -30,13 +31,13 @@ from anabranch.budget.caches import Caches
 from anabranch.budget.factory import build_mapped
 from anabranch.budget.guard import Guard, Handler, unchecked
 from anabranch.budget.planner import Plan, Planner
-from anabranch.budget.recompute import recomputing
+from anabranch.budget.recompute import kinds_for, recomputing
 from anabranch.budget.rehearsal import Enough, Measurement, Rehearsal
 from anabranch.budget.scoring import Scorer
 from anabranch.budget.span_levels import highest_level, levels_of, with_span
 from anabranch.budget.splitting import Effect, FirstStep, effect_of
 from anabranch.budget.spool import Spool
-from anabranch.budget.workload import Trial, batch_size_of, couples_rows, key_of, noise_of, planner_for
+from anabranch.budget.workload import Trial, couples_rows, key_of, noise_of, planner_for, unmeasured_planner
 from anabranch.errors import AnabranchError, SitOut
 from anabranch.methods import ClientMethod
 from anabranch.privacy.floor import kind_of
@@ -54,6 +55,7 @@ class Work:
     copies: bytes that are held throughout the round
     ceiling: the highest peak that is still trusted, once a plan has needed more than its dry run
     splitting: None until a plan has needed micro-batches
+    is_measured: False if `fit` fails in a dry run
     """
 
     planner: Planner
@@ -64,6 +66,7 @@ class Work:
     copies: int = 0
     ceiling: float = float("inf")
     splitting: Effect | None = None
+    is_measured: bool = True
 
 
 class Budget(SiteExtension):
@@ -198,19 +201,21 @@ class Budget(SiteExtension):
             return self._rehearse(trained, settings, staged, trial)
 
         if key not in self._works:
+            kinds, is_measured = kinds_for(unwrap(self._model.module)), True
             try:
-                planner = planner_for(rehearse, settings, self._state.samples)
+                planner = planner_for(rehearse, settings, self._state.samples, kinds)
             except OverBudget as problem:
                 raise OverBudget(f"the dry run that plans training was stopped: {problem}. No plan reduces "
                                  "this: raise max_memory, or use less memory there") from problem
             except Exception as problem:
+                place = traceback.extract_tb(problem.__traceback__)[-1]
                 self._training.warn(
                     f"fit failed in the dry run that plans for max_memory, in which the model's outputs are "
-                    f"meaningless ({type(problem).__name__}: {problem}). Training uses whole batches and "
-                    'stops if they do not fit. Skip the failing code when ask.purpose is "plan"')
-                unknown = Measurement((self._meter.limit, self._meter.limit, 0))
-                planner = Planner(lambda rows, recompute: None, batch_size_of(settings), unknown, False)
-            self._works[key] = Work(planner, settings, trained, staged, self._cached)
+                    f"meaningless ({type(problem).__name__} at {place.filename}:{place.lineno}: {problem}). "
+                    "Training uses whole batches, adds activation checkpointing if they do not fit, and "
+                    'stops if that is not enough. Skip the failing code when ask.purpose is "plan"')
+                planner, is_measured = unmeasured_planner(settings, self._meter.limit, kinds), False
+            self._works[key] = Work(planner, settings, trained, staged, self._cached, is_measured=is_measured)
         return self._works[key]
 
     def _rehearse(self, trained: frozenset[str], settings: Fields, staged: bool, trial: Trial) -> Measurement:
@@ -318,7 +323,7 @@ class Budget(SiteExtension):
             text += (f". {mib(self._accounts.imported)} of it are Python objects and modules that were "
                      "loaded after join began; modules imported earlier, such as torch._dynamo, do not count")
         if planner.whole.normalizes:
-            return text + ". Batch normalization rules out micro-batches"
+            return text + ". Batch normalization rules out micro-batches, but a smaller batch size may fit"
         if planner.fewest_rows() == planner.batch_size > 1 and not couples_rows(work.settings):
             return text + ". A loop that uses ask.micro_batches may need less"
         return text
@@ -329,7 +334,8 @@ class Budget(SiteExtension):
         if plan.rows < work.planner.batch_size:
             scope += _CAVEATS.get(work.splitting, "")
         expected = self._accounts.fixed + self._needed(work, plan)
-        description = (f"{plan.describe(work.settings['batchSize'])}{scope}; at most {mib(expected)} of "
+        peak = f"at most {mib(expected)}" if work.is_measured else "an unknown part"
+        description = (f"{plan.describe(work.settings['batchSize'])}{scope}; {peak} of "
                        f"{mib(self._meter.limit)}")
         if description != self.description:
             self._say(f"memory plan: {description}")
@@ -358,7 +364,7 @@ class Budget(SiteExtension):
         module = unwrap(self._model.module)
         if self._rehearsal:
             rehearsal, trial = self._rehearsal
-            with recomputing(module) if trial.recompute else contextlib.nullcontext(), rehearsal.running():
+            with recomputing(module, trial.recompute), rehearsal.running():
                 yield dataclasses.replace(ask, round=0, _pack=_nothing)
             raise Enough  # the other extensions need not inspect weights that cannot have changed
         if step := self._first_step:
@@ -378,8 +384,9 @@ class Budget(SiteExtension):
         except OverBudget as problem:
             leanest = work.planner.leanest()
             if plan.peak <= leanest.peak:
-                raise OverBudget(f"training was stopped: {problem}. fit needs more than in its dry run, and "
-                                 "there is no leaner plan: raise max_memory") from None
+                cause = "fit needs more than in its dry run" if work.is_measured else "Its dry run has failed"
+                raise OverBudget(f"training was stopped: {problem}. {cause}, and there is no leaner plan: "
+                                 "raise max_memory") from None
             work.ceiling = max(leanest.peak, plan.peak * 2 // 3)
             raise TrainAgain(f"{problem}; training again with a leaner plan") from None
 
@@ -416,7 +423,7 @@ class Budget(SiteExtension):
         try:
             with guard.handled_by(unchecked), spool.in_memory(moved), guard.using(plan.weights), \
                     guard.handled_by(self._checked()), \
-                    recomputing(unwrap(self._model.module)) if plan.recompute else contextlib.nullcontext():
+                    recomputing(unwrap(self._model.module), plan.recompute):
                 yield
         finally:
             checkpoints.loading_into.reset(token)

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import dataclasses
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 
 from anabranch._memory.errors import OverBudget
 from anabranch._wire.features import users_extras
 from anabranch._wire.records import Fields
 from anabranch.budget.planner import Planner
+from anabranch.budget.recompute import Recompute
 from anabranch.budget.rehearsal import Measurement, highest
 
 LEAST_STEPS = 64  # a shorter loop always runs to its end
@@ -21,7 +22,7 @@ class Trial:
     """The arguments of one dry run; see Rehearsal."""
 
     rows: int
-    recompute: bool = False
+    recompute: Recompute = Recompute.NOTHING
     seed: int = 0
     shortcuts: bool = True
     most_steps: int = LEAST_STEPS
@@ -51,7 +52,8 @@ def noise_of(settings: Fields) -> float:
     return float(noise["multiplier"]) if noise and noise["by"] == "TRAINING" else 0
 
 
-def planner_for(rehearse: Callable[[Trial], Measurement], settings: Fields, samples: int) -> Planner:
+def planner_for(rehearse: Callable[[Trial], Measurement], settings: Fields, samples: int,
+                kinds: Collection[Recompute] = tuple(Recompute)) -> Planner:
     """Surveys an epoch with whole batches. Raises what `fit` raises in a dry run."""
     batch_size = batch_size_of(settings)
     # A loop that ignores ask.epochs is stopped once it must have seen every row.
@@ -70,7 +72,9 @@ def planner_for(rehearse: Callable[[Trial], Measurement], settings: Fields, samp
             first, survey = reordered, other
     steps = max(LEAST_STEPS, survey.last_record + 1)
 
-    def measure(rows: int, recompute: bool) -> Measurement | None:
+    def measure(rows: int, recompute: Recompute) -> Measurement | None:
+        if recompute not in kinds:
+            return None
         ends_early = survey.steps > steps
         trial = dataclasses.replace(first, most_steps=steps, most_rows=0) if ends_early else first
         try:
@@ -81,3 +85,11 @@ def planner_for(rehearse: Callable[[Trial], Measurement], settings: Fields, samp
 
     return Planner(measure, batch_size, survey, not survey.normalizes and not couples_rows(settings),
                    any_size=survey.splits or bool(noise_of(settings)))
+
+
+def unmeasured_planner(settings: Fields, limit: int, kinds: Collection[Recompute]) -> Planner:
+    """For a loop that fails in a dry run. Its peaks only order the plans that real rounds then try."""
+    def assumed(rows: int, recompute: Recompute) -> Measurement | None:
+        return Measurement((limit, limit, max(kinds) - recompute)) if recompute in kinds else None
+
+    return Planner(assumed, batch_size_of(settings), Measurement((limit, limit, int(max(kinds)))), False)
