@@ -8,7 +8,7 @@ from typing import Any
 from anabranch._model.views import TorchView
 from anabranch.errors import AnabranchError
 
-REMEDY = "To train on a base that does not fit into memory, pass max_memory= to join"
+REMEDY = "With max_memory= in join, such a base need not fit into memory"
 
 
 def address_of(tensor: Any) -> int:

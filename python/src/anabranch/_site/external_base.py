@@ -102,7 +102,8 @@ class ExternalBase(SiteExtension):
         now = tensor_digests(self._model, self._digests)
         changed = [name for name, digest in self._digests.items() if now.get(name) != digest]
         if changed:
-            raise _error(changed, "was changed by fit or in its checkpoint file")
+            raise _error(changed, "was changed by fit or in its checkpoint file",
+                         f"{KEEP_FROZEN}. If the file has changed, restore it and start the site again")
 
 
 def _require_frozen(parameters: Mapping[str, Any], problem: str) -> None:
@@ -110,7 +111,7 @@ def _require_frozen(parameters: Mapping[str, Any], problem: str) -> None:
         raise _error(unfrozen, problem)
 
 
-def _error(names: list[str], problem: str) -> AnabranchError:
+def _error(names: list[str], problem: str, remedy: str = KEEP_FROZEN) -> AnabranchError:
     also = f" (also {some(names[1:])})" if names[1:] else ""
     return AnabranchError(f"tensor '{names[0]}'{also} {problem}, but belongs to the federation's external "
-                          f"base, which is never uploaded. {KEEP_FROZEN}")
+                          f"base, which is never uploaded. {remedy}")
