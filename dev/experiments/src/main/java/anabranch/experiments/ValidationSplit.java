@@ -28,9 +28,17 @@ public record ValidationSplit(Dataset trained, Dataset measured) {
     }
     int parts = (int) Math.round(1 / share);
     List<int[]> divided = new IidPartition().divide(data.train(), parts, seed);
-    int[] others =
-        divided.stream().skip(1).flatMapToInt(IntStream::of).limit(data.test().size()).toArray();
-    return new ValidationSplit(data.train().subset(divided.get(0)), data.train().subset(others));
+    int[] others = divided.stream().skip(1).flatMapToInt(IntStream::of).toArray();
+    int count = Math.min(others.length, data.test().size());
+    // A part keeps the order of the data, so its first samples would lack the last classes.
+    long range = isSortedByLabel(data.train()) ? others.length : count;
+    int[] measured =
+        IntStream.range(0, count).map(i -> others[(int) (i * range / count)]).toArray();
+    return new ValidationSplit(data.train().subset(divided.get(0)), data.train().subset(measured));
+  }
+
+  private static boolean isSortedByLabel(Dataset data) {
+    return IntStream.range(1, data.size()).allMatch(i -> data.label(i - 1) <= data.label(i));
   }
 
   /**

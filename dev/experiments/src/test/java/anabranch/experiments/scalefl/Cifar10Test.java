@@ -6,7 +6,9 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.within;
 
 import anabranch.experiments.Scale;
+import anabranch.experiments.ValidationSplit;
 import anabranch.training.data.Dataset;
+import anabranch.training.data.FederatedDataset;
 import java.awt.image.BufferedImage;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -16,6 +18,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
+import java.util.stream.IntStream;
 import javax.imageio.ImageIO;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -51,6 +54,21 @@ class Cifar10Test {
       int pixel = 5 + 32 + test.label(sample);
       assertThat(new float[] {values[pixel], values[pixel + 1024], values[pixel + 2048]})
           .containsExactly(new float[] {2.059f, 0.081f, -1.468f}, within(1e-3f));
+    }
+  }
+
+  @Test
+  void tuningIsScoredOnAllClassesAlthoughTheImagesAreSortedByClass() throws IOException {
+    FederatedDataset read = Cifar10.read(folder);
+    Dataset train = read.train().subset(IntStream.range(0, 50_000).map(i -> i / 5_000).toArray());
+    Dataset test = read.test().subset(new int[10_000]);
+    FederatedDataset data = new FederatedDataset("sorted", train, test, read.defaults());
+
+    for (double share : new double[] {0.5, 0.25, 0.1}) {
+      Dataset measured = ValidationSplit.of(data, share, 101).measured();
+      int[] counts = new int[10];
+      IntStream.range(0, measured.size()).forEach(sample -> counts[measured.label(sample)]++);
+      assertThat(Arrays.stream(counts)).allSatisfy(count -> assertThat(count).isBetween(900, 1100));
     }
   }
 
