@@ -48,17 +48,25 @@ def test_an_error_names_file_and_value_only_at_the_site(tmp_path, monkeypatch, c
 @pytest.mark.parametrize(("columns", "message"), [
     ({}, "at least one column"), ({"numeric": ["x"], "text": ["x"]}, "only once"),
     ({"categories": ["y"]}, "list the values"), ({"categories": {"y": "ab"}}, "list the values"),
+    ({"categories": {"y": {"a", "b"}}}, "not a set"), ({"numeric": {"x", "y"}}, "not a set"),
     ({"categories": {"y": ["a", "a"]}}, "different categories")])
 def test_wrong_arguments_are_explained(columns, message):
     with pytest.raises(AnabranchError, match=message):
         read_table("never-opened.csv", **columns)
 
 
-@pytest.mark.parametrize("head", ["AGE;Died", "Ward report;;\n# Exported 2025-11-27, 9:00\n\nage;died",
-                                  "age;outcome\nage;died"])
+@pytest.mark.parametrize("head", ["AGE;Died", "Ward report;;\n# Exported 2025-11-27, 9:00\n\nage;died"])
 def test_the_header_is_found_below_titles_and_in_any_case(tmp_path, head):
     (tmp_path / "data").write_text(f"{head}\n34;0\n51,5;1\n")
     assert read_table(tmp_path / "data", ["age", "died"]).to_numpy().tolist() == [[34, 0], [51.5, 1]]
+
+
+@pytest.mark.parametrize("content", ["id,status\n1,no\n2,Smoker\n3,no\n", ",status\n0,smoker\n1,no\n",
+                                     "status\nsmoker\nno\n", "status,note\nsmoker,\nno,\n"])
+def test_a_data_row_is_never_taken_for_the_header(tmp_path, content):
+    (tmp_path / "data").write_text(content)
+    with pytest.raises(AnabranchError, match="'smoker' is missing.*status"):
+        read_table(tmp_path / "data", text=["smoker"])
 
 
 def test_columns_that_differ_only_in_case_are_never_confused(tmp_path):

@@ -33,8 +33,10 @@ def read_table(path: str | os.PathLike[str], numeric: Iterable[str] = (), catego
     Returns:
         A pandas DataFrame with these columns, in the order of the arguments.
     """
-    numeric, text = ([each] if isinstance(each, str) else list(each) for each in (numeric, text))
     listed = category_names(categories)
+    if any(isinstance(each, (set, frozenset)) for each in (numeric, text, *(categories or {}).values())):
+        raise AnabranchError("pass columns and categories as a list, not a set, whose order differs by site")
+    numeric, text = ([each] if isinstance(each, str) else list(each) for each in (numeric, text))
     names = [*numeric, *listed, *text]
     if not names or len(set(names)) < len(names):
         raise AnabranchError("name at least one column in numeric, categories or text, and each only once")

@@ -105,23 +105,32 @@ def _open_text(path: pathlib.Path, opener: Any) -> Any:
 
 
 def _header(text: IO[str], names: Sequence[str]) -> tuple[int, str, list[str]]:
-    """Returns the number, separator and cells of the first line that has all names, or else most of them."""
+    """Returns the header's line number, separator and cells.
+
+    Only lines with a single cell count as titles, because a data row can contain the names too.
+    """
     wanted, separators = set(map(_caseless, names)), SEPARATORS
-
-    def matches(titles: list[str]) -> int:
-        return len(wanted & set(map(_caseless, titles)))
-
-    seen: list[tuple[int, str, list[str]]] = []
+    header: tuple[int, str, list[str]] = 0, ",", []
+    above: list[dict[str, list[str]]] = []
     for number, line in enumerate(iter(lambda: text.readline(MAX_HEADER), ""), 1):
-        if hint := re.fullmatch(r'"?sep=(.)"?\s*', line):  # for Excel
+        if not above and (hint := re.fullmatch(r'"?sep=(.)"?\s*', line)):  # for Excel
             separators = hint[1]
         elif line.strip(f'{SEPARATORS}" \r\n'):
-            splits = [(number, each, next(csv.reader([line], delimiter=each, skipinitialspace=True)))
-                      for each in separators]
-            seen.append(max(splits, key=lambda each: (matches(each[2]), len(each[2]), each[1] == ";")))
-            if matches(seen[-1][2]) == len(wanted) or len(seen) > MAX_TITLE_LINES:
+            splits = {each: next(csv.reader([line], delimiter=each, skipinitialspace=True))
+                      for each in separators}
+            separator = _likeliest(splits, wanted)
+            cells = splits[separator]
+            if not above or any(cells[1:]) and not any(any(each[separator][1:]) for each in above):
+                header = number, separator, cells
+            if wanted <= set(map(_caseless, header[2])) or len(above) == MAX_TITLE_LINES:
                 break
-    return max(seen, key=lambda each: matches(each[2]), default=(0, ",", []))
+            above.append(splits)
+    return header
+
+
+def _likeliest(splits: dict[str, list[str]], wanted: set[str]) -> str:
+    return max(splits, key=lambda each: (
+        len(wanted & set(map(_caseless, splits[each]))), len(splits[each]), each == ";"))
 
 
 def _caseless(title: object) -> str:
