@@ -62,10 +62,9 @@ def test_text_stays_text_in_tables_and_csv(state, capsys):
 
 
 def test_an_ending_run_states_the_error_of_its_site_once(runs):
-    sites = {"north": {"state": "failed", "detail": "KeyError"},
-             "south": {"state": "failed", "detail": "OSError"}}
-    run = dataclasses.replace(runs.list()[0], state="ending", reason="north: KeyError", sites=sites)
-    assert _state(run) == "ending: north: KeyError; south failed with OSError"
+    sites = {name: {"state": "failed", "detail": "KeyError"} for name in ("site-1", "site-10")}
+    run = dataclasses.replace(runs.list()[0], state="ending", reason="site-10: KeyError", sites=sites)
+    assert _state(run) == "ending: site-10: KeyError; site-1 failed with KeyError"
 
 
 def test_a_damaged_run_hides_no_other_and_commands_need_the_server(state, runs):

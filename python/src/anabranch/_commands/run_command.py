@@ -153,9 +153,10 @@ def _state(run: Run) -> str:
 
 def _note(run: Run) -> str:
     """A run can finish although some of its sites have failed."""
+    named = {word.strip(":;,()") for word in run.reason.split()}
     failed = [f"{name} failed with {site['detail']}" for name, site in run.sites.items()
               if site["state"] == "failed" and run.state != "failed"
-              and not (name in run.reason and site["detail"] in run.reason)]
+              and not (name in named and site["detail"] in run.reason)]
     return "; ".join(filter(None, [run.reason if run.state != "finished" else "", *failed]))
 
 
