@@ -17,11 +17,11 @@ nn = torch.nn
 
 
 class Recompute(enum.IntEnum):
-    """Which activations are kept. Both kinds of checkpointing repeat the forward pass once."""
+    """What the backward pass computes again. Both kinds of checkpointing repeat the forward pass once."""
 
-    NOTHING = 0  # all of them
-    BLOCKS = 1  # the input of each block
-    SEGMENTS = 2  # that of √n among a Sequential's n blocks, which takes less if they are many and shallow
+    NOTHING = 0
+    BLOCKS = 1  # keeps the input of each block
+    SEGMENTS = 2  # keeps the inputs of √n of a Sequential's n blocks, which suits many shallow ones
 
 
 def blocks_of(module: Any, kind: Recompute = Recompute.BLOCKS) -> list[Any]:

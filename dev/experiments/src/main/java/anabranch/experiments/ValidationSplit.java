@@ -31,6 +31,7 @@ public record ValidationSplit(Dataset trained, Dataset measured) {
     int[] others = divided.stream().skip(1).flatMapToInt(IntStream::of).toArray();
     int count = Math.min(others.length, data.test().size());
     // A part keeps the order of the data, so its first samples would lack the last classes.
+    // Shuffled data takes the first ones, on which the published tuning runs were scored.
     long range = isSortedByLabel(data.train()) ? others.length : count;
     int[] measured =
         IntStream.range(0, count).map(i -> others[(int) (i * range / count)]).toArray();
