@@ -263,14 +263,14 @@ public final class Scalefl extends Experiment<ScaleflSettings> {
             "[Micro-batches and spans](memory.md), the default",
             "More compute than a stage")
         .choose(
-            "They cannot",
+            "They cannot, and the run is short",
             "`schedule.blocks: freeze`",
             "%+.1f points; no usable model before the last stage",
             figures.difference(Method.ABLATION_NO_GROWTH.label(), unlimited))
         .choose(
-            "They cannot, and you need a model early",
+            "They cannot, and the run is long or you need a model early",
             "`schedule.blocks: round-robin` with masked labels",
-            "%+.1f points",
+            "%+.1f points after equal rounds",
             figures.difference(Method.SCALEFL_MASKED.label(), unlimited))
         .claim(
             "SCALEFL",
