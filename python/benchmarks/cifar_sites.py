@@ -7,6 +7,7 @@ Both federations run through Kafka and Flink, with the same module, loop, data a
 from __future__ import annotations
 
 import argparse
+import copy
 import dataclasses
 import pathlib
 import time
@@ -21,6 +22,7 @@ import anabranch
 from anabranch._model.spans import FIXED, pass_bytes
 
 STEPS, PADDING, SIDE = 16, 2, 32
+DECAY = 0.85
 
 
 def network() -> nn.Module:
@@ -55,12 +57,15 @@ def augment(batch: Tensor) -> Tensor:
 
 @dataclasses.dataclass
 class Loop:
-    """The sites' training loop, which records its largest pass and its CPU time."""
+    """The sites' training loop, which records its largest pass, its CPU time and the model versions."""
 
     rows: int = 0
     seconds: float = 0
+    versions: dict[int, dict[str, Tensor]] = dataclasses.field(default_factory=dict)
 
     def fit(self, model: nn.Module, ask: anabranch.Ask, x: Tensor, y: Tensor) -> None:
+        if ask.round > 1:
+            self.versions[ask.round - 1] = copy.deepcopy(model.state_dict())
         start = time.thread_time()
         optimizer = torch.optim.SGD(model.train().parameters(), ask.learning_rate, momentum=ask.momentum)
         for rows in torch.split(torch.randperm(len(y)), ask.batch_size)[:STEPS]:
@@ -70,6 +75,14 @@ class Loop:
                 self.rows = max(self.rows, len(labels))
             optimizer.step()
         self.seconds += time.thread_time() - start
+
+
+def averaged(versions: list[dict[str, Tensor]]) -> nn.Module:
+    """The model that `average.decay` gives. Single versions are several points apart on this split."""
+    model, weights = network(), DECAY ** torch.arange(len(versions)).flip(0)
+    model.load_state_dict({name: torch.stack([each[name] for each in versions], -1) @ weights / weights.sum()
+                           for name in versions[0]})
+    return model
 
 
 def training_bytes(batch: Tensor) -> int:
@@ -87,16 +100,18 @@ def main() -> None:
     torch.set_num_threads(1)
     sites, test = split(*load(arguments.data / "train"), arguments.seed), load(arguments.data / "test")
     example = sites[0][0][:BATCH]
-    print("| Limit | Micro-batch size | Memory (MiB) | Accuracy | CPU seconds in `fit` |")
-    print("|---|---|---|---|---|")
+    print("| Limit | Micro-batch size | Memory (MiB) | Accuracy | Single version | CPU seconds in `fit` |")
+    print("|---|---|---|---|---|---|")
     for name, memory in {"None": None, "Half": FIXED + training_bytes(example) // 2}.items():
         torch.manual_seed(arguments.seed)
         loop = Loop()
         result = anabranch.simulate(network, loop.fit, sites, test=lambda _: 0.0, rounds=arguments.rounds,
                                     settings=SETTINGS, example=example, micro_batches=True, memory=memory,
                                     alone=False, quiet=True)["site-1"]
+        average = averaged([*loop.versions.values(), result.model.state_dict()])
         print(f"| {name} | {loop.rows} | {training_bytes(example[:loop.rows]) / 2**20:.1f} | "
-              f"{accuracy(result.model, *test):.1%} | {loop.seconds:.0f} |", flush=True)
+              f"{accuracy(average, *test):.1%} | {accuracy(result.model, *test):.1%} | {loop.seconds:.0f} |",
+              flush=True)
 
 
 if __name__ == "__main__":
