@@ -7,6 +7,7 @@ import io
 import json
 import pathlib
 import shutil
+import tempfile
 
 import numpy as np
 import pytest
@@ -112,9 +113,12 @@ def test_tensorboard_reads_each_round_once(runs, tmp_path):
 
 
 @pytest.mark.full
-def test_mlflow_reads_each_round_once(runs, tmp_path, monkeypatch):
+def test_mlflow_reads_each_round_once(runs, monkeypatch, request):
     monkeypatch.setenv("MLFLOW_DISABLE_TELEMETRY", "true")
-    monkeypatch.chdir(tmp_path)
+    # MLflow cannot create a database while the working directory's path has an apostrophe, as tmp_path does.
+    folder = tempfile.TemporaryDirectory(dir="/tmp")
+    request.addfinalizer(folder.cleanup)
+    monkeypatch.chdir(folder.name)
     client = pytest.importorskip("mlflow").MlflowClient("sqlite:///mlflow.db")
     for _ in range(2):
         runs.export(4, mlflow="sqlite:///mlflow.db")
