@@ -4,6 +4,7 @@
 Arguments: "default" or "tuned", the server's port, and the port to which each site connects.
 """
 
+import shlex
 import sys
 from typing import Any
 
@@ -65,10 +66,23 @@ def route(ports: dict[str, str]) -> None:
     SimulatorClientRunner.do_one_task = start_routed
 
 
+def quote_paths() -> None:
+    """The simulator builds a site's command without quotes, and then splits it as a shell would."""
+    split = shlex.split
+
+    def split_quoted(s: Any, comments: bool = False, posix: bool = True) -> list[str]:
+        for path in (sys.executable, str(workload.FOLDER)):
+            s = s.replace(path, shlex.quote(path))
+        return split(s, comments, posix)
+
+    shlex.split = split_quoted
+
+
 if __name__ == "__main__":
     setup, port, *site_ports = sys.argv[1:]
     export_tuned() if setup == "tuned" else export_default()
     route(dict(zip(SITES, site_ports, strict=True)))
+    quote_paths()
     simulator = SimulatorRunner(job_folder=f"{JOBS}/{NAME}", workspace=str(workload.FOLDER / "workspace"),
                                 clients=",".join(SITES), threads=workload.SITES, log_config="concise",
                                 max_clients=workload.SITES)
