@@ -76,7 +76,9 @@ class SharedSimulationTest(unittest.TestCase):
         mean = np.concatenate([rows for (rows,) in datasets]).mean()
         np.testing.assert_allclose([each.model["w"] for each in results.values()], rounds * mean, rtol=1e-6)
         self.assertEqual([rounds] * sites, [each.counted for each in results.values()])
-        self.assertEqual(rounds + 1, download.call_count)
+        # Each version once for all sites, then the best one for the results. With equal scores, that is 0.
+        versions = [block["version"] for call in download.call_args_list for block in call.args[4].values()]
+        self.assertEqual([*range(rounds + 1), 0], versions)
 
 
 class SharedDownloadsTest(unittest.TestCase):
@@ -105,6 +107,11 @@ class SharedDownloadsTest(unittest.TestCase):
             fetch("slow", 2)
         self.assertFalse(slow.path.exists())
         self.assertEqual([1, 2], fetched)
+
+        with mock.patch.object(BlockCache, "fetch", from_broker):
+            for site in ("fast", "slow"):  # each takes the last version, and then the best one
+                self.assertEqual([[3, 3], [1, 1]], [list(fetch(site, version)[:]) for version in (3, 1)])
+        self.assertEqual([1, 2, 3, 1], fetched)
 
 
 class KeptJvmTest(unittest.TestCase):

@@ -16,6 +16,7 @@ from anabranch._transport.topics import Topics
 from anabranch._wire.records import Fields
 
 Content = tuple[int, bytes]  # a block and its announced digest
+NEWEST = ""  # holds each block's newest version for the sites that have yet to fetch it
 
 
 class SharedDownloads:
@@ -40,6 +41,8 @@ class SharedDownloads:
                 block = each["block"]
                 self._newest[block] = max(each["version"], self._newest.get(block, 0))
                 self._keep((block, each["digest"]), fetched[block])
+                if each["version"] == self._newest[block]:
+                    self._hold(NEWEST, (block, each["digest"]))
             return {each["block"]: self._hold(site, (each["block"], each["digest"])) for each in named}
 
     def follow(self, previous: Fields, announcement: Fields) -> None:
