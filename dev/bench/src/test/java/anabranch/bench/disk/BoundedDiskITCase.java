@@ -149,20 +149,25 @@ class BoundedDiskITCase {
       try (ScriptedSites sites =
           new ScriptedSites(served.federation, served.process()::requireAlive)) {
         Announcement first = sites.await(0);
-        for (int version = 0; version < 21; version++) {
+        sites.answer(0, 2);
+        // The server keeps version 0 for good, so only a later version shows what the site holds.
+        Announcement second = sites.await(1);
+        float[] held = download(served.federation, second);
+        for (int version = 1; version < 21; version++) {
           sites.answer(version, 2);
         }
         // Twice as long as replaced versions stay otherwise.
         Thread.sleep(30_000);
         assertThat(download(served.federation, first)).isEqualTo(MODEL.initialWeights().get(0));
+        assertThat(download(served.federation, second)).isEqualTo(held);
 
         // Site 1 is now the one that lags, by one version.
         sites.answer(21, 1);
         sites.send(sites.update(first.plan(), 2));
         Announcement last = sites.await(22);
-        await(() -> catchThrowable(() -> download(served.federation, first)) != null);
-        assertThatThrownBy(() -> download(served.federation, first))
-            .hasMessageContaining("version 0");
+        await(() -> catchThrowable(() -> download(served.federation, second)) != null);
+        assertThatThrownBy(() -> download(served.federation, second))
+            .hasMessageContaining("version 1");
         assertThat(download(served.federation, last)).hasSize(MODEL.parameters());
       }
     }
