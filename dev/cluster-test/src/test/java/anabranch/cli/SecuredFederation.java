@@ -178,7 +178,8 @@ final class SecuredFederation implements AutoCloseable {
     }
   }
 
-  FederationConfig config(String user) throws ConfigException {
+  /** Synchronized because each call rewrites the file, which a concurrent call would read empty. */
+  synchronized FederationConfig config(String user) throws ConfigException {
     return FederationConfigLoader.load(file(user), settings);
   }
 
