@@ -45,7 +45,7 @@ public record OutagePage(Path output, Path runs) {
   /** Writes page and pictures from the runs that are there. */
   public void write() throws IOException {
     List<OutageResult> results = new ArrayList<>();
-    Map<String, List<String>> caveats = new TreeMap<>();
+    Map<String, String> caveats = new TreeMap<>();
     try (Stream<Path> files = Files.list(runs())) {
       for (Path file :
           files.filter(found -> found.toString().endsWith(".json")).sorted().toList()) {
@@ -55,7 +55,7 @@ public record OutagePage(Path output, Path runs) {
         OutageResult result = JSON.treeToValue(stored, OutageResult.class);
         results.add(result);
         if (!caveat.isEmpty()) {
-          caveats.computeIfAbsent(caveat, any -> new ArrayList<>()).add(result.settings().name());
+          caveats.put(result.settings().name(), caveat);
         }
       }
     }
@@ -74,18 +74,20 @@ public record OutagePage(Path output, Path runs) {
         per round, both in seconds.
 
         """);
-    caveats.forEach(
-        (caveat, names) ->
-            page.append(names.size() == results.size() ? "" : String.join(", ", names) + ": ")
-                .append(caveat)
-                .append("\n\n"));
     page.append(
         """
         | System | Model | Rounds | Kills | Exactly once | Repeated epochs | Highest upload, in updates per round | Time |
         |---|---|---|---|---|---|---|---|
         """);
-    results.forEach(result -> page.append(row(result)));
+    List<String> notes = caveats.values().stream().distinct().toList();
+    for (OutageResult result : results) {
+      int note = notes.indexOf(caveats.getOrDefault(result.settings().name(), ""));
+      page.append(row(result, note < 0 ? "" : format(" (note %d)", note + 1)));
+    }
     page.append('\n');
+    for (int i = 0; i < notes.size(); i++) {
+      page.append(format("Note %d: %s%n%n", i + 1, notes.get(i)));
+    }
     for (OutageResult result : results) {
       String picture = "outage-" + result.settings().name() + ".svg";
       Files.writeString(output.resolve(picture), OutagePicture.of(result));
@@ -105,14 +107,14 @@ public record OutagePage(Path output, Path runs) {
     return result.settings().system() == OutageSystem.ANABRANCH ? "Anabranch" : "NVIDIA FLARE";
   }
 
-  private static String row(OutageResult result) {
+  private static String row(OutageResult result, String note) {
     OutageSettings settings = result.settings();
     double needed = (double) settings.megabytes() * result.completedRounds();
     double most =
         result.sites().stream().mapToLong(OutageResult.SiteFigures::sentBytes).max().orElse(0);
     return format(
         "| %s | %d MB | **%d of %d** | %d | %s | %d | %s | %.0f min |%n",
-        title(result),
+        title(result) + note,
         settings.megabytes(),
         result.completedRounds(),
         settings.rounds(),
