@@ -7,6 +7,7 @@ import argparse
 import gzip
 import json
 import pathlib
+import sys
 import time
 
 import numpy as np
@@ -91,6 +92,9 @@ def main():
     parser.add_argument("--floor", type=json.loads, default={}, help="fields of PrivacyFloor, as JSON")
     parser.add_argument("--test", action="store_true", help="measures each version on test images")
     args = parser.parse_args()
+    if args.log:
+        # Tests count the repeated epochs, so a slow save on a busy machine must not postpone the next.
+        sys.modules[anabranch.Ask.__module__].SHORT = float("inf")
     mine = np.random.default_rng(1).permutation(12_000)[:args.samples]
     x = ((idx("train-images-idx3-ubyte")[mine].reshape(-1, 784) / 255 - 0.2860) / 0.3530).astype(np.float32)
     invitation = args.invitation or anabranch.Invitation(

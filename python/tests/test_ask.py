@@ -3,12 +3,15 @@
 import pathlib
 import tempfile
 import unittest
+from unittest import mock
 
 import numpy as np
 
 from anabranch.ask import Ask
 
 
+# On a busy machine, a slow save would postpone the next one.
+@mock.patch("anabranch._loop.ask.SHORT", float("inf"))
 class EachEpochTest(unittest.TestCase):
     def train(self, folder, until=None):
         """Returns the weights after 5 epochs, and the epochs that were trained here."""

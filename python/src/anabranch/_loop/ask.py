@@ -159,9 +159,12 @@ class Ask:
         return micro_batches(batch, size, weights)
 
     def each_epoch(self, *state: Any) -> Iterator[int]:
-        """Yields the epoch numbers from 0. After a crash, it resumes after the last completed epoch.
+        """Yields the epoch numbers from 0. After a crash, it resumes after the last saved epoch.
 
             for epoch in ask.each_epoch(model, optimizer):
+
+        Every epoch is saved, unless saving takes 50 ms or more. Training then continues for at least ten
+        times as long as the save took before the next one. Under torchrun, every epoch is saved.
 
         It always yields at least one epoch: the last is complete only when `fit` has returned, and `fit` is
         then not called again for this round.
