@@ -35,9 +35,12 @@ public final class FlinkCluster implements AutoCloseable {
   /** For the sockets of Kafka's consumers, which read by way of direct memory. */
   private static final int TASK_OFF_HEAP_MEBIBYTES = 128;
 
+  /** Pekko's default of ten seconds ends a process that starts on a busy machine. */
+  private static final String STARTUP_TIMEOUT = "-Dpekko.remote.classic.startup-timeout=2m";
+
   /** It does little: compiled quickly, it leaves the cores to what works. */
   private static final List<String> JOB_MANAGER_OPTIONS =
-      List.of("-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1");
+      List.of("-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", STARTUP_TIMEOUT);
 
   private static final int METASPACE_MEBIBYTES = 256;
   private static final int OVERHEAD_MEBIBYTES = 256;
@@ -138,6 +141,7 @@ public final class FlinkCluster implements AutoCloseable {
             "-XX:MaxDirectMemorySize=%dm".formatted(direct),
             "-XX:MaxMetaspaceSize=%dm".formatted(METASPACE_MEBIBYTES),
             collections.jvmOption(),
+            STARTUP_TIMEOUT,
             // As in deploy/flink/config.yaml.
             "-XX:G1HeapRegionSize=4m");
     return Stream.of(fixed, settings.jvmOptions()).flatMap(List::stream).toList();
