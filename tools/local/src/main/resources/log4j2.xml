@@ -43,6 +43,10 @@
     <Logger name="org.apache.kafka.common.utils.Utils" level="WARN">
       <RegexFilter regex="Failed atomic move of .*-delete/\d+\.(time)?index to .*" onMatch="DENY" onMismatch="NEUTRAL"/>
     </Logger>
+    <!-- A restarted broker briefly gives up its partitions, and loads the offsets again once it leads them. -->
+    <Logger name="org.apache.kafka.coordinator.common.runtime.CoordinatorRuntime" level="WARN">
+      <RegexFilter regex=".*Failed to load metadata from .* is no longer the leader.*" onMatch="DENY" onMismatch="NEUTRAL"/>
+    </Logger>
     <Root level="WARN">
       <AppenderRef ref="stderr"/>
     </Root>
