@@ -105,6 +105,9 @@ final class ServeCommand implements Callable<Integer> {
     folder.restrict(out);
     security.prepare();
     StopSignal stop = StopSignal.interruptCurrentThread();
+    Runnable cancelDiskReport =
+        ServeCheckpoints.diskOf(folder.flink())
+            .reportAtExit(reason -> System.err.println("anabranch: " + reason));
     try (security;
         LocalFederation federation =
             LocalFederation.of(servers -> config)
@@ -148,6 +151,7 @@ final class ServeCommand implements Callable<Integer> {
     } finally {
       Thread.interrupted();
       finish();
+      cancelDiskReport.run();
     }
     return stop.exitCode();
   }

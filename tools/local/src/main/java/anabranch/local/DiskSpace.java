@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.local;
 
+import anabranch.protocol.Internal;
 import java.io.File;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -66,6 +67,25 @@ public final class DiskSpace {
     if (shortage.isPresent()) {
       throw new IllegalStateException(shortage.get());
     }
+  }
+
+  /**
+   * Reports a full disk if something else exits the JVM. The JDK can do so after Kafka has written
+   * to a memory-mapped index for which there is no space.
+   *
+   * @return cancels the report, for a program that ends by itself and gives its own reason
+   */
+  @Internal
+  public Runnable reportAtExit(Consumer<String> report) {
+    Thread hook = new Thread(() -> shortage().ifPresent(report), "report-full-disk");
+    Runtime.getRuntime().addShutdownHook(hook);
+    return () -> {
+      try {
+        Runtime.getRuntime().removeShutdownHook(hook);
+      } catch (IllegalStateException ignored) {
+        // The JVM is already exiting, and the hook runs.
+      }
+    };
   }
 
   /** Kafka halts the JVM when a write fails. This reports a full disk first. */

@@ -76,11 +76,13 @@ final class LocalFederationMain {
         .map(Path::of)
         .ifPresent(LocalFederationMain::deleteAtExit);
     Input input = new Input(System.in);
+    Runnable cancelDiskReport = DISK.reportAtExit(reason -> say("failed " + reason));
     try (SimulationCluster cluster = new SimulationCluster()) {
       serve(cluster, loadPlugins(arguments), input);
     } catch (IOException | RuntimeException e) {
       fail(e);
     }
+    cancelDiskReport.run();
     // Threads of Flink and Kafka would keep this JVM.
     System.exit(0);
   }

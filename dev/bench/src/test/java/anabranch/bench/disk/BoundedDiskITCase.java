@@ -246,7 +246,8 @@ class BoundedDiskITCase {
 
   private static void requireFullDiskExit(ServedProcess served) throws Exception {
     await(() -> ProcessHandle.of(served.process().pid()).isEmpty());
-    await(() -> served.output().contains("is full"));
+    assertThat(served.output()).contains("is full");
+    await(() -> catchThrowable(served.process()::requireAlive) != null);
     assertThatThrownBy(served.process()::requireAlive).hasMessageContaining("code 1");
     assertThat(served.output()).contains("Free some space");
   }
