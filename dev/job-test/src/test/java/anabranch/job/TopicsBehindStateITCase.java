@@ -26,6 +26,10 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.Comparator;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Random;
@@ -33,8 +37,10 @@ import java.util.TreeMap;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.apache.kafka.common.KafkaException;
+import org.apache.kafka.common.protocol.ByteBufferAccessor;
 import org.apache.kafka.common.record.MemoryRecords;
 import org.apache.kafka.common.record.RecordBatch;
+import org.apache.kafka.coordinator.transaction.generated.TransactionLogValue;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -49,7 +55,6 @@ class TopicsBehindStateITCase {
   private static final int MARKER_BYTES = 78;
 
   // In a record of the transaction log.
-  private static final int STATUS_POSITION = 16;
   private static final int PREPARE_COMMIT = 2;
 
   private static final Duration PATIENCE = Duration.ofMinutes(4);
@@ -86,7 +91,7 @@ class TopicsBehindStateITCase {
     loseAndRecover(
         (log, earlier, last) ->
             switch (partitionOf(log)) {
-              case "__transaction_state-0" -> endOfLastPreparedCommit(log, earlier);
+              case "__transaction_state-0" -> endOfFencedCommit(log, earlier);
               case "demo.plans-0" -> earlier;
               default -> last;
             },
@@ -95,18 +100,46 @@ class TopicsBehindStateITCase {
     assertThat(advised).isPositive();
   }
 
-  private static long endOfLastPreparedCommit(Path log, long before) throws IOException {
+  /**
+   * The end of the nearest prepared commit that an intact partition will refuse. The sink takes its
+   * producers from a pool, so timing decides which of them writes to the same partition again.
+   */
+  private static long endOfFencedCommit(Path log, long near) throws IOException {
     long position = 0;
-    long end = 0;
-    for (RecordBatch batch :
-        MemoryRecords.readableRecords(ByteBuffer.wrap(Files.readAllBytes(log))).batches()) {
+    List<Long> ends = new ArrayList<>();
+    for (RecordBatch batch : batches(log)) {
       position += batch.sizeInBytes();
-      if (position <= before
-          && batch.iterator().next().value().get(STATUS_POSITION) == PREPARE_COMMIT) {
-        end = position;
+      ByteBuffer value = batch.iterator().next().value();
+      short version = value.getShort();
+      var transaction = new TransactionLogValue(new ByteBufferAccessor(value), version);
+      if (transaction.transactionStatus() == PREPARE_COMMIT && isFenced(transaction, log)) {
+        ends.add(position);
       }
     }
-    return end;
+    assertThat(ends).as("commits whose producer wrote to the same partition again").isNotEmpty();
+    return Collections.min(ends, Comparator.comparingLong(end -> Math.abs(end - near)));
+  }
+
+  private static boolean isFenced(TransactionLogValue transaction, Path log) throws IOException {
+    for (var topic : transaction.transactionPartitions()) {
+      if (topic.topic().equals("demo.plans")) {
+        continue;
+      }
+      for (int partition : topic.partitionIds()) {
+        Path folder = log.getParent().resolveSibling(topic.topic() + "-" + partition);
+        for (RecordBatch batch : batches(folder.resolve(log.getFileName()))) {
+          if (batch.producerId() == transaction.producerId()
+              && batch.producerEpoch() > transaction.producerEpoch()) {
+            return true;
+          }
+        }
+      }
+    }
+    return false;
+  }
+
+  private static Iterable<? extends RecordBatch> batches(Path log) throws IOException {
+    return MemoryRecords.readableRecords(ByteBuffer.wrap(Files.readAllBytes(log))).batches();
   }
 
   private static String partitionOf(Path log) {
