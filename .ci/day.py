@@ -113,7 +113,7 @@ def play(day):
     day.type(LOOK + STEER + EVALUATE + FINISH)
     for name, site in sites.items():
         assert site.wait(PATIENCE) == 0
-        print(name, day.said(name, r".* together, .* alone: .*")[0])
+        print(name, day.said(name, r".* together(?: \(.*\))?, .* alone: .*")[0])
     server.terminate()
     server.wait(PATIENCE)
 
