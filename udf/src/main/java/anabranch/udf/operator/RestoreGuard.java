@@ -124,7 +124,7 @@ public final class RestoreGuard<A, B, O> extends AbstractStreamOperatorFactory<O
           restore(method, arguments);
           return null;
         } catch (Exception | OutOfMemoryError e) {
-          StateFailures.refuseIfTooLong(e);
+          StateFailures.refuseIfTooLong(e, !method.getName().equals("open"));
           if (e instanceof Exception failure) {
             StateFailures.refuseIfUnrestorable(failure);
           }

@@ -79,17 +79,26 @@ final class StateFailures {
 
   /** Fails the job for good unless reading state failed because its storage is unavailable. */
   static void refuseIfPermanent(Throwable failure) {
-    refuseIfTooLong(failure);
+    refuseIfTooLong(failure, true);
     if (failure instanceof Exception exception && isPermanent(chain(failure))) {
       throw refusal(exception);
     }
   }
 
-  /** Fails the job for good if a stored length exceeds the heap. Flink allocates it unchecked. */
-  static void refuseIfTooLong(Throwable failure) {
+  /**
+   * Fails the job for good if a stored length exceeds the heap. Flink allocates it unchecked.
+   *
+   * @param onlyReading whether the failed call did nothing but read state. This decides if the
+   *     error has no stack trace, which a JVM provides only for its first few.
+   */
+  static void refuseIfTooLong(Throwable failure, boolean onlyReading) {
     for (Throwable link : chain(failure)) {
+      boolean reading =
+          link.getStackTrace().length == 0
+              ? onlyReading
+              : passes(link, "org.apache.flink.runtime.state.");
       if (link instanceof OutOfMemoryError
-          && passes(link, "org.apache.flink.runtime.state.")
+          && reading
           // The job's own decoders allocate only as bytes arrive, so there the heap is really full.
           && !passes(link, CheckedSerializer.class.getName() + ".deserialize")) {
         throw new SuppressRestartsException(

@@ -46,10 +46,16 @@ public final class CheckedSerializer<T> extends TypeSerializer<T> {
   @Override
   public T deserialize(DataInputView in) throws IOException {
     CRC32C checksum = new CRC32C();
-    T value =
-        values.deserialize(
-            new DataInputViewStreamWrapper(
-                new CheckedInputStream(new DataInputViewStream(in), checksum)));
+    T value;
+    try {
+      value =
+          values.deserialize(
+              new DataInputViewStreamWrapper(
+                  new CheckedInputStream(new DataInputViewStream(in), checksum)));
+    } catch (OutOfMemoryError e) {
+      // The stack trace distinguishes a full heap from a damaged length, and the JVM may omit it.
+      throw e.getStackTrace().length > 0 ? e : new OutOfMemoryError(e.getMessage());
+    }
     if (in.readInt() != (int) checksum.getValue()) {
       throw new StreamCorruptedException("a stored value does not match its checksum");
     }
