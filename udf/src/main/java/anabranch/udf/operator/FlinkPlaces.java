@@ -49,7 +49,8 @@ record FlinkPlaces(RuntimeContext context) implements Places {
   public <T> Value<T> value(String name, Class<T> type) {
     ValueState<T> state = context.getState(new ValueStateDescriptor<>(name, checked(type)));
     StateInventory inventory = StateInventory.ofOpeningOperator();
-    StateInventory.Keys keys = inventory == null ? null : unchecked(() -> inventory.ofValue(name));
+    StateInventory.Keys keys =
+        inventory == null ? null : unchecked(() -> inventory.ofValue(name, state));
     return new Value<>() {
       @Override
       public T get() {

@@ -43,6 +43,9 @@ final class StateFailures {
   private static final String NEGATIVE_OFFSET =
       "org.apache.flink.core.fs.local.LocalDataInputStream.seek";
 
+  /** Where RocksDB notices that an entry of a savepoint belongs to no state. */
+  private static final String UNKNOWN_STATE = "org.rocksdb.AbstractWriteBatch";
+
   private static final List<Class<? extends Exception>> PERMANENT =
       List.of(
           EOFException.class,
@@ -183,6 +186,9 @@ final class StateFailures {
       return Stream.of("corrupt", "checksum", "mismatch", "bad table").anyMatch(reason::contains);
     }
     if (root instanceof IllegalArgumentException && passes(root, NEGATIVE_OFFSET)) {
+      return true;
+    }
+    if (root instanceof NullPointerException && startsIn(root, UNKNOWN_STATE)) {
       return true;
     }
     boolean inStorage =

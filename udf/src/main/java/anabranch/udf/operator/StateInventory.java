@@ -11,6 +11,7 @@ import java.util.stream.Stream;
 import org.apache.flink.api.common.state.ListState;
 import org.apache.flink.api.common.state.ListStateDescriptor;
 import org.apache.flink.api.common.state.MapState;
+import org.apache.flink.api.common.state.ValueState;
 import org.apache.flink.runtime.execution.SuppressRestartsException;
 import org.apache.flink.runtime.state.CheckpointableKeyedStateBackend;
 import org.apache.flink.runtime.state.KeyGroupRange;
@@ -76,9 +77,12 @@ final class StateInventory {
   }
 
   /** Checks the restored keys of a value state, and tracks them from now on. */
-  Keys ofValue(String name) throws Exception {
+  Keys ofValue(String name, ValueState<?> state) throws Exception {
     Keys keys = new Keys(name);
     for (Integer key : keysOf(name)) {
+      keys.requireOwn(key);
+      operator.setCurrentKey(key);
+      keys.requireFound(state.value());
       keys.present.add(key);
       keys.count(key, 0L, 1);
     }
@@ -86,12 +90,13 @@ final class StateInventory {
   }
 
   /** Checks the restored keys of a map state, and tracks them from now on. */
-  Keys ofEntries(String name, MapState<?, ?> state) throws Exception {
+  <K> Keys ofEntries(String name, MapState<K, ?> state) throws Exception {
     Keys keys = new Keys(name);
     for (Integer key : keysOf(name)) {
       keys.requireOwn(key);
       operator.setCurrentKey(key);
-      for (Object entry : state.keys()) {
+      for (K entry : state.keys()) {
+        keys.requireFound(state.get(entry));
         keys.count(key, entry, 1);
       }
     }
@@ -187,6 +192,19 @@ final class StateInventory {
         throw damaged();
       }
       return group;
+    }
+
+    /**
+     * A savepoint stores a key group with each key, and a null marker with each map entry. If
+     * either is damaged, Flink still lists the key but finds no value. The lookup also makes
+     * RocksDB verify the value before a new checkpoint can copy it.
+     */
+    private void requireFound(Object value) {
+      if (value == null) {
+        throw new SuppressRestartsException(
+            UnreadableStateException.damaged(
+                "a value of the state '%s' is missing".formatted(name), null));
+      }
     }
 
     private SuppressRestartsException damaged() {
