@@ -12,6 +12,7 @@ import java.net.Socket;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.Set;
+import java.util.SplittableRandom;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.LinkedBlockingQueue;
@@ -31,7 +32,7 @@ public final class LinkEmulator implements AutoCloseable {
   /** Where connections are cut. */
   public enum Cuts {
     NONE,
-    /** Every third connection, in turn at each of the client's first messages. */
+    /** One of every three connections, in turn at each of the client's first messages. */
     LOGIN,
     /** All connections, whenever {@value LinkEmulator#BYTES_BETWEEN_CUTS} bytes have come down. */
     DOWNLOAD,
@@ -99,7 +100,10 @@ public final class LinkEmulator implements AutoCloseable {
 
   private void accept() {
     for (int number = 0; !server.isClosed(); number++) {
-      boolean cut = conditions.cuts() == Cuts.LOGIN && number % 3 == 0;
+      // A librdkafka consumer opens three connections per retry. A fixed period could therefore
+      // cut every connection to the leader.
+      int selected = new SplittableRandom(number / 3).nextInt(3);
+      boolean cut = conditions.cuts() == Cuts.LOGIN && number % 3 == selected;
       try {
         new Connection(server.accept(), cut ? 1 + number / 3 % LOGIN_MESSAGES : 0).relay();
       } catch (IOException e) {
