@@ -25,6 +25,8 @@
     <Logger name="kafka.server.DefaultAutoTopicCreationManager" level="ERROR"/>
     <!-- On a busy machine the broker misses its own heartbeats; the next one mends that. -->
     <Logger name="org.apache.kafka.controller.ReplicationControlManager" level="OFF"/>
+    <!-- Logs an error for every controller event that takes over two seconds, even if it succeeds. -->
+    <Logger name="org.apache.kafka.controller.EventPerformanceMonitor" level="OFF"/>
     <!-- Warns of a limit that is not set. -->
     <Logger name="org.apache.flink.shaded.zookeeper3" level="ERROR"/>
     <!-- A cluster that ends warns of what it had still meant to do. -->

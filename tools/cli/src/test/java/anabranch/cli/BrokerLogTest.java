@@ -31,6 +31,19 @@ class BrokerLogTest {
     }
   }
 
+  @Test
+  void slowControllerIsSilentButItsFailuresAreShown() throws Exception {
+    URI configuration = getClass().getResource("/log4j2.xml").toURI();
+    Class<?> monitor = Class.forName("org.apache.kafka.controller.EventPerformanceMonitor");
+    Class<?> controller = Class.forName("org.apache.kafka.controller.QuorumController");
+    try (LoggerContext context = new LoggerContext("broker", null, configuration)) {
+      context.start();
+
+      assertThat(context.getLogger(monitor).isErrorEnabled()).isFalse();
+      assertThat(context.getLogger(controller).isErrorEnabled()).isTrue();
+    }
+  }
+
   private static LogEvent failedLoad(String reason) {
     String text = "[GroupCoordinator id=1] Failed to load metadata from {} with epoch 3 due to {}.";
     return Log4jLogEvent.newBuilder()
