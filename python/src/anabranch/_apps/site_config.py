@@ -28,6 +28,7 @@ class SiteConfig:
     """The keys of docs/sites.md, with absolute paths.
 
     privacy: the arguments of PrivacyFloor other than the protection and its keys
+    min_cell: None unless the site has set it, because statistics and evaluations have different defaults
     """
 
     file: pathlib.Path
@@ -41,6 +42,7 @@ class SiteConfig:
     protection: str
     privacy: dict[str, Any]
     statistics: dict[str, list[str]]
+    min_cell: int | None
 
     @staticmethod
     def read(path: str | os.PathLike[str]) -> SiteConfig:
@@ -66,7 +68,8 @@ class SiteConfig:
              "min_rows": keys.one("privacy.min_rows", _count, "a whole number from 1", 1),
              "metrics": metrics if keys.starting_with("privacy.metrics") else None},
             {key.removeprefix("statistics."): keys.many(key, _names)
-             for key in keys.starting_with("statistics.")})
+             for key in keys.starting_with("statistics.")},
+            keys.one("privacy.min_cell", _count, "a whole number from 1", None))
         keys.require_all_used()
         if not all(re.fullmatch("[0-9a-f]{64}", key) for key in config.reviewers):
             raise AnabranchError(f"{file}: each of the reviewers is a public key of 64 hexadecimal digits")
