@@ -11,7 +11,8 @@ import re
 from collections.abc import Callable, Sequence
 from typing import Any, TypeVar
 
-from anabranch._apps.yaml_file import read_yaml
+from anabranch._apps.table_keys import read_tables
+from anabranch._apps.yaml_file import Entries, read_yaml
 from anabranch._base import shell_words
 from anabranch._model.spans import bytes_of
 from anabranch.errors import AnabranchError
@@ -19,7 +20,7 @@ from anabranch.privacy.floor import NOISES
 
 FILE = "site.yaml"
 PROTECTIONS = "plain", "masked"
-SECTIONS = "data", "privacy", "statistics"
+SECTIONS = "data", "privacy", "statistics", "tables"
 T = TypeVar("T")
 
 
@@ -29,6 +30,7 @@ class SiteConfig:
 
     privacy: the arguments of PrivacyFloor other than the protection and its keys
     min_cell: None unless the site has set it, because statistics and evaluations have different defaults
+    tables: the formats that the site states, for `table_format.declare`
     """
 
     file: pathlib.Path
@@ -43,6 +45,7 @@ class SiteConfig:
     privacy: dict[str, Any]
     statistics: dict[str, list[str]]
     min_cell: int | None
+    tables: dict[str, dict[str, Any]]
 
     @staticmethod
     def read(path: str | os.PathLike[str]) -> SiteConfig:
@@ -54,10 +57,9 @@ class SiteConfig:
         max_memory = keys.one("max_memory", _size, "a size such as 2gb", None)
         launch = keys.many("launch", shell_words.split)
         metrics = keys.many("privacy.metrics", _names)
+        data = {key.removeprefix("data."): keys.path(key, "") for key in keys.starting_with("data.")}
         config = SiteConfig(
-            file, keys.path("state", "site-state"),
-            {key.removeprefix("data."): keys.path(key, "") for key in keys.starting_with("data.")},
-            max_memory,
+            file, keys.path("state", "site-state"), data, max_memory,
             # Two runs would each take the whole budget, or the same GPUs and port.
             keys.one("max_runs", _count, "a whole number from 1", 1 if max_memory or launch else 2),
             launch, [key.lower() for key in keys.many("reviewers", re.compile(r"[^\s,]+").findall)],
@@ -69,7 +71,8 @@ class SiteConfig:
              "metrics": metrics if keys.starting_with("privacy.metrics") else None},
             {key.removeprefix("statistics."): keys.many(key, _names)
              for key in keys.starting_with("statistics.")},
-            keys.one("privacy.min_cell", _count, "a whole number from 1", None))
+            keys.one("privacy.min_cell", _count, "a whole number from 1", None),
+            read_tables(file, keys.take_all("tables."), data))
         keys.require_all_used()
         if not all(re.fullmatch("[0-9a-f]{64}", key) for key in config.reviewers):
             raise AnabranchError(f"{file}: each of the reviewers is a public key of 64 hexadecimal digits")
@@ -90,10 +93,13 @@ class _Keys:
 
     def __init__(self, file: pathlib.Path) -> None:
         self._file, self._entries, self._known = file, read_yaml(file, keep_empty=True), ["data.NAME"]
-        self._known.append("statistics.NAME")
+        self._known += ["statistics.NAME", "tables.NAME"]
 
     def starting_with(self, prefix: str) -> list[str]:
         return [key for key in self._entries if key.startswith(prefix)]
+
+    def take_all(self, prefix: str) -> Entries:
+        return {key: self._entries.pop(key) for key in self.starting_with(prefix)}
 
     def one(self, key: str, convert: Callable[[str], T], expected: str, default: T) -> T:
         self._known.append(key)

@@ -1,0 +1,71 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a site states about its files under `tables` in site.yaml, and where that applies."""
+
+from __future__ import annotations
+
+import contextlib
+import dataclasses
+import json
+import os
+import pathlib
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+# Child processes inherit the formats from here, such as those that a DataLoader spawns.
+VARIABLE = "ANABRANCH_TABLES"
+MAX_INHERITED = 30_000  # characters; Windows allows little more
+
+# The fields of a TableFormat, by the absolute path of a dataset.
+Tables = Mapping[str, Mapping[str, Any]]
+_declared: Tables = json.loads(os.environ.get(VARIABLE) or "{}")
+
+
+@dataclasses.dataclass(frozen=True)
+class TableFormat:
+    """rename: the new name of a column, by its name in the file
+
+    columns: `missing` and `decimal` of single columns
+    is_shared: whether the format is that of a folder, whose files may have different columns
+    """
+
+    encoding: str | None = None
+    decimal: str | None = None
+    missing: Sequence[str] = ()
+    rename: Mapping[str, str] = dataclasses.field(default_factory=dict)
+    columns: Mapping[str, Mapping[str, Any]] = dataclasses.field(default_factory=dict)
+    is_shared: bool = False
+
+
+def declare(tables: Tables) -> None:
+    """Makes `SiteConfig.tables` apply in this process, in place of any earlier formats."""
+    global _declared
+    _declared = tables
+    if tables and len(text := json.dumps(tables)) <= MAX_INHERITED:
+        os.environ[VARIABLE] = text
+    else:
+        os.environ.pop(VARIABLE, None)
+
+
+@contextlib.contextmanager
+def declared(tables: Tables) -> Iterator[None]:
+    before = _declared
+    declare(tables)
+    try:
+        yield
+    finally:
+        declare(before)
+
+
+def format_of(path: pathlib.Path) -> TableFormat:
+    """Returns the format of the dataset at this path, or else of the innermost one that contains it."""
+    # A link may lead into a dataset, and a dataset's folder may hold links to files elsewhere.
+    for canonical in os.path.abspath, os.path.realpath:
+        formats = {pathlib.Path(canonical(each)): fields for each, fields in _declared.items()}
+        if (own := pathlib.Path(canonical(path))) in formats:
+            return TableFormat(**formats[own])
+    for canonical in os.path.abspath, os.path.realpath:
+        formats = {pathlib.Path(canonical(each)): fields for each, fields in _declared.items()}
+        for folder in pathlib.Path(canonical(path)).parents:
+            if folder in formats:
+                return TableFormat(**formats[folder], is_shared=True)
+    return TableFormat()
