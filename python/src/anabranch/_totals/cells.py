@@ -11,10 +11,10 @@ import numpy as np
 
 from anabranch._base.vectors import Array
 from anabranch._totals.query import MAX_MAGNITUDE
-from anabranch._totals.tables import Cells, TableError, normalized
+from anabranch._totals.tables import Cells, Table, TableError, normalized
 
 MISSING = frozenset(("", "na", "n/a", "#n/a", "<na>", "nan", "null", "none"))
-OTHER, ABSENT = -1, -2
+ABSENT = -1
 _WORDS = {"true": "1", "false": "0", **dict.fromkeys(MISSING, "nan")}
 # A mark that is not followed by exactly three digits, or follows a lone 0, cannot group thousands.
 _SURELY_DECIMAL = re.compile(r"[.,](?!\d{3}\b)|\b0[.,]|\d{4}[.,]")
@@ -51,19 +51,25 @@ class Numbers:
         except ValueError as problem:
             raise TableError(f"the column {name!r} is not numeric", str(problem)[:200]) from None
 
-    def require_one_meaning(self, separator: str) -> None:
+    def require_one_meaning(self, table: Table) -> None:
         """1,234 and 1.234 can each mean a thousand times more. Call this after the last chunk."""
         if len(self._marks) > 1:
             raise TableError(f"the column {self._marks[',']!r} has commas and {self._marks['.']!r} has "
                              "points: save the numbers with one decimal mark and no thousands separator")
+        separator = table.separator
         unusual, marks, usual = (".", "points", "commas") if separator == ";" else (",", "commas", "points")
-        if unusual in self._marks and not self._mark_is_decimal:
+        if unusual in self._marks and not self._mark_is_decimal and not _shows_decimal(table, unusual):
             raise TableError(f"the {marks} in the column {self._marks[unusual]!r} could be decimal marks or "
                              f"thousands separators: save the numbers with decimal {usual} and no grouping")
 
 
+def _shows_decimal(table: Table, mark: str) -> bool:
+    return any(mark in cell and not math.isnan(_number(cell)) and _SURELY_DECIMAL.search(cell)
+               for chunk in table.chunks(None) for cells in chunk for cell in cells)
+
+
 def category_indices(cells: Cells, categories: Sequence[str]) -> Array:
-    """Returns each cell's index in `categories`, or else OTHER, or ABSENT if its value is missing."""
+    """Returns each cell's index in `categories`, or else their number, or ABSENT if its value is missing."""
     exact = {normalized(name): place for place, name in enumerate(categories)}
     value_of = _number if isinstance(cells, np.ndarray) else _code
     by_value = {value_of(name): place for name, place in exact.items()}
@@ -72,20 +78,13 @@ def category_indices(cells: Cells, categories: Sequence[str]) -> Array:
         text = normalized(cell)
         if text in exact:
             return exact[text]
-        return ABSENT if text.lower() in MISSING else by_value.get(value_of(text), OTHER)
+        return ABSENT if text.lower() in MISSING else by_value.get(value_of(text), len(categories))
 
     if isinstance(cells, np.ndarray):
         values, places = np.unique(cells, return_inverse=True)
         return np.array([ABSENT if math.isnan(each) else index_of(each) for each in values], np.int64)[places]
     indices = {cell: index_of(cell) for cell in set(cells)}
     return np.fromiter(map(indices.__getitem__, cells), np.int64, len(cells))
-
-
-def count_categories(cells: Cells, categories: Sequence[str]) -> Array:
-    """Returns the count of each category, and then that of all other values that are not missing."""
-    indices = category_indices(cells, categories)
-    indices[indices == OTHER] = len(categories)
-    return np.bincount(indices[indices != ABSENT], minlength=len(categories) + 1)
 
 
 def _code(text: str) -> str:

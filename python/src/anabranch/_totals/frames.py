@@ -68,14 +68,14 @@ def _columns(table: Table, names: Sequence[str], categories: Mapping[str, Sequen
         rows += len(chunk[0])
     if not rows:
         raise TableError("the table has no rows")
-    numbers.require_one_meaning(table.separator)
+    numbers.require_one_meaning(table)
     return {name: np.concatenate(parts.pop(name)) for name in names}
 
 
 def _indices(name: str, cells: Cells, categories: Sequence[str], earlier_rows: int) -> Array:
     indices = category_indices(cells, categories)
-    if (indices < 0).any():
-        first = int(np.argmax(indices < 0))
+    if (unlisted := (indices < 0) | (indices == len(categories))).any():
+        first = int(np.argmax(unlisted))
         raise TableError(
             f"the column {name!r} has a value that is not among its categories: correct or remove the row",
             f"data row {earlier_rows + first + 1} has {str(cells[first])[:200]!r}; "

@@ -15,10 +15,10 @@ from typing import Any
 import numpy as np
 
 from anabranch._base.vectors import Array
-from anabranch._totals.cells import Numbers, count_categories
+from anabranch._totals.columns import count_indices, read_columns
 from anabranch._totals.digits import COUNT_BITS, Field, Layout, Totals
 from anabranch._totals.query import Column, Query
-from anabranch._totals.tables import Table, TableError
+from anabranch._totals.tables import TableError
 from anabranch.privacy._disclosure import require_rows
 
 UNIT_BITS = 160  # after the binary point
@@ -71,7 +71,6 @@ class SiteStatistics:
 
     def __init__(self, source: Any, query: Query, min_rows: int = 1) -> None:
         self._source, self._query, self._least = source, query, max(min_rows, FEWEST_VALUES)
-        self._numbers = Numbers()  # the second scan may lack the column that shows the decimal mark
         self._first = self._scan(query.columns, {
             each.name: edges_of(each, {}) for each in query.columns if each.low is not None})
 
@@ -85,17 +84,15 @@ class SiteStatistics:
         return {name: values for name, values in again.items() if name not in self._first}
 
     def _scan(self, columns: Sequence[Column], edges: Mapping[str, Array]) -> Totals:
-        table, numbers = Table(self._source), self._numbers
         sums: dict[str, Any] = {"rows": 0}
-        for chunk in table.chunks([each.name for each in columns]):
+        for chunk in read_columns(self._source, {each.name: each.categories for each in columns}):
             sums["rows"] += len(chunk[0])
-            for column, cells in zip(columns, chunk, strict=True):
-                parts = (_summed(numbers.read(column.name, cells), edges.get(column.name))
+            for column, values in zip(columns, chunk, strict=True):
+                parts = (_summed(values[~np.isnan(values)], edges.get(column.name))
                          if column.categories is None
-                         else {"categories": count_categories(cells, column.categories)})
+                         else {"categories": count_indices(values, column.categories)})
                 for part, value in parts.items():
                     sums[f"{column.name}: {part}"] = sums.get(f"{column.name}: {part}", 0) + value
-        numbers.require_one_meaning(table.separator)
         require_rows(sums["rows"], self._least, "the table")
         totals = {name: [value] if isinstance(value, int) else value.tolist() for name, value in sums.items()}
         for column in columns:

@@ -47,9 +47,13 @@ class Table:
 
     def __init__(self, source: Any) -> None:
         self._source, self.separator = source, ","
+        self._titles: list[str] = []
 
-    def chunks(self, names: Sequence[str]) -> Iterator[list[Cells]]:
-        """Yields the cells of these columns."""
+    def chunks(self, names: Sequence[str] | None) -> Iterator[list[Cells]]:
+        """Yields the cells of these columns, or of all columns of the CSV file that was read before."""
+        names = self._titles if names is None else names
+        if not names:
+            return
         if not isinstance(self._source, (str, os.PathLike)):
             yield from _of_frame(self._source, names)
             return
@@ -75,6 +79,7 @@ class Table:
     def _of_csv(self, text: IO[str], names: Sequence[str]) -> Iterator[list[Cells]]:
         skipped, self.separator, titles = _header(text, names)
         places = _places(titles, names)
+        self._titles = [each for each in titles if titles.count(each) == 1]
         width = max(place for place, title in enumerate(titles, 1) if title.strip())
         reader = csv.reader(text, delimiter=self.separator, skipinitialspace=True, strict=True)
 
