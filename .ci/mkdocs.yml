@@ -64,6 +64,7 @@ nav:
       - Python sites: python/README.md
       - Recipes: docs/recipes.md
       - Statistics: docs/statistics.md
+      - Tables: docs/tables.md
       - Evaluation: docs/evaluation.md
       - What leaves a site: docs/what-leaves.md
       - Choosing settings: docs/choosing-settings.md

@@ -19,7 +19,7 @@ RUN_ELSEWHERE = [
     ("docs/protocol.md", "tools/quickstart/src/test/java/anabranch/quickstart/PlainProducerITCase.java",
      ["import avro.io"]),
     ("docs/runs.md", "python/tests/test_study.py", ["anabranch.Runs("]),
-    ("docs/statistics.md", "python/tests/test_statistics.py", ["def features("]),
+    ("docs/tables.md", "python/tests/test_statistics.py", ["def features("]),
     ("docs/your-own-model.md", ".ci/test_install.py",
      ["class Readmission(", "HEADER =", "anabranch.join(", "model.npz", "anabranch.simulate("]),
     ("python/README.md", "python/tests/test_noise.py", ["import opacus"]),

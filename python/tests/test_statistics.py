@@ -120,7 +120,7 @@ def test_the_manuals_loader_scales_all_sites_alike(tmp_path):
            for ages, sex in (([20, 30, 40], "F"), ([70, 80, 95], "M"))]
     query = Query.of("train", ["age", "creatinine"], {"sex": ["F", "M"]})
     found = frame_of(averaged(layout_of(query), [SiteStatistics(each, query) for each in own]), query)
-    exec(example("docs/statistics.md", "def features("), app := {})
+    exec(example("docs/tables.md", "def features("), app := {})
     own[0].to_csv(tmp_path / "rows.csv")
     first, _ = app["load_data"]({"train": tmp_path / "rows.csv"}, {}, found)["data"]
     both = pd.concat([first, app["features"](own[1], found)])
