@@ -71,11 +71,16 @@ class Corrector:
         adjust = self._adjust
         gradients = {name: each.grad.detach() for name, each in self._parameters.items()
                      if name in step.groups}
+        # A correction also reaches the rows of an embedding that the batch has not used.
+        sparse = {name: each.sparse_dim() for name, each in gradients.items() if each.is_sparse}
+        gradients |= {name: gradients[name].to_dense() for name in sparse}
         if isinstance(adjust, Correction) and not (
                 adjust.on_arrays and all(each.is_cpu for each in gradients.values())):
             self._on_device(adjust, gradients)
         else:
             through_numpy(adjust, gradients)
+        for name, dimensions in sparse.items():  # SparseAdam accepts nothing else
+            self._parameters[name].grad = gradients[name].to_sparse(dimensions)
 
     def _unscale(self, optimizer: Any) -> None:
         """GradScaler leaves this to a fused optimizer, which would divide the correction too."""
