@@ -19,6 +19,7 @@ from anabranch._apps.requirements import require_installed
 from anabranch._base import held_files
 from anabranch._base.documents import Document
 from anabranch._base.randomness import seeded
+from anabranch._base.shareable import ShareableError, is_literal
 from anabranch._loop.ask import Ask
 from anabranch._totals.summary import as_frame
 from anabranch.errors import AnabranchError
@@ -30,13 +31,22 @@ PUBLISH_OPTIONS = "local", "example", "micro_batches", "base", "stages", "blocks
 _importing = threading.Lock()  # all threads share sys.modules
 
 
-class MissingDataPath(AnabranchError):
+class MissingDataPath(ShareableError):
     """The app has asked for data that the site does not offer."""
 
 
 class _Paths(dict[str, pathlib.Path]):
+    def __init__(self, paths: Mapping[str, pathlib.Path], public: Collection[str],
+                 code: pathlib.Path | None) -> None:
+        super().__init__(paths)
+        self._public, self._code = public, code
+
     def __missing__(self, name: str) -> pathlib.Path:
-        raise MissingDataPath(f"the app needs data.{name} in site.yaml, which has {sorted(self)}")
+        # An app could have computed the name from its data.
+        if name in self._public or self._code and is_literal(name, self._code):
+            raise MissingDataPath(f"the app needs data.{name} in site.yaml", f"which has {sorted(self)}")
+        raise MissingDataPath("the app needs a dataset that site.yaml lacks",
+                              f"data.{name}; it has {sorted(self)}")
 
 
 class AppCode:
@@ -46,7 +56,7 @@ class AppCode:
                  statistics: Document | None = None) -> None:
         for function in FUNCTIONS:
             if not callable(getattr(module, function.partition("(")[0], None)):
-                raise AnabranchError(f"{MAIN} must define {function}; see docs/apps.md")
+                raise ShareableError(f"{MAIN} must define {function}; see docs/apps.md")
         self._module, self._extra, self._seed = module, dict(extra), seed
         self._statistics = statistics
         declared = [each for name in ("make_model", "load_data") if (each := self._parameter(name))]
@@ -73,9 +83,11 @@ class AppCode:
             return self._call("make_model")
 
     def load_data(self, paths: Mapping[str, pathlib.Path], trains: bool = True) -> dict[str, Any]:
+        file = getattr(self._module, "__file__", None)
+        given = _Paths(paths, list(self._extra.values()), pathlib.Path(file).parent if file else None)
         # Not the run's seed: a random split must hold out the same rows in all runs.
         with seeded(0):
-            options = self._call("load_data", _Paths(paths))
+            options = self._call("load_data", given)
         _require_options("load_data", options, DATA_OPTIONS)
         if not trains:
             if options.get("test") is None and options.get("evaluate") is None:
@@ -100,8 +112,8 @@ class AppCode:
 def _require_options(function: str, options: object, known: Collection[str]) -> None:
     if not isinstance(options, Mapping) or not set(options) <= set(known):
         found = sorted(map(str, options)) if isinstance(options, Mapping) else f"a {type(options).__name__}"
-        raise AnabranchError(f"{function} must return a dict with some of the keys {', '.join(known)}, but "
-                             f"has returned {found}")
+        raise ShareableError(f"{function} must return a dict with some of the keys {', '.join(known)}",
+                             f"it has returned {found}")
 
 
 def import_app(folder: pathlib.Path) -> types.ModuleType:
@@ -126,9 +138,11 @@ def imported(archive: Archive) -> Iterator[types.ModuleType]:
         for name, text in archive.files.items():  # a traceback is printed after the folder is gone
             linecache.cache[str(folder / name)] = len(text), None, text.splitlines(True), str(folder / name)
         hidden = unload()
+        arguments, sys.argv = sys.argv, sys.argv[:1]  # as at a site, the app's parser gets no options
         try:
             yield import_app(folder)
         finally:
+            sys.argv = arguments
             sys.path.remove(str(folder))
             unload()
             sys.modules.update(hidden)

@@ -6,10 +6,10 @@ from __future__ import annotations
 import importlib
 from typing import Any
 
-from anabranch.errors import AnabranchError
+from anabranch._base.shareable import ShareableError
 
 
-class MissingPackages(AnabranchError):
+class MissingPackages(ShareableError):
     """Its message names only packages, so a site can always report it."""
 
 

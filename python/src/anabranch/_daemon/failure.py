@@ -1,29 +1,30 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Describes an exception for the operator. Its message may quote the site's data, so it is left out."""
+"""Describes an exception for the operator. Whatever may quote the site's data is left out."""
 
 from __future__ import annotations
 
+import errno
+import os
 import pathlib
 import traceback
 
 from anabranch._base.held_files import FileInUse
-from anabranch._base.optional import MissingPackages
+from anabranch._base.shareable import PACKAGE, ShareableError, fixed_text
 from anabranch._totals.tables import TableError
 from anabranch.errors import AnabranchError, Away
 from anabranch.privacy._disclosure import TooFewRows
 
 MAX_CHARACTERS = 500
-PACKAGE = pathlib.Path(__file__).parents[1]
 
 
 def describe(problem: BaseException, code: pathlib.Path, with_message: bool) -> str:
-    """Returns the type, and the innermost line of the app, or else of any code.
+    """Returns the type, the innermost line of the app or else of any code, and a harmless explanation.
 
     code: the folder of the app
     """
-    if isinstance(problem, TableError):
+    if isinstance(problem, (ShareableError, TableError)):
         return (str(problem) if with_message else problem.shared)[:MAX_CHARACTERS]
-    if isinstance(problem, (MissingPackages, TooFewRows)):
+    if isinstance(problem, TooFewRows):
         return str(problem)[:MAX_CHARACTERS]
     places = [(pathlib.Path(frame.filename), frame.lineno, frame.name)
               for frame in traceback.extract_tb(problem.__traceback__)]
@@ -36,6 +37,10 @@ def describe(problem: BaseException, code: pathlib.Path, with_message: bool) -> 
         text += f": {problem}"
     elif isinstance(problem, ModuleNotFoundError) and problem.name:
         text += f": the module {problem.name} is not installed"
+    elif isinstance(problem, OSError) and problem.errno in errno.errorcode:
+        text += f": {os.strerror(problem.errno)}"
+    elif explanation := fixed_text(problem):
+        text += f": {explanation}"
     return text[:MAX_CHARACTERS]
 
 
