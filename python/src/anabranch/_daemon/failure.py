@@ -37,7 +37,7 @@ def describe(problem: BaseException, code: pathlib.Path, with_message: bool) -> 
         text += f": {problem}"
     elif isinstance(problem, ModuleNotFoundError) and problem.name:
         text += f": the module {problem.name} is not installed"
-    elif isinstance(problem, OSError) and problem.errno in errno.errorcode:
+    elif isinstance(problem, OSError) and problem.errno and problem.errno in errno.errorcode:
         text += f": {os.strerror(problem.errno)}"
     elif explanation := fixed_text(problem):
         text += f": {explanation}"
