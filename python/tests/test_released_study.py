@@ -1,0 +1,49 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Today's server and sites continue a study from the folders that release 0.3 has left."""
+
+import json
+import pathlib
+import tarfile
+
+import numpy as np
+import pytest
+from consortium import Consortium
+
+FIXTURE = pathlib.Path(__file__).parent / "fixtures/ce4a6585"
+SITES = "north", "south"
+
+
+def replace(file, old, new):
+    assert old in file.read_text("utf-8")
+    file.write_text(file.read_text("utf-8").replace(old, new), "utf-8")
+
+
+@pytest.mark.full
+def test_running_and_queued_runs_end_as_they_do_undisturbed(tmp_path):
+    pytest.importorskip("pandas")
+    with tarfile.open(FIXTURE / "study.tar.xz") as archive:
+        archive.extractall(tmp_path, filter="data")
+    with Consortium(tmp_path) as study:
+        assert [run.state for run in study.runs.list()] == ["finished", "running", "queued", "queued"]
+        earlier = study.runs.show(2).reports()
+        study.serve()
+        for site in SITES:
+            replace(study.home(site) / "own.invite", "localhost:24721", f"localhost:{study.public}")
+            # The folder names the site's privacy journal by its absolute path.
+            replace(study.home(site) / "site-state/site.json", "/tmp/study", json.dumps(str(tmp_path))[1:-1])
+            study.start(site, "site", "own.invite")
+
+        ended = [study.ended(run) for run in study.runs.list()]
+        assert [run.state for run in ended] == ["finished"] * 4, [run.reason for run in ended]
+        digests = json.loads((FIXTURE / "digests.json").read_text())
+        assert {str(run.id): run.digest for run in ended[:3]} == digests
+        assert len(earlier) == 2 and ended[1].reports()[:2] == earlier
+
+        rows = np.vstack([np.loadtxt(study.home(site) / "table.csv", delimiter=",", skiprows=1)
+                          for site in SITES])[:, [0, 3]]
+        found = study.runs.statistics(4)
+        np.testing.assert_allclose(found["mean"], rows.mean(0), rtol=1e-9)
+        np.testing.assert_allclose(found["std"], rows.std(0, ddof=1), rtol=1e-9)
+        released = json.loads((FIXTURE / "statistics.json").read_text())["columns"]
+        for name in "count", "mean", "variance", "edges", "counts":
+            assert list(found[name]) == [column[name] for column in released]
