@@ -159,7 +159,7 @@ def test_a_file_reads_like_a_clean_one(tmp_path, content):
     (CLEAN.replace("1.5", "1,5"), "another number of fields"),
     (CLEAN + "7,Meier", "another number of fields"),
     (CLEAN.replace("Nord", '"Nord'), "not a readable"),
-    (EUROPEAN.replace("1000,0", "1.000"), "'größe' has commas and 'größe' has points"),
+    (EUROPEAN.replace("1000,0", "1.000"), "'größe' has commas and points"),
     ('größe,ward,n\n"1,200",Süd,1\n7,Süd,1\n8,Süd,1', "or thousands separators"),
     ("größe;ward;n\n1.200;Süd;1\n950;Süd;1\n2.300;Süd;1", "or thousands separators"),
     (b"PK\3\4", "a workbook"),

@@ -3,14 +3,25 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+import os
+import pathlib
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 
 import numpy as np
 
 from anabranch._base.vectors import Array
-from anabranch._totals.cells import ABSENT, Numbers, category_indices
-from anabranch._totals.tables import Table
+from anabranch._totals.category_column import CategoryColumn
+from anabranch._totals.cells import ABSENT, MissingCodes
+from anabranch._totals.csv_table import CsvTable
+from anabranch._totals.decimal_marks import DecimalMarks
+from anabranch._totals.numeric_column import NumericColumn
+from anabranch._totals.table_format import format_of
+from anabranch._totals.tables import Cells, Table, TableError, reading
+from anabranch._totals.typed_tables import FrameTable, ParquetTable
+
+# Takes a column's cells in a chunk, and the index of their first row.
+Reader = Callable[[Cells, int], Array]
 
 
 def read_columns(source: Any, columns: Mapping[str, Sequence[str] | None]) -> Iterator[list[Array]]:
@@ -22,13 +33,51 @@ def read_columns(source: Any, columns: Mapping[str, Sequence[str] | None]) -> It
     A numeric column gives float64, with NaN for a missing value. A categorical one gives each value's index,
     which is `len(categories)` for an unlisted value and ABSENT for a missing one.
     """
-    table, numbers = Table(source), Numbers()
-    for chunk in table.chunks(list(columns)):
-        yield [numbers.read_all(name, cells) if listed is None else category_indices(cells, listed)
-               for (name, listed), cells in zip(columns.items(), chunk, strict=True)]
-    numbers.require_one_meaning(table)
+    scan = Scan(open_table(source, list(columns)), list(columns))
+    yield from scan.read([scan.reader(name, listed) for name, listed in columns.items()])
 
 
 def count_indices(indices: Array, categories: Sequence[str]) -> Array:
     """Returns the count of each category, and then that of all other values that are not missing."""
     return np.bincount(indices[indices != ABSENT], minlength=len(categories) + 1)
+
+
+def open_table(source: Any, names: Sequence[str]) -> Table:
+    """names: the columns by which the header of a CSV file is recognized"""
+    if not isinstance(source, (str, os.PathLike)):
+        return FrameTable(source)
+    path = pathlib.Path(source)
+    with reading(path):
+        stated = format_of(path)
+        if path.is_dir():
+            return ParquetTable(path, stated)
+        with path.open("rb") as stream:
+            magic = stream.read(4)
+        if magic in (b"PK\3\4", b"\xd0\xcf\x11\xe0"):
+            raise TableError("the data is a workbook or an archive: save it as CSV or Parquet", str(path))
+        return ParquetTable(path, stated) if magic == b"PAR1" else CsvTable(path, stated, names)
+
+
+class Scan:
+    """One pass over some columns of a table."""
+
+    def __init__(self, table: Table, names: Sequence[str]) -> None:
+        self.table, self._marks = table, DecimalMarks(table)
+        self._places = dict(zip(names, table.places(names), strict=True))
+
+    def reader(self, name: str, categories: Sequence[str] | None) -> Reader:
+        place = self._places[name]
+        if categories is None:
+            return NumericColumn(self.table, name, place, self._marks.of(place)).read
+        return CategoryColumn(self.table, name, place, self._marks.of(place), categories).read
+
+    def read(self, readers: Sequence[Reader]) -> Iterator[list[Array]]:
+        """readers: one for each name"""
+        places, rows = list(self._places.values()), 0
+        codes = [MissingCodes(self.table.codes_of(place), self.table.decimal_of(place)) for place in places]
+        for chunk in self.table.chunks(places):
+            yield [read(own.blanked(cells), rows)
+                   for read, own, cells in zip(readers, codes, chunk, strict=True)]
+            rows += len(chunk[0])
+        for name, place in self._places.items():
+            self._marks.require_one_meaning(name, place)

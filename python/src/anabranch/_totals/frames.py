@@ -3,7 +3,9 @@
 
 from __future__ import annotations
 
+import functools
 import os
+import warnings
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
@@ -11,73 +13,132 @@ import numpy as np
 
 from anabranch._base.optional import optional
 from anabranch._base.vectors import Array
-from anabranch._totals.cells import Numbers, category_indices
-from anabranch._totals.query import Categories, category_names
-from anabranch._totals.tables import Cells, Table, TableError
-from anabranch.errors import AnabranchError
+from anabranch._totals.category_column import code_of
+from anabranch._totals.cells import exact_number, is_missing
+from anabranch._totals.columns import Reader, Scan, open_table
+from anabranch._totals.decimal_marks import Sample
+from anabranch._totals.query import MAX_BINS, Categories, category_names
+from anabranch._totals.tables import Cells, Stored, Table, TableError, normalized
+from anabranch.errors import AnabranchError, AnabranchWarning
+
+OTHER = "(other)"
 
 
 def read_table(path: str | os.PathLike[str], numeric: Iterable[str] = (), categories: Categories = None,
-               text: Iterable[str] = ()) -> Any:
-    """Reads columns of a CSV or Parquet file, whichever separator, decimal mark and encoding a site uses.
+               text: Iterable[str] = (), *, categorical_features: Categories = None) -> Any:
+    """Reads columns of a CSV or Parquet table, whichever separator, decimal mark and encoding a site uses.
 
-    The formats are those of a statistics run; see docs/statistics.md.
+    The rules are those of a statistics run, with what the site states in its site.yaml; see docs/tables.md.
 
     Args:
-        path: The file.
+        path: The file, or a folder of Parquet parts.
         numeric: The columns to read as floats. A missing value becomes NaN.
         categories: A dict with the possible values of each categorical column, such as a label. Each value
             becomes its index in that list. Any other value is an error, and so is a missing one.
-        text: The columns to read as strings.
+        text: The columns to read as strings. Sites may spell a code differently, as in `1` and `1.0`, so do
+            not compare these strings with categories.
+        categorical_features: A dict with the values of each categorical column that may also have missing
+            and unlisted ones, such as `{"sex": statistics["categories"]["sex"]}`. Each becomes a pandas
+            `Categorical` of these values and `"(other)"`, with NaN for a missing value.
 
     Returns:
         A pandas DataFrame with these columns, in the order of the arguments.
     """
-    listed = category_names(categories)
-    if any(isinstance(each, (set, frozenset)) for each in (numeric, text, *(categories or {}).values())):
-        raise AnabranchError("pass columns and categories as a list, not a set, whose order differs by site")
+    if any(isinstance(each, (set, frozenset)) for each in (numeric, text)):
+        raise _unordered()
+    labels, features = _listed(categories), _listed(categorical_features)
     numeric, text = ([each] if isinstance(each, str) else list(each) for each in (numeric, text))
-    names = [*numeric, *listed, *text]
+    names = [*numeric, *labels, *text, *features]
     if not names or len(set(names)) < len(names):
-        raise AnabranchError("name at least one column in numeric, categories or text, and each only once")
-    for name, values in listed.items():
-        if not 0 < len(set(values)) == len(values):
-            raise AnabranchError(f"the column {name!r} needs a list of different categories")
+        raise AnabranchError("name at least one column in numeric, categories, text or categorical_features, "
+                             "and each only once")
+    pandas = optional("pandas", "tables")
     try:
-        return optional("pandas", "tables").DataFrame(_columns(Table(path), names, listed, text))
+        scan = Scan(open_table(path, names), names)
+        columns = _columns(scan, names, [
+            *(scan.reader(name, None) for name in numeric),
+            *(_label_reader(scan, name, listed) for name, listed in category_names(labels).items()),
+            *(functools.partial(_text, name) for name in text),
+            *(scan.reader(name, listed) for name, listed in category_names(features).items())])
     except TableError as problem:
         if str(path) in problem.private:
             raise
         raise TableError(problem.shared, ": ".join(filter(None, (str(path), problem.private)))) from None
+    for name in text:
+        if doubt := _doubt_about_text(scan.table, columns[name]):
+            warnings.warn(f"{path}: the column {name!r} {doubt}", AnabranchWarning, stacklevel=2)
+    for name, values in features.items():
+        other = OTHER
+        while other in values:
+            other = f"({other})"
+        columns[name] = pandas.Categorical.from_codes(columns[name], [*values, other])
+    return pandas.DataFrame(columns)
 
 
-def _columns(table: Table, names: Sequence[str], categories: Mapping[str, Sequence[str]],
-             text: Sequence[str]) -> dict[str, Array]:
+def _unordered() -> AnabranchError:
+    return AnabranchError("pass columns and categories as a list, not a set, whose order differs by site")
+
+
+def _listed(categories: Any) -> dict[str, list[object]]:
+    """Also takes a Series, such as a part of `statistics["categories"]`."""
+    given = dict(categories.items()) if hasattr(categories, "items") else categories or {}
+    if not isinstance(given, Mapping) or any(isinstance(each, str) for each in given.values()):
+        category_names(given)  # explains the mistake
+    listed = {}
+    for name, values in given.items():
+        if isinstance(values, (set, frozenset)):
+            raise _unordered()
+        listed[name] = list(values) if isinstance(values, Iterable) else []
+        if not 0 < len(set(map(normalized, listed[name]))) == len(listed[name]):
+            raise AnabranchError(f"the column {name!r} needs a list of different categories")
+    return listed
+
+
+def _columns(scan: Scan, names: Sequence[str], readers: Sequence[Reader]) -> dict[str, Array]:
     parts: dict[str, list[Array]] = {name: [] for name in names}
-    numbers, rows = Numbers(), 0
-    for chunk in table.chunks(names):
-        for name, cells in zip(names, chunk, strict=True):
-            if name in categories:
-                parts[name].append(_indices(name, cells, categories[name], rows))
-            elif name not in text:
-                parts[name].append(numbers.read_all(name, cells))
-            elif isinstance(cells, np.ndarray):
-                raise TableError(f"the column {name!r} is stored as numbers: save it as text")
-            else:
-                parts[name].append(np.array(cells, object))
-        rows += len(chunk[0])
-    if not rows:
+    for chunk in scan.read(readers):
+        for name, values in zip(names, chunk, strict=True):
+            parts[name].append(values)
+    if not parts[names[0]]:
         raise TableError("the table has no rows")
-    numbers.require_one_meaning(table)
     return {name: np.concatenate(parts.pop(name)) for name in names}
 
 
-def _indices(name: str, cells: Cells, categories: Sequence[str], earlier_rows: int) -> Array:
-    indices = category_indices(cells, categories)
-    if (unlisted := (indices < 0) | (indices == len(categories))).any():
-        first = int(np.argmax(unlisted))
-        raise TableError(
-            f"the column {name!r} has a value that is not among its categories: correct or remove the row",
-            f"data row {earlier_rows + first + 1} has {str(cells[first])[:200]!r}; "
-            f"the categories are {', '.join(categories)[:1000]}")
-    return indices
+def _label_reader(scan: Scan, name: str, categories: Sequence[str]) -> Reader:
+    read_indices = scan.reader(name, categories)
+
+    def read(cells: Cells, first_row: int) -> Array:
+        indices = read_indices(cells, first_row)
+        if (unlisted := (indices < 0) | (indices == len(categories))).any():
+            row = int(np.argmax(unlisted))
+            sample = Sample(first_row + row, cells[row])
+            raise TableError(
+                f"the column {name!r} has a value that is not among its categories: "
+                "correct or remove the row, or read a feature in categorical_features",
+                f"{sample.describe(scan.table)}; the categories are {', '.join(categories)[:1000]}")
+        return indices
+
+    return read
+
+
+def _text(name: str, cells: Cells, first_row: int) -> Array:
+    if not isinstance(cells, Stored):
+        return np.array(cells, object)
+    if cells.values.dtype.kind == "f" and not cells.missing.all():
+        raise TableError(f"the column {name!r} is stored as numbers: save it as text, or read it in "
+                         "categorical_features")
+    return np.where(cells.missing, "", cells.values.astype(str)).astype(object)
+
+
+def _doubt_about_text(table: Table, cells: Array) -> str | None:
+    if table.has_guessed_encoding and not all(map(str.isascii, cells)):
+        return "was read as Windows-1252, which is a guess: state the file's encoding in site.yaml"
+    distinct = set(cells)
+    values = {cell for cell in distinct if not is_missing(cell)} if len(distinct) <= MAX_BINS else set()
+    is_coded = all(exact_number(cell.strip()) is not None for cell in values)
+    is_repeated = len(distinct) < len(cells) and all(len(cell.strip()) <= 40 for cell in values)
+    if (is_coded and any(code_of(cell.strip()) != cell for cell in values)
+            or is_repeated and any(normalized(cell) != cell for cell in values)):
+        return ("is read as text, but spells its values like 1.0, TRUE or with spaces around them, so they "
+                "may not equal the names of categories. To encode it, read it in categorical_features")
+    return None

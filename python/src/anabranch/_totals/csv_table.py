@@ -1,0 +1,154 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Reads the cells of a CSV file."""
+
+from __future__ import annotations
+
+import codecs
+import contextlib
+import csv
+import gzip
+import itertools
+import operator
+import pathlib
+import re
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from anabranch._totals.csv_header import find_header
+from anabranch._totals.table_format import TableFormat
+from anabranch._totals.tables import Cells, Table, TableError, caseless, chunk_rows, reading
+
+BATCH_ROWS = 64  # that are checked together
+CHUNK_BYTES = 1 << 22
+MAX_FIELD = 1 << 24  # characters; it limits what a quote that is not closed can swallow
+BYTE_ORDER_MARKS = {codecs.BOM_UTF8: "utf-8-sig", codecs.BOM_UTF32_LE: "utf-32",
+                    codecs.BOM_UTF32_BE: "utf-32", codecs.BOM_UTF16_LE: "utf-16",
+                    codecs.BOM_UTF16_BE: "utf-16"}
+WESTERN = "windows-1252"  # what Excel writes in Western locales
+
+
+class CsvTable(Table):
+    def __init__(self, path: pathlib.Path, stated: TableFormat, names: Sequence[str]) -> None:
+        # The limit is global, and lowering it afterwards could fail a reader in another thread.
+        csv.field_size_limit(max(csv.field_size_limit(), MAX_FIELD))
+        with path.open("rb") as stream:
+            self.is_compressed = stream.read(2) == b"\x1f\x8b"
+        self._path, self._names = path, names
+        self._open: Any = gzip.open if self.is_compressed else open
+        self.encoding = self._find_encoding(stated.encoding)
+        self.has_guessed_encoding = self.encoding == WESTERN and not stated.encoding
+        with self._text() as text:
+            header = find_header(text, names, stated)
+        self.separator, self.header_lines = header.separator, header.end
+        super().__init__(header.cells, stated)
+        self._width = max((place for place, title in enumerate(self.titles, 1) if title), default=0)
+
+    def chunks(self, places: Sequence[int]) -> Iterator[list[Cells]]:
+        size, getters = chunk_rows(len(self.titles)), list(map(operator.itemgetter, places))
+        with reading(self._path), self._records() as (text, reader):
+            columns: list[list[str]] = [[] for _ in places]
+            limit = CHUNK_BYTES
+            for rows in self._batches(reader, min(size, BATCH_ROWS)):
+                for column, getter in zip(columns, getters, strict=True):
+                    column += map(getter, rows)
+                if len(columns[0]) >= size or text.buffer.tell() > limit:
+                    yield list(columns)
+                    columns, limit = [[] for _ in places], text.buffer.tell() + CHUNK_BYTES
+            if columns[0]:
+                yield list(columns)
+
+    def locate(self, row: int) -> str:
+        return self._find(row)[0]
+
+    def may_hold(self, pattern: re.Pattern[str]) -> bool:
+        with reading(self._path), self._text() as text:
+            return any(map(pattern.search, iter(lambda: text.read(1 << 20) + text.readline(), "")))
+
+    def _find_encoding(self, stated: str | None) -> str:
+        with self._open(self._path, "rb") as stream:
+            start = stream.read(4)
+            marked = next((name for mark, name in BYTE_ORDER_MARKS.items() if start.startswith(mark)), None)
+            if known := marked or stated:
+                return known
+            for pattern, name in (rb"[^\0]\0[^\0]\0", "utf-16-le"), (rb"\0[^\0]\0[^\0]", "utf-16-be"):
+                if re.fullmatch(pattern, start):
+                    return name
+            stream.seek(0)
+            decoder = codecs.getincrementaldecoder("utf-8")()
+            try:
+                while block := stream.read(1 << 20):
+                    decoder.decode(block)
+            except UnicodeError:
+                return WESTERN
+            return "utf-8"
+
+    def _text(self) -> Any:
+        return self._open(self._path, "rt", encoding=self.encoding, newline="")
+
+    @contextlib.contextmanager
+    def _records(self) -> Iterator[tuple[Any, Any]]:
+        with self._text() as text:
+            for _ in range(self.header_lines):
+                text.readline()
+            reader = csv.reader(text, delimiter=self.separator, skipinitialspace=True, strict=True)
+            try:
+                yield text, reader
+            except csv.Error as problem:
+                line = self.header_lines + reader.line_num
+                raise csv.Error(f"{problem}, at or before line {line}") from None
+
+    def _batches(self, reader: Iterator[list[str]], size: int) -> Iterator[list[list[str]]]:
+        """Yields the rows that are not empty. All must be equally long, or else cells may have shifted."""
+        first, count, fields = operator.itemgetter(0), 0, 0
+        while rows := list(itertools.islice(reader, size)):
+            if not (all(rows) and all(map(str.strip, map(first, rows)))):
+                rows = list(filter(_has_content, rows))
+            if not rows:
+                continue
+            fields = fields or len(rows[0])
+            if set(map(len, rows)) != {fields} or not self._width <= fields <= len(self.titles):
+                for index, row in enumerate(rows, count):
+                    self._require_aligned(row, index, fields)
+            count += len(rows)
+            yield rows
+
+    def _require_aligned(self, row: list[str], index: int, fields: int) -> None:
+        """fields: of the first row"""
+        width, padded = self._width, len(self.titles)
+        if len(row) < width or "".join(row[padded:]).strip():
+            raise self._shifted(index, padded if len(row) > padded else width)
+        # Excel pads only some blocks of rows. One more field could be a stray separator, though.
+        is_padding = {len(row), fields} == {width, padded} and padded > width + 1
+        if len(row) > fields and not (is_padding and not "".join(row[width:]).strip()):
+            raise self._shifted(index, fields)
+        if len(row) < fields and not is_padding:
+            raise self._shifted(index, fields) if fields == padded else self._shifted(0, len(row))
+
+    def _shifted(self, index: int, expected: int) -> TableError:
+        where, row = self._find(index)
+        wanted = set(map(caseless, self._names))
+        places = [place for place, title in enumerate(self.titles) if not wanted or caseless(title) in wanted]
+        cells = [f"{self.titles[place]!r} would be {row[place][:50]!r}"
+                 for place in places if place < len(row)]
+        last = (f"it ends before the column {self.titles[len(row)]!r}" if len(row) < self._width
+                else f"the last column is {self.titles[self._width - 1]!r}")
+        return TableError(
+            "a row has another number of fields than the header or the other rows, so its cells may have "
+            "shifted: look for a separator that is missing, or that needs quotes",
+            "; ".join([f"{where} has {len(row)} fields, not {expected}", last, *cells[:10]]))
+
+    def _find(self, index: int) -> tuple[str, list[str]]:
+        """Reading again spares every other row the cost of a line number."""
+        with reading(self._path), self._records() as (_, reader):
+            remaining, line = index, 1
+            for row in reader:
+                if _has_content(row):
+                    if not remaining:
+                        return f"line {self.header_lines + line}, data row {index + 1}", row
+                    remaining -= 1
+                line = reader.line_num + 1
+        raise TableError("the data has changed while it was read")
+
+
+def _has_content(row: list[str]) -> bool:
+    return any(map(str.strip, row))

@@ -1,0 +1,88 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Turns the cells of a column into floats."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+
+import numpy as np
+
+from anabranch._base.vectors import Array
+from anabranch._totals.cells import BOOLEANS, MISSING, OTHER_MARK, SPACERS, is_missing, ungrouped
+from anabranch._totals.decimal_marks import NAMES, Marks, Sample
+from anabranch._totals.query import MAX_MAGNITUDE
+from anabranch._totals.tables import Cells, Printed, Stored, Table, TableError
+
+
+def _plain(text: str) -> str:
+    # Python would take 1_000 for a number.
+    return text.lower().replace(",", ".").replace("\u2212", "-").replace("_", "\1")
+
+
+_WORDS = BOOLEANS | dict.fromkeys(map(_plain, MISSING), "nan")
+_FOREIGN = {mark: re.compile(rf"[{other}](?:\d|(?<=\d.))") for mark, other in OTHER_MARK.items()}
+
+
+class NumericColumn:
+    """marks: receives what the column shows of its decimal mark, unless the site has stated that"""
+
+    def __init__(self, table: Table, name: str, place: int, marks: Marks) -> None:
+        self._table, self._name, self._marks, self._mark = table, name, marks, table.decimal_of(place)
+
+    def read(self, cells: Cells, first_row: int) -> Array:
+        """Returns NaN for a missing value."""
+        if isinstance(cells, Stored):
+            values = np.where(cells.missing, np.nan, cells.values.astype(np.float64))
+        else:
+            values = self._parse(cells, first_row)
+        if (huge := np.abs(values) > MAX_MAGNITUDE).any():
+            row = int(np.argmax(huge))
+            raise self._error(f"has a value that is infinite or beyond {MAX_MAGNITUDE:g}", first_row + row,
+                              cells[row])
+        return values
+
+    def is_number(self, cell: str) -> bool:
+        """Also true of a missing value."""
+        plain = _plain(ungrouped(cell, self._mark) if self._mark else cell).strip()
+        try:
+            float(_WORDS.get(plain, plain))
+        except ValueError:
+            return False
+        return True
+
+    def _parse(self, cells: Sequence[str], first_row: int) -> Array:
+        text = "\0".join(cells)
+        is_written = not isinstance(cells, Printed)
+        if self._mark and is_written:
+            text = self._without_grouping(cells, text, self._mark, first_row)
+        plain = _plain(text).split("\0")
+        try:
+            values = np.array([float(_WORDS.get(each, each)) for each in map(str.strip, plain)])
+        except ValueError:
+            values = np.empty(0)
+        if len(values) != len(cells):
+            row, cell = next(((row, cell) for row, cell in enumerate(cells) if not self.is_number(cell)),
+                             (0, cells[0]))
+            is_grouped = any(ungrouped(cell, mark) != cell for mark in OTHER_MARK)
+            raise self._error("is not numeric: correct the value, or state " + (
+                "the decimal mark in site.yaml to read thousands separators" if is_grouped
+                else "it as a missing code in site.yaml"), first_row + row, cell)
+        if is_written and not self._mark:
+            self._marks.observe(cells, text, first_row)
+        return values
+
+    def _without_grouping(self, cells: Sequence[str], text: str, mark: str, first_row: int) -> str:
+        if not any(each in text for each in OTHER_MARK[mark] + SPACERS):
+            return text
+        numbers = [ungrouped(cell, mark) for cell in cells]
+        if _FOREIGN[mark].search(text := "\0".join(numbers)):
+            for row, number in enumerate(numbers):
+                if _FOREIGN[mark].search(number) and not is_missing(number):
+                    raise self._error(f"has {NAMES[OTHER_MARK[mark]]} that are neither the decimal mark in "
+                                      "site.yaml nor thousands separators: state the column's own mark",
+                                      first_row + row, cells[row])
+        return text
+
+    def _error(self, fault: str, row: int, cell: str) -> TableError:
+        return TableError(f"the column {self._name!r} {fault}", Sample(row, cell).describe(self._table))
