@@ -3,8 +3,9 @@
 
 import numpy as np
 import pytest
+from manual import example
 
-from anabranch import AnabranchError, read_table
+from anabranch import AnabranchError, AnabranchWarning, read_table
 from anabranch._totals import tables
 
 pd = pytest.importorskip("pandas")
@@ -76,3 +77,52 @@ def test_columns_that_differ_only_in_case_are_never_confused(tmp_path):
         read_table(tmp_path / "data", ["ca"])
     with pytest.raises(AnabranchError, match="'PH' is missing"):
         read_table(tmp_path / "data", ["pH", "PH"])
+
+
+def save_codes(file, cells):
+    if isinstance(cells[0], str):
+        file.write_text("age;creatinine;sex;readmitted\n" + "".join(f"60;1;{cell};0\n" for cell in cells))
+    else:
+        pytest.importorskip("pyarrow")
+        pd.DataFrame({"age": 60, "creatinine": 1, "sex": cells, "readmitted": 0}).to_parquet(file)
+    return file
+
+
+CODED = [["1", "2", "", "9"], ["1.0", "2.0", "NA", "9.0"], ["TRUE", "2,00", ".", "x"],
+         ["1 ", "2 ", " ", "9 "], [1, 2, None, 9], pd.array([1, 2, None, 9], "Int8")]
+STATISTICS = pd.DataFrame({"mean": [50, 1, None], "std": [10, 1, None],
+                           "categories": [None, None, {"1": 7, "2": 9}]}, ["age", "creatinine", "sex"])
+
+
+@pytest.mark.parametrize("cells", CODED)
+def test_the_manuals_recipe_encodes_every_spelling_of_a_category(tmp_path, cells):
+    exec(example("docs/tables.md", "def features("), app := {})
+    x, _ = app["load_data"]({"train": save_codes(tmp_path / "data", cells)}, {}, STATISTICS)["data"]
+    assert x.to_numpy().tolist() == [[1, 0, 1, 0], [1, 0, 0, 1], [1, 0, 0, 0], [1, 0, 0, 0]]
+
+
+@pytest.mark.parametrize("cells", CODED)
+def test_a_feature_tells_missing_from_unlisted_values(tmp_path, cells):
+    file = save_codes(tmp_path / "data", cells)
+    table = read_table(file, categorical_features=STATISTICS["categories"].dropna())
+    assert table["sex"].cat.codes.tolist() == [0, 1, -1, 2]
+    assert list(pd.get_dummies(table[:1], dummy_na=True)) == ["sex_1", "sex_2", "sex_(other)", "sex_nan"]
+    sex = read_table(file, categorical_features={"sex": [2, "(other)", 1]})["sex"]
+    assert (sex == 1).tolist() == [True, False, False, False] and not (sex == "(other)").any()
+
+
+def test_a_numeric_row_of_the_statistics_has_no_categories():
+    with pytest.raises(AnabranchError, match="'age' needs a list"):
+        read_table("never-opened.csv", categorical_features=STATISTICS["categories"])
+
+
+@pytest.mark.parametrize("cells", [["1.0", "2.0", ""], ["1,00", ",00"], ["TRUE", "FALSE"], ["F ", "M", "M"]])
+def test_codes_that_are_read_as_text_get_a_warning(tmp_path, cells):
+    with pytest.warns(AnabranchWarning, match="'sex'.*categorical_features"):
+        assert read_table(save_codes(tmp_path / "data", cells), text="sex")["sex"].tolist() == cells
+
+
+@pytest.mark.filterwarnings("error")
+@pytest.mark.parametrize("cells", [["1", "2", "NA"], ["F", "M", " "], ["It is true. ", "1.0", "true"]])
+def test_other_text_gets_no_warning(tmp_path, cells):
+    assert len(read_table(save_codes(tmp_path / "data", cells), text="sex")) == 3
