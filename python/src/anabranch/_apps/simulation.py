@@ -12,6 +12,7 @@ from anabranch._apps.code import AppCode, imported
 from anabranch._apps.folder import SITES, AppFolder, extra_of
 from anabranch._apps.site_config import FILE, SiteConfig
 from anabranch._base.documents import Document
+from anabranch._totals.table_format import declared
 from anabranch.errors import AnabranchError, AnabranchWarning
 from anabranch.join import Result
 from anabranch.privacy.floor import PrivacyFloor
@@ -31,9 +32,14 @@ def simulate_app(app: str | os.PathLike[str], sites: Sequence[str | os.PathLike[
         each for each in (folder.path / SITES).glob("[!.]*") if each.is_dir()))
     values = DEFAULTS | folder.settings(settings)
     rounds, seed = _integer(values, "round.limit"), _integer(values, "seed")
-    with imported(folder.archive) as module:
+    # `fit` may read files too, and all sites call it in this process.
+    tables = {path: stated for config in configs.values() for path, stated in config.tables.items()}
+    with declared(tables), imported(folder.archive) as module:
         code = AppCode(module, extra_of(values), seed, statistics)
-        loaded = {name: code.load_data(config.data) for name, config in configs.items()}
+        loaded = {}
+        for name, config in configs.items():
+            with declared(config.tables):  # two sites may describe the same file differently
+                loaded[name] = code.load_data(config.data)
         shared = {key: value for key, value in next(iter(loaded.values())).items()
                   if key in ("metric", "evaluate", "methods")}
         options = code.publish_options()
