@@ -11,6 +11,7 @@ from collections.abc import Sequence
 
 from anabranch._apps.site_config import FILE, SiteConfig
 from anabranch._base import shell_words
+from anabranch._commands.site_check import check
 from anabranch._daemon import review
 from anabranch._daemon.service import serve
 from anabranch._daemon.site_folder import SiteFolder
@@ -18,6 +19,7 @@ from anabranch.errors import AnabranchError
 
 USAGE = """
   %(prog)s INVITE               take part in the server's runs until Ctrl-C
+  %(prog)s check                check site.yaml, and show how its data is read
   %(prog)s review [SHA256]      show what awaits a decision, or all code of one app
   %(prog)s approve SHA256       let this code run, with any settings
   %(prog)s reject SHA256        never run this code, and stop it if it is running
@@ -37,6 +39,9 @@ def site(program: str, arguments: Sequence[str]) -> None:
     if given.action != "review" and (given.action in DECISIONS) != bool(given.value):
         parser.error(f"unknown command {given.action!r}" if given.value else f"{given.action} needs a value")
     config = SiteConfig.read(given.config)
+    if given.action == "check":
+        check(config)
+        return
     if given.action not in ("review", *DECISIONS):
         if given.action.isalpha() and not pathlib.Path(given.action).exists():
             parser.error(f"{given.action!r} is neither a command nor an invitation file")

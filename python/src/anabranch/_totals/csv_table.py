@@ -38,9 +38,9 @@ class CsvTable(Table):
         self.encoding = self._find_encoding(stated.encoding)
         self.has_guessed_encoding = self.encoding == WESTERN and not stated.encoding
         with self._text() as text:
-            header = find_header(text, names, stated)
-        self.separator, self.header_lines = header.separator, header.end
-        super().__init__(header.cells, stated)
+            self.header = find_header(text, names, stated)
+        self.separator = self.header.separator
+        super().__init__(self.header.cells, stated)
         self._width = max((place for place, title in enumerate(self.titles, 1) if title), default=0)
 
     def chunks(self, places: Sequence[int]) -> Iterator[list[Cells]]:
@@ -64,23 +64,30 @@ class CsvTable(Table):
         with reading(self._path), self._text() as text:
             return any(map(pattern.search, iter(lambda: text.read(1 << 20) + text.readline(), "")))
 
+    def looks_like_utf8(self) -> bool:
+        return self._narrowest_encoding() == "utf-8"
+
     def _find_encoding(self, stated: str | None) -> str:
         with self._open(self._path, "rb") as stream:
             start = stream.read(4)
-            marked = next((name for mark, name in BYTE_ORDER_MARKS.items() if start.startswith(mark)), None)
-            if known := marked or stated:
-                return known
-            for pattern, name in (rb"[^\0]\0[^\0]\0", "utf-16-le"), (rb"\0[^\0]\0[^\0]", "utf-16-be"):
-                if re.fullmatch(pattern, start):
-                    return name
-            stream.seek(0)
-            decoder = codecs.getincrementaldecoder("utf-8")()
+        marked = next((name for mark, name in BYTE_ORDER_MARKS.items() if start.startswith(mark)), None)
+        if known := marked or stated:
+            return known
+        for pattern, name in (rb"[^\0]\0[^\0]\0", "utf-16-le"), (rb"\0[^\0]\0[^\0]", "utf-16-be"):
+            if re.fullmatch(pattern, start):
+                return name
+        return WESTERN if self._narrowest_encoding() is None else "utf-8"
+
+    def _narrowest_encoding(self) -> str | None:
+        """Returns ascii, utf-8, or None if the file is in neither."""
+        decoder, is_ascii = codecs.getincrementaldecoder("utf-8")(), True
+        with self._open(self._path, "rb") as stream:
             try:
                 while block := stream.read(1 << 20):
-                    decoder.decode(block)
+                    is_ascii &= decoder.decode(block).isascii()
             except UnicodeError:
-                return WESTERN
-            return "utf-8"
+                return None
+        return "ascii" if is_ascii else "utf-8"
 
     def _text(self) -> Any:
         return self._open(self._path, "rt", encoding=self.encoding, newline="")
@@ -88,13 +95,13 @@ class CsvTable(Table):
     @contextlib.contextmanager
     def _records(self) -> Iterator[tuple[Any, Any]]:
         with self._text() as text:
-            for _ in range(self.header_lines):
+            for _ in range(self.header.end):
                 text.readline()
             reader = csv.reader(text, delimiter=self.separator, skipinitialspace=True, strict=True)
             try:
                 yield text, reader
             except csv.Error as problem:
-                line = self.header_lines + reader.line_num
+                line = self.header.end + reader.line_num
                 raise csv.Error(f"{problem}, at or before line {line}") from None
 
     def _batches(self, reader: Iterator[list[str]], size: int) -> Iterator[list[list[str]]]:
@@ -144,7 +151,7 @@ class CsvTable(Table):
             for row in reader:
                 if _has_content(row):
                     if not remaining:
-                        return f"line {self.header_lines + line}, data row {index + 1}", row
+                        return f"line {self.header.end + line}, data row {index + 1}", row
                     remaining -= 1
                 line = reader.line_num + 1
         raise TableError("the data has changed while it was read")

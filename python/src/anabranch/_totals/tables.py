@@ -75,14 +75,15 @@ def renamed(titles: Sequence[object], stated: TableFormat) -> list[str]:
 class Table(abc.ABC):
     """titles: the names of the columns, after the site's renames
 
+    own_titles: their names in the file
     separator: of a CSV file
     encoding: of a CSV file
     """
 
     separator, encoding, has_guessed_encoding = ",", "utf-8", False
 
-    def __init__(self, titles: Sequence[object], stated: TableFormat) -> None:
-        self.titles, self.stated = renamed(titles, stated), stated
+    def __init__(self, titles: Sequence[Any], stated: TableFormat) -> None:
+        self.own_titles, self.titles, self.stated = titles, renamed(titles, stated), stated
         self._own_rules: dict[int, dict[str, Any]] = {}
         old_names = {caseless(old): new for old, new in stated.rename.items()}
         known = set(map(caseless, self.titles))

@@ -45,11 +45,10 @@ class ParquetTable(Table):
             own += [title for title in self._partition(part) if title not in own]
             titles |= collections.Counter(own)
             schemas.setdefault(tuple(own), part)
-        self._own_titles = list(titles.elements())
+        super().__init__(list(titles.elements()), stated)
         # A part that lacks the column, by the column's place.
         self.lacking = {place: part for schema, part in schemas.items()
-                        for place, title in enumerate(self._own_titles) if title not in schema}
-        super().__init__(self._own_titles, stated)
+                        for place, title in enumerate(self.own_titles) if title not in schema}
 
     def places(self, names: Sequence[str]) -> list[int]:
         places = super().places(names)
@@ -60,7 +59,7 @@ class ParquetTable(Table):
         return places
 
     def chunks(self, places: Sequence[int]) -> Iterator[list[Cells]]:
-        titles = [self._own_titles[place] for place in places]
+        titles = [self.own_titles[place] for place in places]
         for part in self.parts:
             constants = self._partition(part)
             with reading(part), self._file(part) as file:

@@ -1,0 +1,188 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`anabranch site check`: shows a site how its files are read, before any run."""
+
+from __future__ import annotations
+
+import codecs
+import pathlib
+from collections.abc import Sequence
+
+from anabranch._apps.site_config import SiteConfig
+from anabranch._base.printable import printable
+from anabranch._commands.output import print_table
+from anabranch._totals.cells import exact_number
+from anabranch._totals.columns import open_table
+from anabranch._totals.csv_table import CsvTable
+from anabranch._totals.profile import ColumnProfile, profile
+from anabranch._totals.table_format import declared
+from anabranch._totals.tables import Table, caseless
+from anabranch._totals.typed_tables import ParquetTable, files_in, is_parquet
+from anabranch.errors import AnabranchError
+
+TABLE_SUFFIXES = ".csv", ".tsv", ".tab", ".psv", ".parquet", ".pq"
+TEXT_SUFFIXES = "", ".txt", ".dat", ".data", ".asc"  # that may or may not be tables
+MAX_FILES = 20  # of a folder that is not one table
+SEPARATORS = {",": "commas", ";": "semicolons", "\t": "tabs", "|": "bars"}
+
+
+def check(config: SiteConfig) -> None:
+    """Raises an error at the end if there was a problem."""
+    report = _Report()
+    print(f"{printable(config.file)} is valid")
+    if not config.data:
+        report.warn("it names no data")
+    with declared(config.tables):
+        for name, path in config.data.items():
+            print(f"\ndata.{printable(name)}: {printable(path)}")
+            try:
+                _check_dataset(report, path, config.statistics.get(name, []), str(path) in config.tables)
+            except (AnabranchError, OSError) as problem:
+                report.fail(problem)
+    if report.problems:
+        raise AnabranchError(f"found {_plural(report.problems, 'problem')}")
+    print("\nFound no problem.")
+
+
+class _Report:
+    def __init__(self) -> None:
+        self.problems = 0
+
+    def fail(self, text: object) -> None:
+        self.problems += 1
+        print(f"problem: {printable(text)}")
+
+    def warn(self, text: object) -> None:
+        print(f"warning: {printable(text)}")
+
+
+def _check_dataset(report: _Report, path: pathlib.Path, listed: Sequence[str], is_described: bool) -> None:
+    if not path.exists():
+        report.fail(f"{path} does not exist")
+    elif path.is_dir() and not listed:
+        _check_folder(report, path)
+    elif listed or is_described or _is_table(path):
+        _check_table(report, open_table(path, listed), listed)
+    else:
+        print("not a table in CSV or Parquet, so only an app can read it")
+
+
+def _check_folder(report: _Report, folder: pathlib.Path) -> None:
+    files = list(files_in(folder))
+    if files and all(is_parquet(file) or _suffix(file) == ".parquet" for file in files):
+        table = open_table(folder, [])
+        # Files with different columns may be the separate tables of an app.
+        if isinstance(table, ParquetTable) and not table.lacking:
+            _check_table(report, table, [])
+            return
+    print(f"a folder of {_plural(len(files), 'file')}, not a table, so only an app can read it")
+    inner = [file for file in files if _suffix(file) in TABLE_SUFFIXES]
+    for file in inner[:MAX_FILES]:
+        print(f"\n{printable(file)}")
+        try:
+            _check_table(report, open_table(file, []), [])
+        except AnabranchError as problem:
+            report.fail(problem)
+    if inner[MAX_FILES:]:
+        report.warn(f"only {MAX_FILES} of the folder's {len(inner):,} tables were checked")
+
+
+def _suffix(file: pathlib.Path) -> str:
+    return pathlib.PurePath(file.name.lower().removesuffix(".gz")).suffix
+
+
+def _is_table(file: pathlib.Path) -> bool:
+    if is_parquet(file) or _suffix(file) in TABLE_SUFFIXES:
+        return True
+    if _suffix(file) not in TEXT_SUFFIXES:
+        return False
+    try:
+        table = open_table(file, [])
+    except AnabranchError:
+        return False
+    return isinstance(table, CsvTable) and table.header.fits and "".join(table.titles).isprintable()
+
+
+def _check_table(report: _Report, table: Table, listed: Sequence[str]) -> None:
+    rows, columns = profile(table)
+    print(f"{_plural(rows, 'row')}; {printable(_format_of(table))}")
+    permitted, absent = set(), []
+    for name in listed:
+        try:
+            permitted.update(table.places([name]))
+        except AnabranchError as problem:
+            absent.append(f"statistics: {problem}")
+    shown = {place: each for place, each in enumerate(columns) if each.title or each.missing < rows}
+    if rows:
+        print_table([["column", "kind", "missing", "statistics" if listed else "", "values"], *(
+            [each.title, _kind_of(each), each.missing,
+             ("yes" if place in permitted else "no") if listed else "", _values_of(each)]
+            for place, each in shown.items())])
+    for text in absent if rows else ["the table has no rows"]:
+        report.fail(text)
+    for place, column in shown.items():
+        _check_column(report, column, is_used=place in permitted or not listed)
+    _check_format(report, table)
+
+
+def _check_column(report: _Report, column: ColumnProfile, is_used: bool) -> None:
+    if column.fault and column.is_mostly_numeric:
+        if column.words and column.is_coded:
+            report.warn(f"the column {column.title!r} can be read only as categories "
+                        f"({column.fault.private})")
+        else:
+            (report.fail if is_used else report.warn)(column.fault)
+    for code in column.likely_codes():
+        report.warn(f"the column {column.title!r} has {_number(code)}, far from its other values. If that "
+                    "stands for a missing value, state it under tables in site.yaml")
+
+
+def _check_format(report: _Report, table: Table) -> None:
+    own_titles = set(map(caseless, table.own_titles))
+    for old in table.stated.rename:
+        if caseless(old) not in own_titles and not table.stated.is_shared:
+            report.fail(f"site.yaml renames {old!r}, but the file has no such column. Write the file's name "
+                        "for a column first, and the new name second")
+    if not isinstance(table, CsvTable):
+        return
+    if table.has_guessed_encoding:
+        report.warn("the file is not UTF-8, so it was read as Windows-1252. If its text looks wrong, state "
+                    "the encoding under tables in site.yaml")
+    elif not codecs.lookup(table.encoding).name.startswith("utf") and table.looks_like_utf8():
+        report.warn(f"the file looks like UTF-8, but site.yaml states the encoding {table.encoding}")
+    if 2 * sum(exact_number(title) is not None for title in table.titles) > len(table.titles):
+        report.warn("the names of most columns are numbers: add a header if the file has none")
+
+
+def _format_of(table: Table) -> str:
+    if isinstance(table, ParquetTable):
+        return "Parquet" + (f" in {len(table.parts):,} parts" if table.parts[1:] else "")
+    assert isinstance(table, CsvTable)
+    return (f"CSV separated by {SEPARATORS.get(table.separator, repr(table.separator))}, "
+            f"{table.encoding.removesuffix('-sig')}{', gzip' if table.is_compressed else ''}"
+            + (f", header ends on line {table.header.end}" if table.header.end > 1 else ""))
+
+
+def _kind_of(column: ColumnProfile) -> str:
+    if not column.numbers + column.words:
+        return "empty"
+    if not column.fault:
+        return "whole numbers" if column.is_whole else "numbers"
+    if column.is_mostly_numeric and not (column.words and column.is_coded):
+        return "unclear"
+    return "text" if column.counts is None else "categories"
+
+
+def _values_of(column: ColumnProfile) -> str:
+    if column.numbers and not column.fault and not column.is_coded:
+        return " to ".join(dict.fromkeys(map(_number, (column.low, column.high))))
+    counts = sorted((column.counts or {}).items(), key=lambda each: (exact_number(each[0]) or 0, each[0]))
+    return ", ".join(f"{value if len(value) <= 30 else value[:27] + '...'}: {count}"
+                     for value, count in counts)
+
+
+def _number(value: float) -> str:
+    return str(value) if isinstance(value, int) else f"{value:.{15 if value.is_integer() else 7}g}"
+
+
+def _plural(count: int, noun: str) -> str:
+    return f"{count:,} {noun}{'' if count == 1 else 's'}"

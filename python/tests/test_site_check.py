@@ -1,0 +1,111 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`anabranch site check` shows what a run would read, and fails if a run would."""
+
+import warnings
+
+import numpy as np
+import pytest
+
+from anabranch._commands.dispatch import execute
+from anabranch._totals import tables
+
+ROWS = "age;sex;crp;note\n61;F;4,5;a\n55;M;.;b\n70;F;12;c\n"
+TRAIN = "data: {train: rows.csv}\n"
+STATISTICS = TRAIN + "statistics: {train: [age, sex, crp]}\n"
+
+
+@pytest.fixture(params=[1, 100_000], ids=["by-row", "whole"])
+def check(request, tmp_path, monkeypatch, capsys):
+    monkeypatch.setattr(tables, "CHUNK_CELLS", request.param)
+    monkeypatch.setattr("warnings.formatwarning", warnings.formatwarning)  # the command replaces it
+    monkeypatch.chdir(tmp_path)
+
+    def run(config, rows=ROWS, encoding="utf-8"):
+        """Returns the exit status, and the lines without their padding."""
+        (tmp_path / "site.yaml").write_text(config, "utf-8")
+        (tmp_path / "rows.csv").write_text(rows, encoding)
+        with pytest.raises(SystemExit) as exited:
+            execute("anabranch", "site", ["check"])
+        return exited.value.code, [" ".join(line.split()) for line in capsys.readouterr().out.splitlines()]
+
+    return run
+
+
+def test_it_shows_the_format_and_each_column(check, tmp_path):
+    status, lines = check(STATISTICS, "Ward 3\n" + ROWS)
+    assert status == 0 and not (tmp_path / "site-state").exists()
+    assert "3 rows; CSV separated by semicolons, utf-8, header ends on line 2" in lines
+    assert {"age whole numbers 0 yes 55 to 70", "sex categories 0 yes F: 2, M: 1",
+            "crp numbers 1 yes 4.5 to 12", "note categories 0 no a: 1, b: 1, c: 1"} <= set(lines)
+
+
+def test_it_applies_the_stated_format(check):
+    stated = "tables: {train: {encoding: cp1250, decimal: comma, missing: -99, rename: {wiek: age}}}\n"
+    status, lines = check(STATISTICS + stated, "wiek;sex;crp\n-99;Ż;3.250\n55;Ż;950\n", "cp1250")
+    assert status == 0
+    assert {"age whole numbers 1 yes 55", "sex categories 0 yes Ż: 2",
+            "crp whole numbers 0 yes 950 to 3250"} <= set(lines)
+
+
+@pytest.mark.parametrize(("config", "rows", "messages"), [
+    (STATISTICS, "AGE,Sex\n1,F\n", ["'crp' is missing"]),
+    (STATISTICS, "id,x\n1,2\n", ["'age' is missing", "'sex' is missing", "'crp' is missing"]),
+    (STATISTICS, ROWS.replace("12", "n.d."), ["line 4, data row 3 has 'n.d.'"]),
+    (STATISTICS, ROWS.replace("12", "inf"), ["'crp' has a value that is infinite"]),
+    (TRAIN, ROWS.replace("12", "<5"), ["'crp' is not numeric"]),
+    (TRAIN, ROWS.replace("55", "5.500"), ["'age' could be decimal marks or thousands"]),
+    (TRAIN, ROWS.replace(";b", ";b;"), ["line 3, data row 2 has 5 fields"]),
+    (TRAIN, "age,sex\n", ["no rows"]), (TRAIN, "", ["no rows"]),
+    (STATISTICS, "PK\3\4", ["workbook"]),
+    (TRAIN + "tables: {train: {rename: {alter: age}}}", ROWS, ["renames 'alter'"]),
+    (TRAIN + "tables: {train: {columns: {agee: {missing: 9}}}}", ROWS, ["'agee'"]),
+    ("data: {a: none.csv, b: rows.csv}", "x,y\n1\n", ["none.csv does not exist", "1 fields"])])
+def test_it_lists_every_problem_and_fails(check, config, rows, messages):
+    status, lines = check(config, rows)
+    problems = [line for line in lines if line.startswith("problem: ")]
+    assert status and len(problems) == len(messages)
+    assert all(message in problem for message, problem in zip(messages, problems, strict=True))
+
+
+@pytest.mark.parametrize(("rows", "encoding", "message"), [
+    (ROWS.replace("55", "-99"), "utf-8", "'age' has -99"),
+    (ROWS.replace("12", "9999"), "utf-8", "'crp' has 9999"),
+    (ROWS.replace(";F", ";ä"), "cp1252", "encoding"),
+    ("age,crp,sex\n" + "1,1,1\n1,1,2\n" * 5 + "1,1,unknown\n", "utf-8",
+     "'sex' can be read only as categories"),
+    ("age,crp,sex,id\n1,1,F,1\n1,1,F,2\n1,1,F,2b\n", "utf-8", "'id' is not numeric")])
+def test_a_doubt_is_only_a_warning(check, rows, encoding, message):
+    status, lines = check(STATISTICS, rows, encoding)
+    warning, = (line for line in lines if line.startswith("warning: "))
+    assert status == 0 and message in warning
+
+
+def test_a_wrong_site_yaml_fails(check):
+    assert "unknown key 'privacy.min_row'" in check(TRAIN + "privacy: {min_row: 5}")[0]
+
+
+def test_other_data_is_no_error(check, tmp_path):
+    (tmp_path / "images/cat").mkdir(parents=True)
+    (tmp_path / "images/cat/1.png").write_bytes(b"\x89PNG\r\n")
+    (tmp_path / "images/labels.csv").write_text("file,label\n1.png,cat\n")
+    np.save(tmp_path / "x.npy", np.zeros(3))
+    np.savez(tmp_path / "x.npz", np.zeros(3))
+    (tmp_path / "corpus.txt").write_text('One, two, three.\n"Four\nfive, six\n')
+    status, lines = check("data: {images: images, x: x.npy, z: x.npz, corpus: corpus.txt}")
+    assert status == 0 and sum("not a table" in line for line in lines) == 4
+    assert "label categories 0 cat: 1" in lines
+
+
+def test_a_folder_of_parts_is_one_table(check, tmp_path):
+    pd = pytest.importorskip("pandas")
+    pytest.importorskip("pyarrow")
+    pd.DataFrame({"code": [900000000000000101, 7], "year": [1, 2]}).to_parquet(
+        tmp_path / "parts", partition_cols=["year"])
+    status, lines = check("data: {train: parts}")
+    assert status == 0
+    assert {"2 rows; Parquet in 2 parts", "code whole numbers 0 7 to 900000000000000101"} <= set(lines)
+
+
+def test_cells_cannot_control_the_terminal(check):
+    _, lines = check(TRAIN, "a\x1b[2J,b\nx\x1b[2J,1\n2,1\n3,1\n")
+    assert "\\x1b[2J" in "".join(lines) and "\x1b" not in "".join(lines)
