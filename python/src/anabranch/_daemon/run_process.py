@@ -16,10 +16,11 @@ from anabranch._apps.archive import Archive
 from anabranch._base import documents, held_files
 from anabranch._base._durable import make_private_folder
 from anabranch._base.file_lock import locked
+from anabranch._daemon import watchdog
 from anabranch._daemon.gate import Status
 from anabranch._daemon.process_tree import ProcessTree
+from anabranch._daemon.working_folder import absolute_search_paths
 
-WORKER = "anabranch._daemon.worker"
 MAX_CRASHES = 3  # without a completed round in between
 RETRY_SECONDS = 5
 STOP_SECONDS = 3
@@ -28,15 +29,16 @@ _CACHES = "block-*", "download-*", "residual-*", "update-*", "initial"
 
 
 class RunProcess:
-    """failure: why the run has failed at this site. It is tried again when the service restarts"""
+    """failure: why the run has failed at this site. It is tried again after `forgive` or a restart"""
 
     def __init__(self, folder: pathlib.Path) -> None:
-        self.folder, self.log = folder, folder / "log.txt"
-        self.task: documents.Document | None = None
+        self.folder, self.log, self.lock = folder, folder / "log.txt", folder / "state" / "lock"
+        self.task: documents.Document = {}
         self.failure: Status | None = None
         self.setback = ""
         self._process: ProcessTree | None = None
         self._lease: IO[str] | None = None
+        self._watchdog: subprocess.Popen[bytes] | None = None
         self._crashes, self._rounds, self._retry_at = 0, 0, 0.0
 
     @property
@@ -50,16 +52,22 @@ class RunProcess:
         return documents.read(file)["result"] if file.exists() else None
 
     def can_start(self) -> bool:
-        """After a crash of the service, its process for this run may take a moment to notice."""
-        if self._process or self.failure or time.monotonic() < self._retry_at:
-            return False
-        with contextlib.suppress(FileNotFoundError), open(self.folder / "state" / "lock", "a") as lock:
-            return locked(lock)
-        return True
+        return not (self._process or self.failure or time.monotonic() < self._retry_at)
+
+    def has_survivor(self) -> bool:
+        """Whether a process that this service has not started holds the run's state."""
+        with contextlib.suppress(FileNotFoundError), open(self.lock, "a") as lock:
+            return not locked(lock)
+        return False
+
+    def forgive(self) -> None:
+        """The cause of a failure may be gone, so the run is tried again at once."""
+        self.failure, self.setback, self._crashes, self._retry_at = None, "", 0, 0.0
 
     def start(self, archive: Archive | None, task: documents.Document) -> None:
         """Unpacks the verified archive anew, so that nothing else can be in its folder."""
-        make_private_folder(self.folder / "work")
+        for name in "work", "launch":
+            make_private_folder(self.folder / name)
         self._tidy()
         for file in self.folder.glob("failure-*.json"):  # it would be taken for that of the new process
             held_files.remove(file)
@@ -69,16 +77,21 @@ class RunProcess:
         self.task, self.setback = task, ""
         self._lease = open(self.folder / f"lease-{secrets.token_hex(8)}", "a")
         locked(self._lease)
-        command = [*(task["launch"] or [sys.executable]), "-m", WORKER, str(self.folder), self._lease.name]
+        lease = self._lease.name
+        command = [*(task["launch"] or [sys.executable]), "-m", watchdog.WORKER, str(self.folder), lease]
+        environment = {**os.environ, **absolute_search_paths(), "PYTHONUNBUFFERED": "1",
+                       "PYTHONIOENCODING": "utf-8", watchdog.VARIABLE: lease}
         with self.log.open("ab") as log:
             try:
-                self._process = ProcessTree(
-                    command, cwd=self.folder / "work", stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                    env={**os.environ, "PYTHONUNBUFFERED": "1", "PYTHONIOENCODING": "utf-8"})
+                # `python -m` imports from its current folder, so the worker changes to `work` only later.
+                self._process = ProcessTree(command, cwd=self.folder / "launch", stdin=subprocess.DEVNULL,
+                                            stdout=log, stderr=log, env=environment)
             except OSError as problem:
                 log.write(f"{command[0]}: {problem.strerror}\n".encode())
                 self.failure = Status("failed", f"the site's launch command cannot run: {problem.strerror}")
                 self.stop()
+        if self._process and sys.platform != "win32":
+            self._watchdog = watchdog.watch(lease, self._process.pid)
 
     def has_just_ended(self) -> bool:
         """Takes note of the process's end. One that has reported its end but hangs is stopped."""
@@ -109,11 +122,16 @@ class RunProcess:
 
     def stop(self) -> None:
         """The site does not leave the run, so an open round waits for it to come back."""
-        if self._lease:
-            self._lease.close()
-        process, self._process, self._lease = self._process, None, None
+        process, guard, lease = self._process, self._watchdog, self._lease
+        self._process = self._watchdog = self._lease = None
         if process:
             process.stop(STOP_SECONDS)
+        if guard:
+            guard.kill()
+            guard.wait()
+        if lease:
+            lease.close()
+            watchdog.kill_leased(lease.name)
 
     def retire(self) -> None:
         """Keeps the log, the models, the local tensors and the app's own files."""

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import pathlib
 import time
 from typing import NoReturn
@@ -15,6 +16,8 @@ from anabranch._base.documents import Document
 from anabranch._base.file_lock import locked
 from anabranch._base.printable import printable
 from anabranch._base.schedule import Backoff
+from anabranch._daemon import watchdog
+from anabranch._daemon.config_watch import ConfigWatch
 from anabranch._daemon.mailbox import Mailbox
 from anabranch._daemon.offers import Offer, offers_of
 from anabranch._daemon.site_folder import SiteFolder
@@ -25,7 +28,7 @@ from anabranch.errors import AnabranchError, Away
 from anabranch.invitation import Invitation
 
 POLL_SECONDS = 0.1
-CHECK_SECONDS = 1  # between two looks at the site's decisions and installed packages
+CHECK_SECONDS = 1  # between two looks at the site's settings, decisions and installed packages
 
 
 def serve(invite: pathlib.Path, config: SiteConfig, key: pathlib.Path | None) -> NoReturn:
@@ -41,18 +44,19 @@ def serve(invite: pathlib.Path, config: SiteConfig, key: pathlib.Path | None) ->
         if not locked(stack.enter_context(open(folder.path / "lock", "a", opener=held_files.opener))):
             raise AnabranchError(f"a site is already running with the state in {folder.path}")
         folder.enter(invitation)
+        watchdog.kill_leased(os.path.join(folder.path, "runs", ""))  # the survivors of an earlier service
         mailbox = stack.enter_context(contextlib.closing(Mailbox(invitation, SentLog(folder.path))))
         supervisor = stack.enter_context(contextlib.closing(
             Supervisor(invite.absolute(), invitation.federation, folder, mailbox.download, _say)))
         _say(f"{invitation.client} waits for runs of '{invitation.federation}'; its state is {folder.path}")
         own_key = signatures.signed(Signer(invitation.key), signatures.SITE_KEY, folder.public_key)
-        _Loop(config, folder, mailbox, supervisor, own_key).run()
+        _Loop(ConfigWatch(config, _say), folder, mailbox, supervisor, own_key).run()
 
 
 class _Loop:
-    def __init__(self, config: SiteConfig, folder: SiteFolder, mailbox: Mailbox, supervisor: Supervisor,
+    def __init__(self, settings: ConfigWatch, folder: SiteFolder, mailbox: Mailbox, supervisor: Supervisor,
                  own_key: str) -> None:
-        self._config, self._folder, self._mailbox, self._supervisor = config, folder, mailbox, supervisor
+        self._settings, self._folder, self._mailbox, self._supervisor = settings, folder, mailbox, supervisor
         self._own_key, self._backoff = own_key, Backoff()
         self._offers: list[Offer] | None = None
         self._unsaved_inbox: Document | None = None
@@ -65,15 +69,17 @@ class _Loop:
                 _say(f"{problem}; retrying")
 
     def _serve(self) -> NoReturn:
-        checked_at, runs = 0.0, {}
+        checked_at, runs, settings = 0.0, {}, self._settings
         while True:
             has_news = self._receive() | self._supervisor.has_news()
-            if self._offers is None:
-                continue
             if has_news or time.monotonic() > checked_at + CHECK_SECONDS:
-                statuses = self._supervisor.update(self._offers, self._config)
+                settings.refresh()
+                statuses = self._supervisor.update(
+                    self._offers or [], settings.config, not settings.is_changing, settings.is_broken)
                 checked_at, runs = time.monotonic(), {uid: each._asdict() for uid, each in statuses.items()}
-            self._mailbox.report({"key": self._own_key, "maxRuns": self._config.max_runs, "runs": runs})
+            if self._offers is not None:
+                self._mailbox.report(
+                    {"key": self._own_key, "maxRuns": settings.config.max_runs, "runs": runs})
 
     def _receive(self) -> bool:
         try:

@@ -5,8 +5,10 @@ from __future__ import annotations
 
 import datetime
 import functools
+import hashlib
 import pathlib
 import re
+from collections.abc import Iterable
 
 from anabranch._apps.archive import Archive
 from anabranch._base import documents, held_files
@@ -90,6 +92,19 @@ class SiteFolder:
         with replacing(self.archive_file(archive.sha256)) as stream:
             stream.write(archive.content)
 
+    def input(self, sha256: str) -> documents.Document | None:
+        """Returns None if the site lacks this input of a run, or its copy has been changed."""
+        file = self.archive_file(sha256).with_suffix(".input")
+        try:
+            content = held_files.read_bytes(file)
+            return documents.decode(file, content) if hashlib.sha256(content).hexdigest() == sha256 else None
+        except (FileNotFoundError, AnabranchError):
+            return None
+
+    def keep_input(self, sha256: str, content: bytes) -> None:
+        with replacing(self.archive_file(sha256).with_suffix(".input")) as stream:
+            stream.write(content)
+
     def decide(self, code: str, approved: bool) -> None:
         documents.write(self.archive_file(code).with_suffix(".json"), {"approved": approved, "at": _now()})
 
@@ -98,17 +113,27 @@ class SiteFolder:
         file = self.archive_file(code).with_suffix(".json")
         return documents.read(file).get("approved") is True if file.exists() else None
 
-    def _newest_approved(self) -> dict[str, str]:
+    def _newest_approved(self) -> documents.Document:
+        """Release 0.3 did not record signatures."""
         file = self.path / "approved.json"
-        return documents.read(file)["apps"] if file.exists() else {}
+        return {"apps": {}, "signatures": {}} | (documents.read(file) if file.exists() else {})
 
-    def note_approved(self, codes: dict[str, str]) -> None:
+    def note_approved(self, offers: Iterable[Offer]) -> None:
         """Records the approved or signed code of each app, for the next review to compare with."""
-        if codes and not codes.items() <= (known := self._newest_approved()).items():
-            documents.write(self.path / "approved.json", {"apps": known | codes})
+        known, newest = self._newest_approved(), {offer.app: offer for offer in offers}
+        apps = known["apps"] | {app: offer.code for app, offer in newest.items()}
+        signed = known["signatures"] | {offer.code: offer.signatures for offer in newest.values()}
+        wanted = {"apps": apps, "signatures": {code: signed.get(code, []) for code in apps.values()}}
+        if wanted != known:
+            documents.write(self.path / "approved.json", wanted)
+
+    def signatures(self, code: str) -> list[str]:
+        """Those with which the code of `last_approved` has arrived."""
+        return list(self._newest_approved()["signatures"].get(code, ()))
 
     def last_approved(self, app: str) -> Archive | None:
-        code = self._newest_approved().get(app)
+        """The code that was last trusted, which need not be trusted any more."""
+        code = self._newest_approved()["apps"].get(app)
         return self.archive(code) if code and self.decision(code) is not False else None
 
     def confirm(self, fingerprint: str) -> None:

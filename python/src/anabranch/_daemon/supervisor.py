@@ -27,8 +27,12 @@ from anabranch._daemon.gate import (
 from anabranch._daemon.offers import Offer
 from anabranch._daemon.run_process import RunProcess
 from anabranch._daemon.site_folder import SiteFolder
+from anabranch._daemon.task_changes import may_continue
 from anabranch._totals.query import Query
 from anabranch.errors import AnabranchError, Away
+
+PAUSED = Status("waiting", "the site's settings in site.yaml await a correction or a restart")
+BLOCKED = Status("waiting", "an earlier process of this run is still alive at the site")
 
 
 class Supervisor:
@@ -42,13 +46,19 @@ class Supervisor:
         self._archives: dict[str, Archive] = {}
         self._inputs: dict[str | None, Document] = {}
         self._printed: dict[str, str] = {}
+        self._config: SiteConfig | None = None
 
     def has_news(self) -> bool:
         """Whether a process has ended since the last call."""
         return any([process.has_just_ended() for process in self._processes.values()])
 
-    def update(self, offers: Sequence[Offer], config: SiteConfig) -> dict[str, Status]:
+    def update(self, offers: Sequence[Offer], config: SiteConfig, may_start: bool = True,
+               is_paused: bool = False) -> dict[str, Status]:
         """Starts and stops processes. Returns the site's status in each run, by uid."""
+        if config != self._config:
+            self._config = config
+            for process in self._processes.values():
+                process.forgive()
         for uid in self._processes.keys() - {offer.uid for offer in offers}:
             process, title = self._processes.pop(uid), self._printed.pop(uid, "").partition(" (")[0]
             process.retire()
@@ -62,7 +72,7 @@ class Supervisor:
         for offer in offers:
             process = self._processes.setdefault(offer.uid, RunProcess(self._folder.run(offer)))
             try:
-                status = self._advance(offer, config, process)
+                status = self._advance(offer, config, process, may_start, is_paused)
                 hint = _hint(status, process)
             except (OSError, AnabranchError, Away) as problem:
                 process.stop()
@@ -72,15 +82,19 @@ class Supervisor:
             if line != self._printed.get(offer.uid):
                 self._say(line)
             self._printed[offer.uid] = line
-        self._folder.note_approved(
-            {offer.app: offer.code for offer in offers if is_approved(offer, config, self._folder)})
+        self._folder.note_approved(offer for offer in offers if offer.task != "statistics"
+                                   and is_approved(offer, config, self._folder))
         return statuses
 
-    def _advance(self, offer: Offer, config: SiteConfig, process: RunProcess) -> Status:
+    def _advance(self, offer: Offer, config: SiteConfig, process: RunProcess, may_start: bool,
+                 is_paused: bool) -> Status:
         if process.result is not None:
             return FINISHED
         if offer.state == "finished" and not process.folder.exists():
             return Status("absent", "the run has ended without this site")
+        if is_paused:
+            process.stop()
+            return PAUSED
         if not process.failure:
             self._receive(offer, process)
         obstacle = process.failure or objection(offer, config, self._folder)
@@ -92,10 +106,13 @@ class Supervisor:
             process.stop()
             return obstacle or READY
         task = self._task(offer, config)
-        if task != process.task:  # the checks above were of this task, so no other may keep running
+        if process.is_running and not may_continue(process.task, task):
             process.stop()
+            self._say(f"run {offer.id} ({offer.app}) restarts, because its settings have changed")
+        if not process.is_running and process.has_survivor():
+            return BLOCKED
         busy = sum(each.is_running for each in self._processes.values())
-        if busy < config.max_runs and process.can_start():
+        if may_start and busy < config.max_runs and process.can_start():
             process.start(None if offer.task == "statistics" else self._archives[offer.code], task)
         if process.setback and not process.failure:
             return RUNNING._replace(detail=f"restarting after: {process.setback}")
@@ -108,6 +125,7 @@ class Supervisor:
             if hashlib.sha256(content).hexdigest() != offer.input:
                 process.failure = Status("failed", "the run's input does not have its SHA-256")
                 return
+            self._folder.keep_input(offer.input, content)  # for `site review`
             self._inputs[offer.input] = documents.decode("the run's input", content)
         if offer.task == "statistics":
             return
@@ -124,7 +142,8 @@ class Supervisor:
     def _missing(self, offer: Offer, config: SiteConfig) -> Status | None:
         """A launch command may lead to other packages and paths, which only its process can check."""
         if not config.launch:
-            config.require_data()
+            if absent := [name for name, path in config.data.items() if not path.exists()]:
+                return Status("waiting", f"the path of data.{absent[0]} in site.yaml does not exist")
             try:
                 require_installed(self._archives[offer.code].files)
             except MissingPackages as problem:
@@ -150,6 +169,8 @@ def _hint(status: Status, process: RunProcess) -> str:
     """What only the site's administrator sees."""
     if status in (UNAPPROVED, UNCONFIRMED):
         return "; see 'anabranch site review'"
+    if status == BLOCKED:
+        return f"; end the process that has {process.lock} open"
     if status == FINISHED:
         return f", {process.result}; see {process.folder}"
     return f"; see {process.log}" if status.state in ("running", "failed") and process.log.exists() else ""

@@ -6,6 +6,7 @@ from __future__ import annotations
 import dataclasses
 import os
 import pathlib
+import subprocess
 import sys
 import threading
 import time
@@ -21,7 +22,7 @@ from anabranch._base import documents, held_files
 from anabranch._base._durable import replacing
 from anabranch._base.file_lock import locked
 from anabranch._base.vectors import chunks
-from anabranch._daemon import failure
+from anabranch._daemon import failure, watchdog, working_folder
 from anabranch._model.model import model_of
 from anabranch._model.wrappers import unwrap
 from anabranch._totals.evaluation import evaluate
@@ -35,9 +36,18 @@ from anabranch.invitation import Invitation
 from anabranch.join import Result, join
 from anabranch.privacy._shared_floor import SharedFloor
 
+_watchdogs: list[subprocess.Popen[bytes]] = []  # Python warns of a running child that nothing refers to
+
 
 def main(folder: pathlib.Path, lease: pathlib.Path) -> int:
-    threading.Thread(target=_exit_without_service, args=(lease,), daemon=True).start()
+    os.environ[watchdog.VARIABLE] = str(lease)
+    if os.getpid() == 1:  # no process in a container can kill its first one
+        return subprocess.call([sys.executable, "-m", watchdog.WORKER, folder, lease])
+    if sys.platform == "win32":
+        threading.Thread(target=_exit_without_service, args=(lease,), daemon=True).start()
+    else:
+        _watchdogs.append(watchdog.watch(str(lease), os.getpid()))
+    working_folder.enter(folder / "work")
     task = documents.read(folder / "task.json")
     try:
         is_first = os.environ.get("RANK", "0") == "0"
@@ -60,7 +70,7 @@ def main(folder: pathlib.Path, lease: pathlib.Path) -> int:
 
 
 def _exit_without_service(lease: pathlib.Path) -> None:
-    """The service holds this lock. Unlike a signal, it reaches through any launch command."""
+    """For a launch command that leads out of the service's job object."""
     with open(lease, "a", opener=held_files.opener) as stream:
         while not locked(stream):
             time.sleep(0.2)
