@@ -109,6 +109,47 @@ def test_changed_code_needs_a_new_approval_and_is_shown_as_a_difference(site):
         "==== app.py (changed)", "+x = 1  # \\x1b[2K\\u202e", "==== empty.py (added)"]
 
 
+def test_review_compares_only_with_code_that_is_trusted_now(site):
+    key = generate_signing_key(site.home / "reviewer")
+    site.configure(f"reviewers: [{key}]")
+    files = {"util.py": "UNCHANGED = 1"}
+    code = Archive.of({"app.py": RAISES, **files}).sha256
+    signature = signatures.signed(Signer(read_signing_key(site.home / "reviewer")), signatures.APP, code)
+    site.offer(files=files, state="waiting", signatures=[signature])
+    assert site.statuses() == [READY]
+    site.offer(files=files, state="waiting")
+    assert "UNCHANGED = 1" in site.review()  # the same code, without its signature
+
+    site.runs.clear()
+    site.offer(RAISES + "x = 1\n", files=files)
+    review = site.review()
+    assert "==== util.py (unchanged)" in review and f"review {code}" in review and "UNCHANGED" not in review
+    site.configure("")
+    review = site.review()
+    assert "UNCHANGED = 1" in review and "   4      int(" in review and "Changes since" not in review
+
+
+def test_review_names_the_task_and_the_data_of_each_run(site):
+    def sent(fields):
+        content = json.dumps({"format": 1, **fields}).encode()
+        site.served[hashlib.sha256(content).hexdigest()] = content
+        return hashlib.sha256(content).hexdigest()
+
+    site.configure("data: {train: ., labs: .}\nstatistics.labs: [age]")
+    site.offer(input=sent({"rows": 90, "sites": ["a", "b"], "columns": [{"column": "crp"}, {"column": "x"}]}))
+    site.offer(task="evaluation")
+    site.offer(task="statistics", input=sent({"dataset": "labs", "columns": [
+        {"name": "age"}, {"name": "sex\x1b", "categories": ["F", "M"]}]}))
+    site.offer(input=sent({"columns": 3}))
+    training, evaluation, statistics, invalid = site.review().split("Run ")[1:]
+    assert "training" in training and "data.train" in training and "data.labs" in training
+    assert "statistics of crp, x" in training and "a, b" in training and "4711" in training
+    assert "evaluation" in evaluation and "data.labs" in evaluation and "statistics" not in evaluation
+    assert "data.labs" in statistics and "data.train" not in statistics
+    assert "age, sex\\x1b (F, M)" in statistics and "lacks sex" in statistics
+    assert "cannot be read" in invalid and "site approve" in invalid
+
+
 def test_other_code_under_an_approved_hash_never_runs(site):
     code = site.offer(approved=True)
     site.served[code] = Archive.of({"app.py": "print()"}).content

@@ -65,11 +65,18 @@ def is_approved(offer: Offer, config: SiteConfig, folder: SiteFolder) -> bool:
 
 
 def _unapproved(offer: Offer, config: SiteConfig, folder: SiteFolder) -> Status | None:
-    decision = folder.decision(offer.code)
+    decision = decision_on(offer.code, offer.signatures, config, folder)
     if decision is False:
         return Status("refused", "the site has rejected the code")
-    signers = (signatures.signer_of(each, signatures.APP, offer.code) for each in offer.signatures)
-    return None if decision or any(signer in config.reviewers for signer in signers) else UNAPPROVED
+    return None if decision else UNAPPROVED
+
+
+def decision_on(code: str, signed: list[str], config: SiteConfig, folder: SiteFolder) -> bool | None:
+    """Whether the site trusts this code now; None if neither it nor one of its reviewers has decided."""
+    if (decision := folder.decision(code)) is not None:
+        return decision
+    signers = (signatures.signer_of(each, signatures.APP, code) for each in signed)
+    return any(signer in config.reviewers for signer in signers) or None
 
 
 def unconfirmed(offer: Offer, folder: SiteFolder) -> Status | None:

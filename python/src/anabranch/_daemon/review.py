@@ -9,19 +9,24 @@ from collections.abc import Iterator
 from anabranch._apps.archive import Archive
 from anabranch._apps.site_config import SiteConfig
 from anabranch._base.printable import printable
-from anabranch._daemon.gate import UNAPPROVED, UNCONFIRMED, objection, unconfirmed
+from anabranch._daemon.gate import UNAPPROVED, UNCONFIRMED, decision_on, objection, unconfirmed
 from anabranch._daemon.offers import KeyGroup, Offer
+from anabranch._daemon.run_summary import summary
 from anabranch._daemon.site_folder import SiteFolder
 from anabranch.errors import AnabranchError
 
 
 def pending(config: SiteConfig, folder: SiteFolder, command: str) -> Iterator[str]:
-    """Yields the lines about all unapproved code and unconfirmed keys."""
-    offers = folder.offers()
+    """Yields the lines about all runs, unapproved code and unconfirmed keys."""
+    offers, groups = folder.offers(), _unconfirmed_groups(folder)
+    for offer in offers:
+        yield from (*summary(offer, config, folder), "")
     waiting = [offer for offer in offers if objection(offer, config, folder) == UNAPPROVED]
     for code in dict.fromkeys(offer.code for offer in waiting):
-        yield from _code([offer for offer in waiting if offer.code == code], folder, command)
-    for group in _unconfirmed_groups(folder):
+        yield from _code([offer for offer in waiting if offer.code == code], config, folder, command)
+    if offers and not waiting and not groups:
+        yield "Nothing awaits a decision."
+    for group in groups:
         yield from (f"Keys for secure aggregation, with the fingerprint {group.fingerprint}",
                     f"  unmasking servers: {', '.join(group.keys('opener'))}",
                     f"  sites: {', '.join(group.keys('site'))}",
@@ -29,19 +34,29 @@ def pending(config: SiteConfig, folder: SiteFolder, command: str) -> Iterator[st
                     f"  {command} confirm {group.fingerprint}", "")
 
 
-def _code(offers: list[Offer], folder: SiteFolder, command: str) -> Iterator[str]:
+def _code(offers: list[Offer], config: SiteConfig, folder: SiteFolder, command: str) -> Iterator[str]:
     app, code = offers[0].app, offers[0].code
     yield f"App {app}, with the SHA-256 {code}"
-    yield from (f"  run {offer.id}: extra = {printable(offer.extra)}" for offer in offers)
-    archive, approved = folder.archive(code), folder.last_approved(app)
+    yield from (f"  for run {offer.id} ({offer.task})" for offer in offers)
+    archive, approved = folder.archive(code), _baseline(offers[0], config, folder)
     if not archive:
         yield from ("The site has no valid copy of this code. Its output says why.", "")
         return
     if approved:
         yield f"Changes since the approved version {approved.sha256}:"
+        yield f"(To see the whole of that version: {command} review {approved.sha256})"
     yield from difference(approved, archive) if approved else listing(archive)
     yield from ("", "Approved code is not sandboxed: it can read and send whatever this user can.",
                 f"  {command} approve {code}", f"  {command} reject {code}", "")
+
+
+def _baseline(offer: Offer, config: SiteConfig, folder: SiteFolder) -> Archive | None:
+    """Nobody here may have read code that ran on a signature, so it counts only while that does."""
+    last = folder.last_approved(offer.app)
+    if last and last.sha256 != offer.code and decision_on(
+            last.sha256, folder.signatures(last.sha256), config, folder):
+        return last
+    return None
 
 
 def listing(archive: Archive) -> Iterator[str]:
@@ -54,7 +69,9 @@ def listing(archive: Archive) -> Iterator[str]:
 def difference(old: Archive, new: Archive) -> Iterator[str]:
     for name in sorted({*old.files, *new.files}):
         before, after = old.files.get(name), new.files.get(name)
-        if before != after:
+        if before == after:
+            yield from ("", f"==== {name} (unchanged)")
+        else:
             change = "added" if before is None else "deleted" if after is None else "changed"
             yield from ("", f"==== {name} ({change})")
             # Compared before escaping, which could make two different lines look equal.
