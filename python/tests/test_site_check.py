@@ -55,6 +55,7 @@ def test_it_applies_the_stated_format(check):
     (TRAIN, ROWS.replace("12", "<5"), ["'crp' is not numeric"]),
     (TRAIN, ROWS.replace("55", "5.500"), ["'age' could be decimal marks or thousands"]),
     (TRAIN, ROWS.replace(";b", ";b;"), ["line 3, data row 2 has 5 fields"]),
+    (TRAIN, "ward,x,y\na,1,1\nb,2,2\nc,4,4\nTotal,7,7\n", ["row of totals"]),
     (TRAIN, "age,sex\n", ["no rows"]), (TRAIN, "", ["no rows"]),
     (STATISTICS, "PK\3\4", ["workbook"]),
     (TRAIN + "tables: {train: {rename: {alter: age}}}", ROWS, ["renames 'alter'"]),

@@ -99,9 +99,17 @@ def test_a_number_that_the_file_makes_ambiguous_is_refused(saved, content):
     "x,y\n1.125,1\n", "x;y\n1,125;1\n", "x\ty\n1.125\t1\n", "x\n1,125\n", "x;y\n1.125;0.5\n",
     "x\ty\n1,125\t7,2\n", "x;day;icd\n1,125;12.03.2020;E11.9\n", "x;ph;icd\n1,125;7,2;250.1\n",
     'x,name\n1.125,"Meier, 2,5 rooms"\n', 'x,cost\n1.125,"1,250"\n', 'x,cost\n1.125,"1,250.50"\n',
-    'x,choices\n1.125,"1,2"\n1.125,"1,2,4"\n', "x;y\n1,125;.\n"])
+    'x,choices\n1.125,"1,2"\n1.125,"1,2,4"\n', "x;y\n1,125;.\n", '"x"\n"1,125";""\n'])
 def test_a_number_that_the_file_explains_is_read(saved, content):
     assert set(values(saved(content), "x")) == {1.125}
+
+
+@pytest.mark.parametrize("label", ["Total,", ",Grand total:", "Summe,"])
+def test_a_spreadsheets_row_of_totals_is_refused(saved, label):
+    rows = "kind,ward,dose\nPartial,a,0.1\nTotal,b,0.2\nPartial,c,\n"
+    assert "line 5" in refusal(saved(f"{rows}{label},0.3\n,,\n"), "dose").private
+    assert values(saved(f"{rows}{label},0.4\n"), "dose") == [0.1, 0.2, None, 0.4]
+    assert values(saved(f"{rows}Partial,d,0.3\n"), "dose") == [0.1, 0.2, None, 0.3]
 
 
 def test_each_column_has_its_own_decimal_mark(saved):

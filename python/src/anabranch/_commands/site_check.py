@@ -22,6 +22,7 @@ from anabranch.errors import AnabranchError
 TABLE_SUFFIXES = ".csv", ".tsv", ".tab", ".psv", ".parquet", ".pq"
 TEXT_SUFFIXES = "", ".txt", ".dat", ".data", ".asc"  # that may or may not be tables
 MAX_FILES = 20  # of a folder that is not one table
+MAX_CODES = 8  # a numeric column with more values shows its range
 SEPARATORS = {",": "commas", ";": "semicolons", "\t": "tabs", "|": "bars"}
 
 
@@ -173,7 +174,7 @@ def _kind_of(column: ColumnProfile) -> str:
 
 
 def _values_of(column: ColumnProfile) -> str:
-    if column.numbers and not column.fault and not column.is_coded:
+    if column.numbers and not column.fault and (not column.is_coded or len(column.counts or ()) > MAX_CODES):
         return " to ".join(dict.fromkeys(map(_number, (column.low, column.high))))
     counts = sorted((column.counts or {}).items(), key=lambda each: (exact_number(each[0]) or 0, each[0]))
     return ", ".join(f"{value if len(value) <= 30 else value[:27] + '...'}: {count}"

@@ -64,11 +64,13 @@ class Scan:
     def __init__(self, table: Table, names: Sequence[str]) -> None:
         self.table, self._marks = table, DecimalMarks(table)
         self._places = dict(zip(names, table.places(names), strict=True))
+        self._numeric: list[NumericColumn] = []
 
     def reader(self, name: str, categories: Sequence[str] | None) -> Reader:
         place = self._places[name]
         if categories is None:
-            return NumericColumn(self.table, name, place, self._marks.of(place)).read
+            self._numeric.append(NumericColumn(self.table, name, place, self._marks.of(place)))
+            return self._numeric[-1].read
         return CategoryColumn(self.table, name, place, self._marks.of(place), categories).read
 
     def read(self, readers: Sequence[Reader]) -> Iterator[list[Array]]:
@@ -81,3 +83,5 @@ class Scan:
             rows += len(chunk[0])
         for name, place in self._places.items():
             self._marks.require_one_meaning(name, place)
+        for column in self._numeric:
+            column.require_no_total()

@@ -16,6 +16,7 @@ from anabranch._totals.tables import caseless, renamed
 SEPARATORS = ",;\t|"
 MAX_HEADER = 1 << 20
 MAX_TITLE_LINES = 10
+_QUOTED_NUMBER = re.compile(r'"[-+]?\d+,\d+"\s*')
 
 
 @dataclasses.dataclass(frozen=True)
@@ -62,7 +63,7 @@ def find_header(text: IO[str], names: Sequence[str], stated: TableFormat) -> Hea
             end = best.end
         begin = end
     # Where a single column has quotes around its commas, commas were the separator.
-    if len(header.cells) == 1 and any(re.match(r'"[^"]*\d,\d', line) for line in lines[header.end:]):
+    if len(header.cells) == 1 and any(map(_QUOTED_NUMBER.fullmatch, lines[header.end:])):
         return dataclasses.replace(header, separator=",")
     return header
 

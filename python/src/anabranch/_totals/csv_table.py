@@ -116,7 +116,7 @@ class CsvTable(Table):
             if set(map(len, rows)) != {fields} or not self._width <= fields <= len(self.titles):
                 for index, row in enumerate(rows, count):
                     self._require_aligned(row, index, fields)
-            count += len(rows)
+            count, self.last_row = count + len(rows), rows[-1]
             yield rows
 
     def _require_aligned(self, row: list[str], index: int, fields: int) -> None:

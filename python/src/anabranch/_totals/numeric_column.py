@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Sequence
 
@@ -22,6 +23,7 @@ def _plain(text: str) -> str:
 
 _WORDS = BOOLEANS | dict.fromkeys(map(_plain, MISSING), "nan")
 _FOREIGN = {mark: re.compile(rf"[{other}](?:\d|(?<=\d.))") for mark, other in OTHER_MARK.items()}
+_TOTAL = re.compile(r"(?i)(grand )?total[es]?|totaal|sum|summ?a|summe|somme|gesamt(summe|ergebnis)?")
 
 
 class NumericColumn:
@@ -29,6 +31,7 @@ class NumericColumn:
 
     def __init__(self, table: Table, name: str, place: int, marks: Marks) -> None:
         self._table, self._name, self._marks, self._mark = table, name, marks, table.decimal_of(place)
+        self._rows, self._nonzero, self._sum, self._last = 0, 0, 0.0, math.nan
 
     def read(self, cells: Cells, first_row: int) -> Array:
         """Returns NaN for a missing value."""
@@ -40,7 +43,20 @@ class NumericColumn:
             row = int(np.argmax(huge))
             raise self._error(f"has a value that is infinite or beyond {MAX_MAGNITUDE:g}", first_row + row,
                               cells[row])
+        if len(values):
+            self._rows, self._last = first_row + len(values), float(values[-1])
+            self._nonzero += int(np.count_nonzero(np.abs(values) > 0))
+            self._sum += float(np.nansum(values))
         return values
+
+    def require_no_total(self) -> None:
+        """Call this after the last chunk. The label alone proves nothing, since `Total` can be a category."""
+        label = next(filter(None, map(str.strip, self._table.last_row)), "")
+        if (_TOTAL.fullmatch(label.rstrip(": ")) and self._nonzero > 2
+                and math.isclose(self._sum, 2 * self._last, rel_tol=1e-6)):
+            raise TableError("the table ends with a row of totals: remove it",
+                             f"{Sample(self._rows - 1, label).describe(self._table)} and the sum of the "
+                             f"column {self._name!r}")
 
     def is_number(self, cell: str) -> bool:
         """Also true of a missing value."""

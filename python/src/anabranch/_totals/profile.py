@@ -32,7 +32,7 @@ class ColumnProfile:
         self.low, self.high, self.is_whole = math.inf, -math.inf, True
         self.counts: collections.Counter[str] | None = collections.Counter()
         self.fault: TableError | None = None
-        self._column = NumericColumn(table, self.title, place, marks.of(place))
+        self.reader = NumericColumn(table, self.title, place, marks.of(place))
         self._codes = MissingCodes(table.codes_of(place), table.decimal_of(place))
         self._has_only_diagnoses = True
         self._ordinary: list[float] = []  # the extremes without the usual codes
@@ -41,7 +41,7 @@ class ColumnProfile:
         cells = self._codes.blanked(cells)
         if not self.fault:
             try:
-                self._add_numbers(cells, self._column.read(cells, first_row))
+                self._add_numbers(cells, self.reader.read(cells, first_row))
             except TableError as fault:
                 self.fault = fault
         if self.fault:
@@ -86,7 +86,7 @@ class ColumnProfile:
         for cell, times in counts.items():
             if is_missing(cell):
                 self.missing += times
-            elif self._column.is_number(cell) or any(ungrouped(cell, mark) != cell for mark in ".,"):
+            elif self.reader.is_number(cell) or any(ungrouped(cell, mark) != cell for mark in ".,"):
                 self.numbers += times
             else:
                 self.words += times
@@ -107,6 +107,8 @@ def profile(table: Table) -> tuple[int, list[ColumnProfile]]:
                 marks.require_one_meaning(column.title, place)
         except TableError as fault:
             column.fault = fault
+        if not column.fault:
+            column.reader.require_no_total()
     return rows, columns
 
 

@@ -78,9 +78,11 @@ class Table(abc.ABC):
     own_titles: their names in the file
     separator: of a CSV file
     encoding: of a CSV file
+    last_row: of a CSV file, once it has been read
     """
 
     separator, encoding, has_guessed_encoding = ",", "utf-8", False
+    last_row: Sequence[str] = ()
 
     def __init__(self, titles: Sequence[Any], stated: TableFormat) -> None:
         self.own_titles, self.titles, self.stated = titles, renamed(titles, stated), stated
