@@ -50,7 +50,9 @@ def test_an_error_names_file_and_value_only_at_the_site(tmp_path, monkeypatch, c
     ({}, "at least one column"), ({"numeric": ["x"], "text": ["x"]}, "only once"),
     ({"categories": ["y"]}, "list the values"), ({"categories": {"y": "ab"}}, "list the values"),
     ({"categories": {"y": {"a", "b"}}}, "not a set"), ({"numeric": {"x", "y"}}, "not a set"),
-    ({"categories": {"y": ["a", "a"]}}, "different categories")])
+    ({"categories": {"y": ["a", "a"]}}, "different categories"),
+    ({"categorical_features": {"y": ["a", None]}}, "without None"),
+    ({"categorical_features": {"y": {"a", "b"}}}, "not a set")])
 def test_wrong_arguments_are_explained(columns, message):
     with pytest.raises(AnabranchError, match=message):
         read_table("never-opened.csv", **columns)

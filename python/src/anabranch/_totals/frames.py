@@ -53,6 +53,7 @@ def read_table(path: str | os.PathLike[str], numeric: Iterable[str] = (), catego
         raise AnabranchError("name at least one column in numeric, categories, text or categorical_features, "
                              "and each only once")
     pandas = optional("pandas", "tables")
+    types = {name: _feature_type(pandas, name, values) for name, values in features.items()}
     try:
         scan = Scan(open_table(path, names), names)
         columns = _columns(scan, names, [
@@ -67,11 +68,8 @@ def read_table(path: str | os.PathLike[str], numeric: Iterable[str] = (), catego
     for name in text:
         if doubt := _doubt_about_text(scan.table, columns[name]):
             warnings.warn(f"{path}: the column {name!r} {doubt}", AnabranchWarning, stacklevel=2)
-    for name, values in features.items():
-        other = OTHER
-        while other in values:
-            other = f"({other})"
-        columns[name] = pandas.Categorical.from_codes(columns[name], [*values, other])
+    for name, dtype in types.items():
+        columns[name] = pandas.Categorical.from_codes(columns[name], dtype=dtype)
     return pandas.DataFrame(columns)
 
 
@@ -92,6 +90,16 @@ def _listed(categories: Any) -> dict[str, list[object]]:
         if not 0 < len(set(map(normalized, listed[name]))) == len(listed[name]):
             raise AnabranchError(f"the column {name!r} needs a list of different categories")
     return listed
+
+
+def _feature_type(pandas: Any, name: str, values: Sequence[object]) -> Any:
+    other = OTHER
+    while other in map(str, values):
+        other = f"({other})"
+    try:
+        return pandas.CategoricalDtype([*values, other])
+    except (TypeError, ValueError):
+        raise AnabranchError(f"the column {name!r} needs different categories, without None or NaN") from None
 
 
 def _columns(scan: Scan, names: Sequence[str], readers: Sequence[Reader]) -> dict[str, Array]:
