@@ -10,6 +10,7 @@ from types import SimpleNamespace
 
 import numpy as np
 import pytest
+from manual import ROOT, needs_manual
 
 from anabranch import AnabranchError, read_table
 from anabranch._apps import simulation
@@ -57,6 +58,17 @@ def test_statistics_and_apps_read_by_the_stated_format(site):
     assert cities.tolist() == [0, -1, 1]
 
 
+@needs_manual
+def test_the_manuals_entries_apply(tmp_path, site):
+    page = (ROOT / "docs/tables.md").read_text("utf-8")
+    (tmp_path / "site.yaml").write_text(page.partition("```yaml\n")[2].partition("```")[0])
+    config = SiteConfig.read(tmp_path / "site.yaml")
+    declare(config.tables)
+    config.data["test"].write_text("Wiek;Kreatynina;bmi\n999;n.d.;22.125\n-99;999;-99\n")
+    np.testing.assert_array_equal(read_table(config.data["test"], ["age", "creatinine", "bmi"]),
+                                  [[NAN, NAN, 22.125], [NAN, 999, NAN]])
+
+
 def test_the_format_follows_the_file_however_an_app_names_it(site, tmp_path, monkeypatch):
     folder = site("{missing: -99, columns: {elsewhere: {missing: 1}}}")
     (folder / "2024").mkdir(parents=True)
@@ -70,7 +82,7 @@ def test_the_format_follows_the_file_however_an_app_names_it(site, tmp_path, mon
     assert read_table(tmp_path / "rows.csv", "x")["x"].tolist() == [-99]
 
 
-def test_a_dataset_inside_another_has_only_its_own_format(tmp_path, site):
+def test_the_innermost_format_applies(tmp_path, site):
     (tmp_path / "site.yaml").write_text("data: {all: ., test: test.csv}\ntables: {all: {missing: 1}}\n")
     (tmp_path / "test.csv").write_text("x,y\n1,2\n")
     declare(SiteConfig.read(tmp_path / "site.yaml").tables)
