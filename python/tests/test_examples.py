@@ -47,6 +47,11 @@ def scaled(table, columns):
     return np.nan_to_num(np.column_stack([(table[name] - a) / b for name, (a, b) in columns.items()]))
 
 
+def inputs_of(table, app):
+    indicators = [table[name] == value for name, values in app["CATEGORIES"].items() for value in values]
+    return np.column_stack([scaled(table, app["FEATURES"]), *indicators])
+
+
 def centralized_score(folder, sites=SITES):
     """The AUC or R² of a linear model that scikit-learn fits to the pooled rows."""
     training, test = pooled(folder, "train.csv", sites), pooled(folder, "test.csv", sites[:1])
@@ -74,7 +79,7 @@ def test_the_tabular_example_adapts_to_other_columns_and_classes(tmp_path, reque
     app, wine = code_of("sklearn-tabular"), load_wine(as_frame=True)
     table = wine.data.assign(grape=wine.target_names[wine.target])
     app["fit"].__globals__.update(
-        LABEL="grape", CLASSES=list(wine.target_names),
+        LABEL="grape", CLASSES=list(wine.target_names), CATEGORIES={}, INPUTS=wine.data.shape[1],
         FEATURES={name: (column.mean(), column.std()) for name, column in wine.data.items()})
     paths = {"train": tmp_path / "train.csv", "test": tmp_path / "test.csv"}
     table[::2].to_csv(paths["train"])
@@ -91,10 +96,11 @@ def test_a_site_may_save_its_table_from_a_european_spreadsheet(name, tmp_path):
     write_sites(name, tmp_path)
     clean, saved = tmp_path / "site-1/test.csv", tmp_path / "saved.csv"
     table = pd.read_csv(clean).assign(ward="Pädiatrie")
+    table["female"] = table["female"].mask(table.index == 0)  # which pandas saves as 0,0 and 1,0
     table.to_csv(saved, sep=";", decimal=",", encoding="cp1252", lineterminator="\r\n", index=False)
     app = code_of(name)
     x, y = app["load_data"]({"test": saved}, {})["test"]
-    np.testing.assert_allclose(x, scaled(table, app["FEATURES"]), rtol=1e-6)
+    np.testing.assert_allclose(x, inputs_of(table, app), rtol=1e-6)
     np.testing.assert_array_equal(y, table["admitted"])
 
 
@@ -179,7 +185,7 @@ class TestAtStandingSites:
     def test_scikit_learn_matches_centralized_training_and_has_a_pooled_auc(self, study):
         run = submit(study, "sklearn-tabular")
         test = pooled(study.folder, "test.csv")
-        outputs = scaled(test, code_of(run.app)["FEATURES"]) @ load_file(run.model_file())["coef"][0]
+        outputs = inputs_of(test, code_of(run.app)) @ load_file(run.model_file())["coef"][0]
         auc = metrics.roc_auc_score(test["admitted"], outputs)
         assert auc > centralized_score(study.folder) - AUC_ERROR
         evaluation = study.runs.evaluation(study.runs.submit_evaluation(run))
@@ -221,7 +227,7 @@ class TestAtStandingSites:
 
         run = submit(study, "dp-sgd", "privacy: {noise: training, epsilon: 3}\n")
         test = pooled(study.folder, "test.csv")
-        outputs = outputs_of(run, scaled(test, code_of(run.app)["FEATURES"])) @ [-1, 1]
+        outputs = outputs_of(run, inputs_of(test, code_of(run.app))) @ [-1, 1]
         auc = metrics.roc_auc_score(test["admitted"], outputs)
         assert auc > centralized_score(study.folder) - 3 * AUC_ERROR  # the noise is not seeded
         rows = min(len(pooled(study.folder, "train.csv", [site])) for site in SITES)

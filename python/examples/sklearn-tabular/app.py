@@ -11,9 +11,12 @@ import anabranch
 
 LABEL, CLASSES = "admitted", [0, 1]
 # A typical value and spread of each column. A scaler fitted at each site would differ between the sites.
-FEATURES = {"age": (25, 15), "female": (0.5, 0.5), "child": (0.5, 0.5), "girl": (0, 0.5),
-            "family_size": (4, 2), "education": (12, 3), "coinsurance": (25, 35), "diseases": (10, 7),
-            "physical_limitation": (0, 0.5), "general_health": (75, 15), "mental_health": (75, 15)}
+FEATURES = {"age": (25, 15), "family_size": (4, 2), "education": (12, 3), "coinsurance": (25, 35),
+            "diseases": (10, 7), "physical_limitation": (0, 0.5), "general_health": (75, 15),
+            "mental_health": (75, 15)}
+# Each listed value gets an input of 0 or 1. All are 0 for a missing or unlisted value.
+CATEGORIES = {"female": [0, 1], "child": [0, 1], "girl": [1]}
+INPUTS = len(FEATURES) + sum(map(len, CATEGORIES.values()))
 
 
 class Weights(dict[str, np.ndarray]):
@@ -32,7 +35,7 @@ class Weights(dict[str, np.ndarray]):
 
 def make_model(extra: dict[str, str]) -> Weights:
     outputs = len(CLASSES) if len(CLASSES) > 2 else 1
-    return Weights(coef=np.zeros((outputs, len(FEATURES))), intercept=np.zeros(outputs))
+    return Weights(coef=np.zeros((outputs, INPUTS)), intercept=np.zeros(outputs))
 
 
 def load_data(paths: dict[str, Path], extra: dict[str, str]) -> dict[str, Any]:
@@ -41,10 +44,12 @@ def load_data(paths: dict[str, Path], extra: dict[str, str]) -> dict[str, Any]:
 
 
 def read_rows(path: Path) -> tuple[np.ndarray, np.ndarray]:
-    table = anabranch.read_table(path, numeric=FEATURES, categories={LABEL: CLASSES})
+    table = anabranch.read_table(path, FEATURES, {LABEL: CLASSES}, categorical_features=CATEGORIES)
     center, spread = np.transpose(list(FEATURES.values()))
-    x = ((table[list(FEATURES)] - center) / spread).fillna(0)
-    return x.to_numpy(float), table[LABEL].to_numpy()
+    scaled = ((table[list(FEATURES)] - center) / spread).fillna(0)
+    indicators = [table[name] == value for name, values in CATEGORIES.items() for value in values]
+    x = np.column_stack([scaled, *indicators])
+    return x, table[LABEL].to_numpy()
 
 
 def fit(model: Weights, ask: anabranch.Ask, x: np.ndarray, y: np.ndarray) -> None:
