@@ -21,7 +21,14 @@ def check(page, study):
         for run in study.runs.list():
             page.get_by_label(str(run.id), exact=True).set_checked(run.id in ids)
 
-    page.goto(f"http://localhost:{study.page}/")
+    for path in "", "runs":
+        page.goto(f"http://localhost:{study.page}/{path}")
+        expect(page.get_by_text("This page needs its access token")).to_be_visible()
+    expect(page.locator("#list tbody tr")).to_have_count(0)
+
+    address, requests = study.said("operator", r"page +(\S+)\n")[1], []
+    page.on("request", lambda request: requests.append(request))
+    page.goto(address)
     page.get_by_text("Submitted runs").click()
     rows = page.locator("#list tbody tr")
     expect(rows).to_have_count(len(study.runs.list()))
@@ -54,6 +61,9 @@ def check(page, study):
     assert page.evaluate("fetch('runs/9/delete', {method: 'POST'}).then(answer => answer.status)") == 403
     study.runs.delete(9)
     expect(page.locator("#curve path.run")).to_have_count(1)
+    for request in requests:
+        assert address.partition("#")[2] not in request.url.partition("#")[0]
+        assert not request.headers.get("referer")
 
 
 def main():

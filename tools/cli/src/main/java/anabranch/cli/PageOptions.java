@@ -17,9 +17,7 @@ final class PageOptions {
       names = "--listen",
       paramLabel = "HOST",
       defaultValue = "localhost",
-      description =
-          "Dashboard address (default: localhost). Traffic is not encrypted, and anyone who"
-              + " can reach it can view it.")
+      description = "Dashboard address (default: localhost). Traffic is not encrypted.")
   private String host;
 
   @Option(
@@ -28,13 +26,20 @@ final class PageOptions {
       description = "Dashboard port, or 0 for a free one (default: 8090).")
   private int port;
 
+  @Option(
+      names = "--anonymous-read",
+      description =
+          "Let anyone who reaches the dashboard read reports, settings and results without its token.")
+  private boolean anonymousRead;
+
   FederationPage open(FederationConfig config, PrintWriter out) throws IOException {
     return open(FederationOptions.reach(config), config.topics(), out);
   }
 
   FederationPage open(KafkaConnection connection, Topics topics, PrintWriter out)
       throws IOException {
-    FederationPage page = new FederationPage(connection, topics, new InetSocketAddress(host, port));
+    FederationPage page =
+        new FederationPage(connection, topics, new InetSocketAddress(host, port), anonymousRead);
     out.println("page     " + page.address());
     return page;
   }

@@ -14,6 +14,7 @@ import java.io.InputStream;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.net.URI;
+import java.net.URLConnection;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.util.concurrent.CountDownLatch;
@@ -83,11 +84,11 @@ class ServeTerminalITCase {
     assertThat(CommandRun.of("rounds", "--config=" + folder.resolve("federation.yaml")).err())
         .contains("1 revoked (bert)", "QUORUM_MISSED: A selected site was revoked")
         .doesNotContain("round.deadline");
-    String page = serve.await("page +([^#\\s]+)").group(1);
-    while (!get(page + "state/0").contains("QUORUM_MISSED")) {
+    URI page = URI.create(serve.await("page +(\\S+)\\s").group(1));
+    while (!state(page).contains("QUORUM_MISSED")) {
       Thread.sleep(50);
     }
-    assertThat(get(page + "state/0")).contains("\"advice\":\"A selected site was revoked");
+    assertThat(state(page)).contains("\"advice\":\"A selected site was revoked");
   }
 
   @Test
@@ -107,6 +108,14 @@ class ServeTerminalITCase {
 
   private static String get(String url) throws Exception {
     try (InputStream body = URI.create(url).toURL().openStream()) {
+      return new String(body.readAllBytes(), StandardCharsets.UTF_8);
+    }
+  }
+
+  private static String state(URI page) throws Exception {
+    URLConnection request = page.resolve("/state/0").toURL().openConnection();
+    request.setRequestProperty("Authorization", "Bearer " + page.getFragment());
+    try (InputStream body = request.getInputStream()) {
       return new String(body.readAllBytes(), StandardCharsets.UTF_8);
     }
   }

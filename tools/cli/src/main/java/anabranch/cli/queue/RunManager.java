@@ -80,8 +80,8 @@ public final class RunManager implements AutoCloseable {
     manager.thread.setDaemon(true);
     manager.thread.start();
     out.printf(
-        "runs     %s, %d at a time. Start one with 'anabranch run submit APP'%n",
-        page.address().replaceFirst("#.*", "runs"), host.maxRuns());
+        "runs     %s (%d at a time). Start one with 'anabranch run submit APP'%n",
+        page.address().replace("#", "runs#"), host.maxRuns());
     return manager;
   }
 

@@ -24,7 +24,7 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * The routes below {@code /runs/} on the dashboard's port. Reading is open, as the dashboard is.
+ * The routes below {@code /runs/} on the dashboard's port. The dashboard authorizes reading.
  * Commands need a token that is only in the server's folder, and not in the dashboard's URL.
  */
 final class RunRoutes implements FederationPage.RunSource {
@@ -66,10 +66,7 @@ final class RunRoutes implements FederationPage.RunSource {
       if (!request.getRequestMethod().equals("POST")) {
         return new Answer(HttpURLConnection.HTTP_OK, Documents.encode(read(route)));
       }
-      String shown = String.valueOf(request.getRequestHeaders().getFirst("Authorization"));
-      if (!MessageDigest.isEqual(
-          ("Bearer " + token).getBytes(StandardCharsets.UTF_8),
-          shown.getBytes(StandardCharsets.UTF_8))) {
+      if (!isOperator(request)) {
         return error(
             HttpURLConnection.HTTP_FORBIDDEN,
             "this action requires the token in the server's folder");
@@ -82,6 +79,14 @@ final class RunRoutes implements FederationPage.RunSource {
     } catch (IOException | RuntimeException e) {
       return error(HttpURLConnection.HTTP_CONFLICT, ActiveRun.message(e));
     }
+  }
+
+  @Override
+  public boolean isOperator(HttpExchange request) {
+    String shown = String.valueOf(request.getRequestHeaders().getFirst("Authorization"));
+    return MessageDigest.isEqual(
+        ("Bearer " + token).getBytes(StandardCharsets.UTF_8),
+        shown.getBytes(StandardCharsets.UTF_8));
   }
 
   private static Answer error(int status, String message) {

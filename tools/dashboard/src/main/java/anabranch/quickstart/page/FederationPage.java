@@ -38,8 +38,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Serves the page of a federation. Whoever reaches it may look; its buttons and the model download
- * take the token in its {@link #address}.
+ * Serves the page of a federation. Its buttons and the model download take the token in its {@link
+ * #address}, and so does its data unless anonymous reading is allowed.
  */
 public final class FederationPage implements AutoCloseable {
 
@@ -64,6 +64,7 @@ public final class FederationPage implements AutoCloseable {
 
   private final HttpServer server;
   private final String host;
+  private final boolean anonymousRead;
 
   /** Null unless the server has a queue of runs. */
   private volatile RunSource runs;
@@ -74,15 +75,34 @@ public final class FederationPage implements AutoCloseable {
     /** An HTTP status with a body. */
     record Answer(int status, String json) {}
 
+    /** The source itself must authorize a POST. The page has authorized any other request. */
     Answer answer(String route, HttpExchange request);
+
+    /** Whether the request has the source's own token, which permits reading too. */
+    default boolean isOperator(HttpExchange request) {
+      return false;
+    }
   }
 
   /**
+   * Opens a page that anyone who reaches it may read.
+   *
    * @param where it listens; port 0 is a free one
    * @throws IOException if it cannot
    */
   public FederationPage(KafkaConnection connection, Topics topics, InetSocketAddress where)
       throws IOException {
+    this(connection, topics, where, true);
+  }
+
+  /**
+   * @param anonymousRead whether reports, settings and results are given without the token
+   */
+  @Internal
+  public FederationPage(
+      KafkaConnection connection, Topics topics, InetSocketAddress where, boolean anonymousRead)
+      throws IOException {
+    this.anonymousRead = anonymousRead;
     view = new FederationView(connection, topics);
     job = new RemoteControl(connection, topics);
     download = new ModelDownload(connection, topics);
@@ -165,8 +185,16 @@ public final class FederationPage implements AutoCloseable {
   private static String html(String frozen) throws IOException {
     return resource("page.html")
         .replace("/* page.css */", resource("page.css"))
-        .replace("/* page.js */", resource(D3) + resource("status.js") + resource("page.js"))
+        .replace("/* page.js */", scripts("status.js", "page.js"))
         .replace("/* frozen */", frozen);
+  }
+
+  private static String scripts(String... names) throws IOException {
+    StringBuilder all = new StringBuilder(resource(D3)).append(resource("access.js"));
+    for (String name : names) {
+      all.append(resource(name));
+    }
+    return all.toString();
   }
 
   private static String resource(String name) throws IOException {
@@ -202,19 +230,11 @@ public final class FederationPage implements AutoCloseable {
           "text/html",
           resource("runs.html")
               .replace("/* page.css */", resource("page.css"))
-              .replace(
-                  "/* runs.js */", resource(D3) + resource("results.js") + resource("runs.js")));
+              .replace("/* runs.js */", scripts("results.js", "runs.js")));
     } else if (runs != null && path.startsWith("/runs/")) {
-      RunSource.Answer answer = runs.answer(path.substring("/runs/".length()), exchange);
-      send(exchange, answer.status(), "application/json", answer.json());
+      sendRuns(exchange, path.substring("/runs/".length()));
     } else if (state.matches()) {
-      send(
-          exchange,
-          HttpURLConnection.HTTP_OK,
-          "application/json",
-          view.json(
-              Long.parseLong(state.group(1)),
-              parameter(exchange.getRequestURI().getRawQuery(), "site")));
+      sendState(exchange, Long.parseLong(state.group(1)));
     } else if (path.equals("/model")) {
       sendModel(exchange);
     } else if (command.matches() && exchange.getRequestMethod().equals("POST")) {
@@ -222,6 +242,24 @@ public final class FederationPage implements AutoCloseable {
     } else {
       send(exchange, HttpURLConnection.HTTP_NOT_FOUND, "text/plain", "not found");
     }
+  }
+
+  private void sendRuns(HttpExchange exchange, String route) throws IOException {
+    if (exchange.getRequestMethod().equals("POST") || authorizeReading(exchange)) {
+      RunSource.Answer answer = runs.answer(route, exchange);
+      send(exchange, answer.status(), "application/json", answer.json());
+    }
+  }
+
+  private void sendState(HttpExchange exchange, long afterRound) throws IOException {
+    if (authorizeReading(exchange)) {
+      String site = parameter(exchange.getRequestURI().getRawQuery(), "site");
+      send(exchange, HttpURLConnection.HTTP_OK, "application/json", view.json(afterRound, site));
+    }
+  }
+
+  private boolean authorizeReading(HttpExchange exchange) throws IOException {
+    return anonymousRead || runs != null && runs.isOperator(exchange) || authorize(exchange);
   }
 
   /** Returns a parameter of a query or a form, or "". */
@@ -256,7 +294,7 @@ public final class FederationPage implements AutoCloseable {
         exchange,
         HttpURLConnection.HTTP_FORBIDDEN,
         "text/plain",
-        "this action requires the access token: open the URL that the command printed");
+        "this request requires the access token: open the URL that the command printed");
     return false;
   }
 
@@ -315,6 +353,8 @@ public final class FederationPage implements AutoCloseable {
                   List.of(type + "; charset=utf-8"),
                   "Cache-Control",
                   List.of("no-store"),
+                  "Referrer-Policy",
+                  List.of("no-referrer"),
                   "X-Frame-Options",
                   List.of("DENY")));
       exchange.sendResponseHeaders(status, bytes.length);

@@ -185,7 +185,8 @@ function draw() {
     : view.now ?? { state: "WAITING", reason: "The federation has no model yet.", plan: {} };
   const state = view.offline ? "unreachable" : view.trouble ? "error"
     : now.state === "RUNNING" && !now.plan.round ? "waiting" : words(now.state);
-  document.title = `${view.federation} · Anabranch`;
+  document.title = [view.federation, "Anabranch"].filter(Boolean).join(" · ");
+  d3.select("#runs").attr("href", `runs${location.hash}`);
   d3.select("h1").text(view.federation);
   d3.select("#state").attr("class", state).text(state);
   d3.select("#reason").text(view.trouble ?? now.reason?.replace(/^[a-z-]+: /, ""));
@@ -221,14 +222,15 @@ async function look(before) {
   let text;
   try {
     const filter = encodeURIComponent(d3.select("#client-filter").property("value"));
-    const response = await fetch(`state/${view.rounds.at(-1)?.round ?? 0}?site=${filter}`);
+    const response = await fetchWithToken(`state/${view.rounds.at(-1)?.round ?? 0}?site=${filter}`);
     setServerTime(Date.parse(response.headers.get("Date")));
     text = await response.text();
     const news = JSON.parse(text);
     view = { ...news, rounds: [...view.rounds, ...news.rounds] };
-  } catch {
-    view.offline = view.now?.state !== "FINISHED";
-    view.trouble = view.offline ? "The dashboard server is not responding." : null;
+  } catch (problem) {
+    const isLocked = problem instanceof MissingToken;
+    view.offline = !isLocked && view.now?.state !== "FINISHED";
+    view.trouble = isLocked ? problem.message : view.offline ? "The dashboard server is not responding." : null;
   }
   setTimeout(look, LOOK_MILLIS, text);
   if (text !== before) draw(); else drawStatus();
@@ -240,7 +242,7 @@ async function steer({ target: { id } }) {
   const answer = d3.select("#answer").classed("bad", false).text("Waiting for the job …");
   try {
     const response = await fetch(version ? `${id}/${encodeURIComponent(version.trim())}` : id,
-      { method: "POST", headers: { Authorization: `Bearer ${location.hash.slice(1)}` } });
+      { method: "POST", headers: authorization() });
     answer.classed("bad", !response.ok).text(response.ok && !version ? "" : await response.text());
   } catch (problem) {
     answer.classed("bad", true).text(problem.message);

@@ -107,8 +107,8 @@ async function refresh() {
     }
     await loadResults(selected());
     d3.select("#note").text(runs.length ? "" : "There are no runs yet. Start one with: anabranch run submit APP");
-  } catch {
-    d3.select("#note").text("The server does not answer. This page updates when it is back.");
+  } catch (problem) {
+    d3.select("#note").text(problem instanceof MissingToken ? problem.message : "The server does not answer.");
   }
   draw();
 }
