@@ -6,7 +6,8 @@ import pytest
 from test_statistics import averaged
 
 from anabranch._totals.evaluation import binary_outcomes
-from anabranch._totals.pooled_scores import LAYOUT, Outcomes, pooled
+from anabranch._totals.outcomes import LAYOUT, Outcomes
+from anabranch._totals.pooled_scores import pooled
 
 metrics = pytest.importorskip("sklearn.metrics")
 
@@ -65,3 +66,19 @@ def test_calibration_is_that_of_the_pooled_deciles(shift, output):
 def test_several_classes_have_a_pooled_accuracy_and_no_auc():
     found = pooled(averaged(LAYOUT, [Outcomes(10, 1, 10).totals, Outcomes(90, 80, 90).totals]))
     assert (found["rows"], found["accuracy"], found["auc"]) == (100, 0.81, None)
+
+
+@pytest.mark.parametrize("name", ["logits", "few values", "probabilities"])
+def test_the_other_scores_are_those_of_the_pooled_rows(name):
+    (output, threshold), (risks, labels) = OUTPUTS[name], sites(7)
+    outputs = [output(z[:700]).astype(np.float32) for z in risks]
+    found = pooled_of(outputs, labels := [each[:700] for each in labels])
+    scores, truth = np.concatenate(outputs), np.concatenate(labels)
+    assert [found["specificity"], found["sensitivity"]] == list(
+        metrics.recall_score(truth, scores > threshold, average=None))
+    precision = metrics.average_precision_score(truth, scores)
+    assert found["average_precision"] == pytest.approx(precision, abs=1e-3)
+    # DeLong's variance, from all pairs of a positive and a negative row.
+    wins = (np.sign(scores[truth == 1, None] - scores[truth == 0]).astype(float) + 1) / 2
+    error = np.sqrt(sum(wins.mean(axis).var(ddof=1) / wins.shape[1 - axis] for axis in (0, 1)))
+    assert found["auc_interval"] == pytest.approx(wins.mean() + np.array([-1.96, 1.96]) * error, abs=1e-4)

@@ -48,5 +48,6 @@ def print_statistics(result: Document, style: str) -> None:
 
 
 def print_evaluations(results: Sequence[Document], style: str) -> None:
-    curves = ("roc", "calibration") if style == "json" else ()
-    print_rows([dict(each["row"]) | {name: each[name] for name in curves} for each in results], style)
+    more = ("roc", "calibration", "grouped", "withheld", "max_error") if style == "json" else ()
+    print_rows([dict(each["row"]) | {name: each[name] for name in more if name in each} for each in results],
+               style)

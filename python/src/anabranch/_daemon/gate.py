@@ -9,7 +9,6 @@ from anabranch._apps import signatures
 from anabranch._apps.site_config import SiteConfig
 from anabranch._daemon.offers import Offer
 from anabranch._daemon.site_folder import SiteFolder
-from anabranch._totals.evaluation import PERMISSION
 from anabranch._totals.query import Query
 from anabranch._totals.tables import normalized
 
@@ -50,9 +49,6 @@ def _below_floor(offer: Offer, config: SiteConfig) -> Status | None:
     """The client checks every plan's protection and noise again, whatever the offer says."""
     if offer.task != "training" and config.privacy["noise"]:
         return Status("refused", "the site requires noise, which exact totals do not have")
-    permitted = config.privacy["metrics"]
-    if offer.task == "evaluation" and permitted is not None and PERMISSION not in permitted:
-        return Status("refused", f"privacy.metrics in site.yaml lacks {PERMISSION}")
     if config.protection == "masked" and offer.protection != "masked":
         return Status("refused", "the site requires protection.kind=masked")
     if config.privacy["noise"] not in (None, offer.noise):

@@ -29,6 +29,7 @@ from anabranch._totals.evaluation import evaluate
 from anabranch._totals.exchange import contribute
 from anabranch._totals.query import Query
 from anabranch._totals.statistics import SiteStatistics, layout_of
+from anabranch._totals.table_format import declare
 from anabranch._transport.console import Console
 from anabranch._wire.signing_key import read_signing_key
 from anabranch.errors import AnabranchError
@@ -89,6 +90,7 @@ def _take_part(folder: pathlib.Path, task: documents.Document, saves: bool) -> s
     invitation = dataclasses.replace(Invitation.read(task["invitation"]), federation=task["federation"],
                                      key=read_signing_key(task["key"]))
     paths, state = {name: pathlib.Path(path) for name, path in task["data"].items()}, folder / "state"
+    declare(task["tables"])
     if task["task"] == "statistics":
         query = Query.read(task["input"])
         own = SiteStatistics(paths[query.dataset], query, floor.min_rows)
@@ -98,7 +100,7 @@ def _take_part(folder: pathlib.Path, task: documents.Document, saves: bool) -> s
     code = AppCode(import_app(folder / "code"), task["extra"], task["seed"], task["input"])
     options = {**code.load_data(paths, task["task"] == "training"), "max_memory": task["max_memory"]}
     if task["task"] == "evaluation":
-        evaluate(invitation, code.make_model, state, floor, **options)
+        evaluate(invitation, code.make_model, state, floor, task["min_cell"], **options)
         return "the evaluation is complete"
     result = join(invitation, code.make_model, code.fit, state=state, floor=floor, alone=False, **options)
     if not result.finished:

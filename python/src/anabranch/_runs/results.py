@@ -11,7 +11,8 @@ from anabranch._base.documents import Document
 from anabranch._runs.comparison import SCORES, metrics_of
 from anabranch._runs.run import Run
 from anabranch._runs.weights import open_safetensors
-from anabranch._totals import pooled_scores
+from anabranch._totals import outcomes, pooled_scores
+from anabranch._totals.digits import Totals
 from anabranch._totals.exchange import TENSOR
 from anabranch._totals.query import Query
 from anabranch._totals.statistics import layout_of
@@ -32,11 +33,12 @@ def result_of(run: Run, task: str) -> Document:
         return documents.read(file)
     with open_safetensors(run.folder / "final.safetensors", "np") as stored:
         means = stored.get_tensor(TENSOR)
-    rounds = [{each["clientId"]: metrics_of(each) for each in report["contributions"]}
-              for report in run.reports() if report["outcome"] == "COMPLETED"]
-    query = Query.read(documents.read(run.folder / "input.json")) if task == "statistics" else None
-    layout = layout_of(query) if query else pooled_scores.LAYOUT
-    if len(totals := layout.decode(means)) < len(layout):
+    reports = [report for report in run.reports() if report["outcome"] == "COMPLETED"]
+    rounds = [{each["clientId"]: metrics_of(each) for each in report["contributions"]} for report in reports]
+    asked = documents.read(run.folder / "input.json") if task == "statistics" else {}
+    query = Query.read(asked) if asked else None
+    layout = layout_of(query) if query else outcomes.LAYOUT
+    if not layout.is_complete(totals := layout.decode(means)):
         raise AnabranchError(f"run {run.id} was ended before its totals were complete: submit it again")
     if query:
         result = {**summarize(query, totals), "sites": sorted(rounds[0])}
@@ -44,7 +46,7 @@ def result_of(run: Run, task: str) -> Document:
             result["notes"].append("the automatic histograms and their quantiles are of other sites than the "
                                    f"rest: {', '.join(sorted(rounds[-1]))}")
     else:
-        result = _evaluation(run, pooled_scores.pooled(totals), rounds[-1])
+        result = _evaluation(run, totals, rounds[-1])
     if absent := sorted(run.sites.keys() - set(result["sites"])):
         result["notes"].append(f"run {run.id} lacks the data of {', '.join(absent)}")
     with contextlib.suppress(AnabranchError):  # the folder may be a read-only backup
@@ -52,9 +54,11 @@ def result_of(run: Run, task: str) -> Document:
     return result
 
 
-def _evaluation(run: Run, pooled: Document, sites: dict[str, dict[str, float]]) -> Document:
+def _evaluation(run: Run, totals: list[Totals], sites: dict[str, dict[str, float]]) -> Document:
     """The row is a list of pairs, because the order of its columns matters."""
-    reported = {name for metrics in sites.values() for name in metrics} - {"heldOutSamples"}
+    pooled = pooled_scores.pooled(totals) | pooled_scores.effect_of_limits(totals[-1], sites)
+    reported = {name for metrics in sites.values() for name in metrics}
+    reported -= {"heldOutSamples", *outcomes.LIMIT_METRICS}
     row: list[list[object]] = [["model", run.start_from]]
     for metric in sorted(reported, key=lambda name: (name not in SCORES, name)):
         if not metric.startswith("anabranch."):
@@ -64,4 +68,9 @@ def _evaluation(run: Run, pooled: Document, sites: dict[str, dict[str, float]]) 
             row.append([f"mean of site {'AUCs' if label == 'AUC' else label}", statistics.fmean(values)])
     row += [["pooled AUC", pooled["auc"]], ["pooled accuracy", pooled["accuracy"]],
             ["rows", pooled["rows"] or None]]
-    return {**pooled, "sites": sorted(sites), "row": row, "notes": []}
+    if pooled["calibration"]:  # the task is binary
+        low, high = pooled["auc_interval"] or (None, None)
+        row += [["pooled AUC 95% low", low], ["pooled AUC 95% high", high],
+                *([f"pooled {name.replace('_', ' ')}", pooled[name]]
+                  for name in ("sensitivity", "specificity", "average_precision"))]
+    return {**pooled, "sites": sorted(sites), "row": row}

@@ -20,7 +20,7 @@ from anabranch._base.randomness import seeded
 from anabranch._runs.manager import Manager
 from anabranch._runs.run import Run, read_run
 from anabranch._runs.weights import load_weights
-from anabranch._totals import pooled_scores
+from anabranch._totals import outcomes
 from anabranch._totals.digits import MAX_SITES
 from anabranch._totals.exchange import publish_totals, settings_for
 from anabranch._totals.query import Query
@@ -85,7 +85,7 @@ class Submission:
 
     def evaluation(self, app: App, weights: Weights, settings: Mapping[str, object]) -> int:
         own = {key: value for key, value in app.settings.items() if key.startswith(EXTRA) or key == "seed"}
-        own |= settings_for(pooled_scores.LAYOUT, settings)
+        own |= settings_for(outcomes.LAYOUT, settings)
         with self._created("evaluation", app.name, own, app.statistics, app, weights) as (run, where), \
                 _code(app, run) as code:
             model, options = code.make_model(), code.publish_options()
@@ -93,7 +93,7 @@ class Submission:
                 raise AnabranchError("this app keeps tensors at each site (local), so its shared weights "
                                      "alone are no model. Set evaluation.every in the training run instead")
             load_weights(model, weights.file, weights.label, (), whole=True)
-            publish_totals(pooled_scores.LAYOUT, where, model, options.get("base", "kafka"))
+            publish_totals(outcomes.LAYOUT, where, model, options.get("base", "kafka"))
         return run.id
 
     @contextlib.contextmanager

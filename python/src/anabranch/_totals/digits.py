@@ -10,7 +10,7 @@ amount between neighboring digits, which leaves its integer unchanged.
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple
 
 import numpy as np
@@ -29,24 +29,39 @@ Totals = dict[str, list[int]]
 
 
 class Field(NamedTuple):
-    """So many integers, whose magnitude at one site is below 2^bits."""
+    """So many integers, whose magnitude at one site is below 2^bits.
+
+    by_site: whether the values are flags. Each site has its own bit of the total
+    """
 
     length: int
     bits: int = COUNT_BITS
+    by_site: bool = False
 
     @property
     def digits(self) -> int:
         return -(-self.bits // 8)
 
 
+FLAG = Field(1, MAX_SITES, by_site=True)
+
+
+def flagged(total: int, cohort: Sequence[str]) -> list[str]:
+    """Returns the sites that have set a flag."""
+    return [site for position, site in enumerate(cohort) if total >> position & 1]
+
+
 class Layout:
     """Where the fields of each round lie in one vector that starts as zeros.
 
     A round's part begins with a slot for each site, which shows how many have contributed.
+
+    is_last: tells from the totals so far whether the next round ends the run early
     """
 
-    def __init__(self, rounds: Sequence[Mapping[str, Field]]) -> None:
-        self.size = 0
+    def __init__(self, rounds: Sequence[Mapping[str, Field]],
+                 is_last: Callable[[list[Totals]], bool] | None = None) -> None:
+        self.size, self.is_last = 0, is_last
         self._rounds = [(self._take(MAX_SITES), {name: (field, self._take(field.length * field.digits))
                                                  for name, field in fields.items()}) for fields in rounds]
 
@@ -57,6 +72,9 @@ class Layout:
     def __len__(self) -> int:
         return len(self._rounds)
 
+    def is_complete(self, totals: list[Totals]) -> bool:
+        return len(totals) == len(self) or bool(totals and self.is_last and self.is_last(totals[:-1]))
+
     def encode(self, step: int, values: Totals, position: int, sites: int) -> Vector:
         """Returns the change that one of so many sites makes in a round."""
         if sites > MAX_SITES:
@@ -65,8 +83,9 @@ class Layout:
         change[slots][position] = 1
         reach = (2 ** min(DIGIT_BITS, SUM_BITS - (sites - 1).bit_length()) - BASE) // (BASE + 1)
         for name, (field, place) in fields.items():
-            magnitudes = b"".join(abs(value).to_bytes(field.digits, "little") for value in values[name])
-            signs = np.array([[-1 if value < 0 else 1] for value in values[name]], np.int64)
+            own = [value << position for value in values[name]] if field.by_site else values[name]
+            magnitudes = b"".join(abs(value).to_bytes(field.digits, "little") for value in own)
+            signs = np.array([[-1 if value < 0 else 1] for value in own], np.int64)
             digits = np.frombuffer(magnitudes, np.uint8).reshape(field.length, field.digits) * signs
             secret = np.frombuffer(os.urandom(8 * field.length * (field.digits - 1)), np.int64)
             carries = secret.reshape(field.length, -1) % (2 * reach + 1) - reach

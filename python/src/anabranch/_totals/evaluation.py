@@ -4,9 +4,11 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import math
 import pathlib
-from collections.abc import Mapping
+import warnings
+from collections.abc import Callable, Mapping
 from typing import Any
 
 import numpy as np
@@ -20,38 +22,68 @@ from anabranch._loop.score import score
 from anabranch._site.client import Client
 from anabranch._site.state import State
 from anabranch._site.training import Training
+from anabranch._totals.digits import Totals
 from anabranch._totals.exchange import TotalsTrainer, of_totals, without_totals
-from anabranch._totals.pooled_scores import LAYOUT, Outcomes
+from anabranch._totals.outcomes import LAYOUT, LIMIT_METRICS, MISCOUNTED, WITHHELD, Outcomes
 from anabranch._transport.topics import Topics
 from anabranch._wire.records import Fields
-from anabranch.errors import AnabranchError
+from anabranch._wire.reported import limited
+from anabranch.errors import AnabranchError, AnabranchWarning
 from anabranch.invitation import Invitation
-from anabranch.privacy._disclosure import HELD_OUT_ROWS, require_rows
+from anabranch.privacy._disclosure import HELD_OUT_ROWS
 from anabranch.privacy.floor import PrivacyFloor
 
 PERMISSION = "scoreHistogram"  # among a site's permitted metrics
+DEFAULT_MIN_CELL = 5
 
 
-def evaluate(invitation: Invitation, model: Any, folder: pathlib.Path, floor: PrivacyFloor, **options: Any
-             ) -> None:
+def evaluate(invitation: Invitation, model: Any, folder: pathlib.Path, floor: PrivacyFloor,
+             min_cell: int | None = None, **options: Any) -> None:
     """Takes part until the run ends. options: `test`, `metric`, `evaluate` and `max_memory` of `join`"""
+    least = min_cell or max(floor.min_rows, DEFAULT_MIN_CELL)
+
     def take_part(client: Client, training: Training, *_: object) -> bool:
         # To the job, sending totals is training.
-        client.trainer = _Evaluator(invitation.client, folder, training, floor.min_rows)
+        client.trainer = Evaluator(invitation.client, folder, training, floor, least)
         client._only_evaluates = False
         client.take_part()
         return False  # there is no best version to fetch
 
-    site = Site(invitation, model, None, None, SiteOptions(floor=of_totals(floor), **options))
+    if own := options.get("evaluate"):
+        options["evaluate"] = without_small_counts(own, least)
+    site = Site(invitation, model, None, None, SiteOptions(floor=of_totals(floor, LIMIT_METRICS), **options))
     with contextlib.closing(State(folder, invitation.federation, invitation.client)) as state:
         site.run(Backend(state, lambda: Topics(invitation), Client, take_part))
 
 
-class _Evaluator(TotalsTrainer):
-    def __init__(self, site: str, folder: pathlib.Path, training: Training, min_rows: int) -> None:
-        super().__init__(site, folder, LAYOUT, lambda earlier: self._outcomes.totals(earlier))
-        self._training, self._min_rows = training, min_rows
-        self._metrics: dict[str, float] | None = None
+def without_small_counts(function: Callable[..., Any], least: int) -> Callable[..., Any]:
+    """Takes the integers that an app's `evaluate` returns for counts."""
+    def is_small_count(name: str, value: Any) -> bool:
+        with contextlib.suppress(AttributeError, RuntimeError, ValueError):
+            value = value.item()
+        return name != HELD_OUT_ROWS and isinstance(value, int) and 0 < value < least
+
+    @functools.wraps(function)
+    def guarded(*arguments: Any) -> Any:
+        returned = function(*arguments)
+        if not isinstance(returned, Mapping):
+            return returned
+        if small := [name for name, value in returned.items() if is_small_count(name, value)]:
+            warnings.warn(f"this site does not send {', '.join(map(str, small))}, because a count must be 0 "
+                          f"or at least {least} (privacy.min_cell)", AnabranchWarning, stacklevel=1)
+        return {name: value for name, value in returned.items() if name not in small}
+
+    return guarded
+
+
+class Evaluator(TotalsTrainer):
+    """least: the site's minimum for a cell"""
+
+    def __init__(self, site: str, folder: pathlib.Path, training: Training, floor: PrivacyFloor, least: int
+                 ) -> None:
+        super().__init__(site, folder, LAYOUT, self.totals)
+        self._training, self._floor, self._least = training, floor, least
+        self._scores: dict[str, float] | None = None
         self._outcomes = Outcomes(0)
 
     def require_fit(self, manifest: Fields) -> None:
@@ -59,14 +91,40 @@ class _Evaluator(TotalsTrainer):
         self._training.require_fit(without_totals(manifest))
 
     def evaluate(self, plan: Fields, received: Mapping[int, Sliced]) -> dict[str, float]:
-        if self._metrics is None:
+        if self._scores is None:
             assignment = {**plan["assignment"], "trainBlocks": []}
             blocks: Any = received
             metrics = self._training.evaluate({**plan, "assignment": assignment}, blocks)
-            self._outcomes = outcomes_of(self._training, int(metrics.get(HELD_OUT_ROWS, 0)))
-            require_rows(max(1, self._outcomes.rows), self._min_rows, "the test data")
-            self._metrics = {name: value for name, value in metrics.items() if name != "samples"}
-        return self._metrics
+            found = outcomes_of(self._training, int(metrics.get(HELD_OUT_ROWS, 0)))
+            self._outcomes = found._replace(least=self._least)
+            self._scores = {name: value for name, value in metrics.items() if name != "samples"}
+        return {}  # what may be sent depends on the totals
+
+    def _has_too_few_rows(self) -> bool:
+        """A function that scores an unknown number of rows is limited only by min_rows."""
+        return max(1, self._outcomes.rows) < self._floor.min_rows or self._outcomes.is_too_small
+
+    def _withholds_totals(self) -> bool:
+        is_permitted = self._floor.metrics is None or PERMISSION in self._floor.metrics
+        return self._has_too_few_rows() or not is_permitted
+
+    def totals(self, earlier: list[Totals]) -> Totals:
+        return (Outcomes(0) if self._withholds_totals() else self._outcomes).totals(earlier)
+
+    def metrics(self, earlier: list[Totals]) -> dict[str, float]:
+        if not earlier:
+            return {}
+        if self._has_too_few_rows():
+            return {WITHHELD: 1}
+        changes, scores = self._outcomes.changes(earlier), self._scores or {}
+        # The row count and the denominator of an AUC would each give the rare label's count.
+        scores = {} if self._outcomes.has_rare_label else {
+            name: changes.get(name, value) for name, value in scores.items()}
+        own = {name: changes[name] for name in LIMIT_METRICS if name in changes}
+        if self._withholds_totals():
+            is_rounded = MISCOUNTED in own and "heldOutAccuracy" in scores
+            own = {WITHHELD: 1} | ({MISCOUNTED: own[MISCOUNTED]} if is_rounded else {})
+        return limited({**own, **scores}, 0, self._training.warn)
 
 
 def outcomes_of(training: Training, reported_rows: int) -> Outcomes:

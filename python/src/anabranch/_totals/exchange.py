@@ -6,7 +6,7 @@ from __future__ import annotations
 import contextlib
 import dataclasses
 import pathlib
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 import numpy as np
@@ -29,6 +29,7 @@ from anabranch.privacy.floor import PrivacyFloor
 from anabranch.publish import _write_vectors, describe, first_version, publish
 
 TENSOR = "anabranch.totals"
+IS_LAST = "anabranch.last-round"  # a metric that ends the run
 # The settings that cannot change a sum.
 ALLOWED = ("protection.kind", "protection.opening-deadline", "round.deadline", "round.max-deadline",
            "round.quorum", "cohort.min-available", "kafka.keep-updates")
@@ -38,7 +39,8 @@ def settings_for(layout: Layout, given: Mapping[str, object]) -> dict[str, str]:
     for key in given:
         if key not in ALLOWED:
             raise AnabranchError(f"{key} cannot be set for exact totals. These can: {', '.join(ALLOWED)}")
-    return {**{key: str(value).lower() for key, value in given.items()}, **digits.SETTINGS,
+    early_end = {"stop.metric": IS_LAST, "stop.target": "1"} if layout.is_last else {}
+    return {**{key: str(value).lower() for key, value in given.items()}, **digits.SETTINGS, **early_end,
             "round.limit": str(len(layout)), "schedule.blocks": "sequential"}
 
 
@@ -94,20 +96,29 @@ class TotalsTrainer:
             raise SitOut("the plan asks for something other than totals")
         old = received[block][:]
         earlier = self._layout.decode(old)
-        if len(earlier) == len(self._layout):
+        if self._layout.is_complete(earlier):
             raise SitOut("the totals are complete")
-        metrics = self.evaluate(plan, {index: each for index, each in received.items() if index != block})
+        self.evaluate(plan, {index: each for index, each in received.items() if index != block})
         values, cohort = self._compute(earlier), plan["cohort"]
-        self._log("totals", round=plan["round"], values=values)
+        flags = {name: each[0] for name, each in values.items() if isinstance(each[0], bool)}
+        self._log("totals", round=plan["round"], flags=[name for name, is_set in flags.items() if is_set],
+                  values={name: each for name, each in values.items() if name not in flags})
         change = self._layout.encode(len(earlier), values, cohort.index(self._site), len(cohort))
-        return Trained({block: old}, {block: old + change}, metrics)
+        return Trained({block: old}, {block: old + change}, self.metrics(earlier))
+
+    def metrics(self, earlier: list[Totals]) -> dict[str, float]:
+        return {IS_LAST: float(self._layout.is_last(earlier))} if self._layout.is_last else {}
 
 
-def of_totals(floor: PrivacyFloor) -> PrivacyFloor:
-    """Every site declares one sample here, and the code that counts the rows checks their minimum."""
+def of_totals(floor: PrivacyFloor, own_metrics: Sequence[str] = (IS_LAST,)) -> PrivacyFloor:
+    """Every site declares one sample here, and the code that counts the rows checks their minimum.
+
+    own_metrics: fields of the protocol that travel as metrics
+    """
     if floor.noise:
         raise AnabranchError("exact totals have no noise, which this site's privacy floor requires")
-    return dataclasses.replace(floor, min_rows=1)
+    return dataclasses.replace(floor, min_rows=1,
+                               metrics=None if floor.metrics is None else (*floor.metrics, *own_metrics))
 
 
 def contribute(invitation: Invitation, folder: pathlib.Path, layout: Layout,

@@ -1,69 +1,21 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Pooled accuracy, AUC, ROC and calibration from summed histograms.
-
-No fixed bins suit both logits and probabilities near 0. The first round therefore counts the scores in
-logarithmic bins, and the second divides each bin by its share of the rows and counts by label.
-"""
+"""Pooled scores and curves from the sites' summed histograms."""
 
 from __future__ import annotations
 
 import math
-from typing import NamedTuple
+from collections.abc import Mapping
 
 import numpy as np
 
 from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
-from anabranch._totals.digits import Field, Layout, Totals
+from anabranch._totals.digits import Totals
+from anabranch._totals.outcomes import GROUPED, MISCOUNTED, RARE_LABEL, WITHHELD, fine_edges
 
-# Binary fractions, so that every platform computes the same edges. 0, 0.5 and 1 are among them.
-_STEPS = np.array([math.ldexp(quarter, power - 2) for power in range(-150, 32) for quarter in range(4, 8)])
-COARSE = np.unique(np.concatenate([-_STEPS, [0], _STEPS, 1 - _STEPS[_STEPS < 0.5]]))
-DIVISIONS = 4_000
-FINE_BINS = len(COARSE) + 1 + DIVISIONS
-LAYOUT = Layout([
-    {"scores": Field(len(COARSE) + 1)},
-    {"negative": Field(FINE_BINS), "positive": Field(FINE_BINS), "rows": Field(1), "logits": Field(1),
-     "correct": Field(1), "labelled": Field(1)}])
 ROC_POINTS = 200
 DECILES = 10
-
-
-class Outcomes(NamedTuple):
-    """What a model has made of one site's held-out rows.
-
-    correct, labelled: the predictions behind an accuracy, if the task is not binary
-    scores, positive: of each row of a binary task
-    are_logits: whether the scores are known to be, even if all lie between 0 and 1
-    """
-
-    rows: int
-    correct: int = 0
-    labelled: int = 0
-    scores: Array = np.zeros(0)
-    positive: Array = np.zeros(0, bool)
-    are_logits: bool = False
-
-    def totals(self, earlier: list[Totals]) -> Totals:
-        if not earlier:
-            return {"scores": _histogram(self.scores, COARSE, len(COARSE) + 1)}
-        edges = fine_edges(earlier[0]["scores"])
-        return {"negative": _histogram(self.scores[~self.positive], edges, FINE_BINS),
-                "positive": _histogram(self.scores[self.positive], edges, FINE_BINS), "rows": [self.rows],
-                "logits": [int(self.are_logits)], "correct": [self.correct], "labelled": [self.labelled]}
-
-
-def _histogram(scores: Array, edges: Array, length: int) -> list[int]:
-    """A bin includes its high end, because a score predicts the positive class only above a threshold."""
-    return list(np.bincount(np.searchsorted(edges, scores), minlength=length).tolist())
-
-
-def fine_edges(counts: list[int]) -> Array:
-    rows, edges = max(1, sum(map(abs, counts))), [COARSE]
-    for low, high, count in zip(COARSE[:-1], COARSE[1:], counts[1:-1], strict=True):
-        if (parts := 1 + abs(count) * DIVISIONS // rows) > 1:
-            edges.append(low + (high - low) * (np.arange(1, parts) / parts))
-    return np.unique(np.concatenate(edges))
+NORMAL_975 = 1.959963984540054  # the quantile of a two-sided 95% interval
 
 
 def pooled(rounds: list[Totals]) -> Document:
@@ -72,20 +24,78 @@ def pooled(rounds: list[Totals]) -> Document:
     negative, positive = (np.array(totals[name][:len(edges) + 1], float) for name in ("negative", "positive"))
     (correct,), (labelled,), both = totals["correct"], totals["labelled"], negative + positive
     result: Document = {"rows": totals["rows"][0], "accuracy": correct / labelled if labelled else None,
-                        "auc": None, "roc": [], "calibration": []}
+                        "auc": None, "auc_interval": None, "sensitivity": None, "specificity": None,
+                        "average_precision": None, "roc": [], "calibration": []}
     if labelled or not both.any() or both.sum() != result["rows"]:
         return result | ({"accuracy": None} if both.any() else {})
     high = np.append(edges, np.inf)
     are_logits = totals["logits"][0] or both[(high < 0) | (high > 1)].any()
-    hits = np.where(high > (0 if are_logits else 0.5), positive, negative)
-    result["accuracy"] = float(hits.sum() / both.sum())
+    predicted = high > (0 if are_logits else 0.5)
+    result["accuracy"] = float(np.where(predicted, positive, negative).sum() / both.sum())
+    for name, counts, hits in ("sensitivity", positive, predicted), ("specificity", negative, ~predicted):
+        result[name] = float(counts[hits].sum() / counts.sum()) if counts.any() else None
     middle = (np.append(edges, edges[-1]) + np.append(edges[0], edges)) / 2
     chance = np.exp(-np.logaddexp(0, -middle)) if are_logits else np.clip(middle, 0, 1)
     result["calibration"] = _calibration(chance, positive, both)
     if negative.any() and positive.any():
         pairs = positive @ (np.cumsum(negative) - negative / 2)
-        result.update(auc=float(pairs / positive.sum() / negative.sum()), roc=_roc(negative, positive))
+        auc = float(pairs / positive.sum() / negative.sum())
+        result.update(auc=auc, auc_interval=_interval(negative, positive, auc), roc=_roc(negative, positive),
+                      average_precision=_average_precision(negative, positive))
     return result
+
+
+def _interval(negative: Array, positive: Array, auc: float) -> list[float] | None:
+    """The 95% confidence interval of DeLong et al. (1988)."""
+    if min(negative.sum(), positive.sum()) < 2:
+        return None
+    variance = 0.0
+    for own, others in (positive, negative), (negative[::-1], positive[::-1]):
+        beaten = (np.cumsum(others) - others / 2) / others.sum()
+        variance += float(own @ np.square(beaten - auc)) / (own.sum() - 1) / own.sum()
+    return [min(max(auc + sign * NORMAL_975 * math.sqrt(variance), 0), 1) for sign in (-1, 1)]
+
+
+def _average_precision(negative: Array, positive: Array) -> float:
+    """As in scikit-learn, without interpolation."""
+    hits, predicted = np.cumsum(positive[::-1]), np.cumsum((negative + positive)[::-1])
+    return float(positive[::-1] @ (hits / np.maximum(predicted, 1)) / positive.sum())
+
+
+def effect_of_limits(totals: Totals, sites: Mapping[str, Mapping[str, float]]) -> Document:
+    """Names the sites whose limits have changed the totals, and bounds the error in the worst case.
+
+    totals: of the last round
+    sites: the metrics of each
+    """
+    def named(*metrics: str) -> list[str]:
+        return sorted(site for site, own in sites.items() if any(metric in own for metric in metrics))
+
+    def rows(metric: str) -> float:
+        return sum(max(0, own.get(metric, 0) - 1) for own in sites.values())
+
+    def share(part: float, whole: int) -> float:
+        return min(1, part / max(1, whole))
+
+    negative, positive, left_out = sum(totals["negative"]), sum(totals["positive"]), rows(RARE_LABEL)
+    # If no threshold has more than n of N scores on its wrong side, their mean rank is off by at most n / N.
+    moved, wrong = rows(GROUPED) + left_out, rows(MISCOUNTED) + left_out
+    error = {"auc": min(1, share(moved, negative) + share(moved, positive)),
+             "sensitivity": share(wrong, positive), "specificity": share(wrong, negative),
+             "accuracy": share(wrong, totals["labelled"][0]) if totals["labelled"][0]
+             else share(wrong + rows(MISCOUNTED), negative + positive)}
+    notes = {
+        GROUPED: f"grouped rows with similar outputs (privacy.min_cell). In the worst case, that changes the "
+                 f"pooled AUC by {error['auc']:.2g}",
+        MISCOUNTED: "had too few right or wrong predictions to count them exactly (privacy.min_cell). In the "
+                    f"worst case, that changes the pooled accuracy by {error['accuracy']:.2g}",
+        RARE_LABEL: "withheld the rows of one label and the site's own score, because that label has too few "
+                    "rows (privacy.min_cell)",
+        WITHHELD: "sent no totals, so the pooled results are of the other sites. A site withholds them if "
+                  "privacy.metrics lacks scoreHistogram, or if it has too few test rows"}
+    return {"grouped": named(GROUPED, MISCOUNTED), "withheld": named(RARE_LABEL, WITHHELD),
+            "max_error": error,
+            "notes": [f"{', '.join(named(name))} {text}" for name, text in notes.items() if named(name)]}
 
 
 def _roc(negative: Array, positive: Array) -> list[list[float]]:
