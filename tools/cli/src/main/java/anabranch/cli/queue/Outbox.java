@@ -2,6 +2,7 @@
 package anabranch.cli.queue;
 
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 
@@ -12,9 +13,15 @@ import java.util.Objects;
  * @param maxRuns how many runs the site takes at a time
  * @param runs by the run's uid
  * @param deals an unmasking server's contributions, by key group
+ * @param features what a site can do beyond release 0.3
  */
-record Outbox(String key, int maxRuns, Map<String, Entry> runs, Map<String, String> deals) {
-  static final Outbox EMPTY = new Outbox(null, 0, null, null);
+record Outbox(
+    String key,
+    int maxRuns,
+    Map<String, Entry> runs,
+    Map<String, String> deals,
+    List<String> features) {
+  static final Outbox EMPTY = new Outbox(null, 0, null, null, null);
 
   /** A member repeats its report at this interval while it has runs. */
   static final Duration HEARTBEAT = Duration.ofSeconds(20);
@@ -23,6 +30,7 @@ record Outbox(String key, int maxRuns, Map<String, Entry> runs, Map<String, Stri
     key = Objects.requireNonNullElse(key, "");
     runs = runs == null ? Map.of() : Map.copyOf(runs);
     deals = deals == null ? Map.of() : Map.copyOf(deals);
+    features = features == null ? List.of() : List.copyOf(features);
   }
 
   /** A member's state in one run. */

@@ -98,7 +98,7 @@ record RunAdmission(RunStore store, RunSettings settings, RunTopics topics) {
     return content == null ? null : Digest.ofContent(content, 0, content.length).toHex();
   }
 
-  private List<String> sites(Submission request) {
+  List<String> sites(Submission request) {
     List<String> requested = request.sites();
     List<String> enrolled = topics.membership().sites();
     require(!enrolled.isEmpty(), "no site is enrolled: add one with 'anabranch invite NAME'");

@@ -3,6 +3,7 @@ package anabranch.cli.queue;
 
 import anabranch.cli.queue.RunStatus.State;
 import anabranch.job.config.ConfigException;
+import anabranch.kafka.security.Role;
 import anabranch.protocol.Internal;
 import anabranch.quickstart.page.FederationPage;
 import java.io.IOException;
@@ -116,6 +117,26 @@ public final class RunManager implements AutoCloseable {
     }
     wake();
     return admitted;
+  }
+
+  /**
+   * Returns the features of the sites that a submission would select, or null for a site that has
+   * never reported. Such a site gets its mailbox now, so a later call may have its answer.
+   */
+  synchronized Map<String, List<String>> features(Submission request) throws IOException {
+    topics().membership().refresh();
+    List<String> sites = new RunAdmission(store, context.settings(), topics).sites(request);
+    topics.mailboxes().open(sites);
+    for (String site : sites) {
+      topics.admitToMailbox(site, Role.SITE);
+    }
+    tick();
+    Map<String, List<String>> features = new TreeMap<>();
+    for (String site : sites) {
+      Outbox report = topics.mailboxes().report(site);
+      features.put(site, report == Outbox.EMPTY ? null : report.features());
+    }
+    return features;
   }
 
   synchronized void enqueue(int id) throws IOException {

@@ -99,6 +99,10 @@ final class RunRoutes implements FederationPage.RunSource {
           manager.submit(Documents.decode("the request", body, Submission.class));
       return Map.of("id", admitted.run().id(), "warnings", admitted.warnings());
     }
+    if (route.equals("features")) {
+      return Map.of(
+          "sites", manager.features(Documents.decode("the request", body, Submission.class)));
+    }
     Matcher command = COMMAND.matcher(route);
     RunAdmission.require(command.matches(), "unknown command");
     int id = Integer.parseInt(command.group(1));

@@ -83,23 +83,28 @@ final class RunTopics implements AutoCloseable {
     rosters.put(run.id(), new HashMap<>());
   }
 
+  /** Returns the member's principals. */
+  Map<String, Role> admitToMailbox(String member, Role role) {
+    Map<String, Role> own = new HashMap<>();
+    membership.principals(member, role).forEach(user -> own.put(user, role));
+    if (!own.equals(granted.get(member))) {
+      List<Right> rights =
+          List.of(
+              right(AclOperation.READ, names.inbox(member)),
+              right(AclOperation.WRITE, names.outbox(member)));
+      setRights(
+          rights, own.keySet().stream().collect(Collectors.toMap(user -> user, user -> rights)));
+      granted.put(member, own);
+    }
+    return own;
+  }
+
   /** Gives a run's current members access, and takes it from revoked ones. */
   void admit(Run run) throws IOException {
     Map<String, Role> all = new HashMap<>();
     for (String member : run.definition().members()) {
       Role role = run.definition().sites().contains(member) ? Role.SITE : Role.OPENER;
-      Map<String, Role> own = new HashMap<>();
-      membership.principals(member, role).forEach(user -> own.put(user, role));
-      if (!own.equals(granted.get(member))) {
-        List<Right> rights =
-            List.of(
-                right(AclOperation.READ, names.inbox(member)),
-                right(AclOperation.WRITE, names.outbox(member)));
-        setRights(
-            rights, own.keySet().stream().collect(Collectors.toMap(user -> user, user -> rights)));
-        granted.put(member, own);
-      }
-      all.putAll(own);
+      all.putAll(admitToMailbox(member, role));
     }
     if (!all.equals(granted.get(run.id()))) {
       setRights(possibleRights(run), rightsOf(run, all));

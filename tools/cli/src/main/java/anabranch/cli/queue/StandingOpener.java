@@ -159,7 +159,7 @@ public final class StandingOpener {
         services.remove(uid).interrupt();
       }
     }
-    return new Outbox(identity.publicIdentity(), 0, states, deals);
+    return new Outbox(identity.publicIdentity(), 0, states, deals, null);
   }
 
   /** Returns empty until every server has contributed to the group's keys. */
