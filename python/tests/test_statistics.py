@@ -2,6 +2,7 @@
 """Federated statistics against pandas on the pooled rows."""
 
 import codecs
+import dataclasses
 import gzip
 from fractions import Fraction
 
@@ -28,11 +29,11 @@ QUERY = Query.of("rows", NUMERIC, CATEGORIES)
 def averaged(layout, sites):
     """Returns the totals after rounds in which the float32 mean of the sites' changes is added."""
     means = np.zeros(layout.size, np.float32)
-    for step in range(len(layout)):
-        earlier = layout.decode(means)
-        changes = [layout.encode(step, site(earlier), place, len(sites)) for place, site in enumerate(sites)]
+    while not layout.is_complete(earlier := layout.decode(means)):
+        changes = [layout.encode(len(earlier), site(earlier), place, len(sites))
+                   for place, site in enumerate(sites)]
         means += np.mean(changes, axis=0, dtype=np.float64).astype(np.float32)
-    return layout.decode(means)
+    return earlier
 
 
 def frame_of(totals, query=QUERY):
@@ -193,16 +194,17 @@ def test_categories_match_in_the_type_of_their_column():
     assert [found[f"{name}: categories"] for name in frame] == [[2, 1], [1, 2], [1, 2]]
 
 
-def test_quantiles_that_an_outlier_has_blurred_get_a_warning():
-    query, ages = Query.of("rows", ["age", "clean"], {}), list(range(20, 90)) * 10
+def test_quantiles_that_an_outlier_has_blurred_in_layout_1_get_a_warning():
+    query = dataclasses.replace(Query.of("rows", ["age", "clean"], {}), layout=1)
+    ages = list(range(20, 90)) * 10
     site = SiteStatistics(pd.DataFrame({"age": [*ages, 999999], "clean": [*ages, 50]}), query)
     note, = summarize(query, averaged(layout_of(query), [site]))["notes"]
     assert "'age' lie between 0 and 5000" in note
 
 
 def test_too_few_values_are_not_sent_and_a_simulation_names_the_site(tmp_path):
-    with pytest.raises(AnabranchError, match="'größe' has fewer than 4 rows"):
-        site_values(tmp_path, CLEAN, min_rows=4)
+    sent = site_values(tmp_path, CLEAN, min_rows=4)
+    assert [name for name, values in sent.items() if "größe" in name and any(values)] == ["größe: withheld"]
     with pytest.raises(AnabranchError, match="^west: the column 'age' is not numeric"):
         anabranch.simulate_statistics({"east": pd.DataFrame({"age": [1, 2, 3]}),
                                        "west": pd.DataFrame({"age": ["1", "2", "old"]})}, ["age"])

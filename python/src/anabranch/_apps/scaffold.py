@@ -16,6 +16,13 @@ from anabranch.errors import AnabranchError
 TEMPLATE = pathlib.Path(__file__).with_name("template")
 TRAINING_ROWS = 60, 160, 400
 TEST_ROWS = 500
+SITE_CONFIG = """\
+data:
+  train: train.csv
+  test: test.csv
+privacy:
+  min_cell: 5  # statistics and evaluations send no count from 1 to 4
+"""
 
 
 def write_app(folder: pathlib.Path) -> None:
@@ -29,7 +36,7 @@ def write_app(folder: pathlib.Path) -> None:
     for number, rows in enumerate(TRAINING_ROWS, 1):
         site = folder / SITES / f"site-{number}"
         site.mkdir(parents=True)
-        (site / site_config.FILE).write_text("data:\n  train: train.csv\n  test: test.csv\n", "ascii")
+        (site / site_config.FILE).write_text(SITE_CONFIG, "ascii")
         for name, count in ("train.csv", rows), ("test.csv", TEST_ROWS):
             x = random.normal(0.2 * (number - 2), 1, (count, 4))
             label = x[:, 0] + 2 * x[:, 1] * x[:, 2] - np.abs(x[:, 3]) + random.logistic(size=count) > -0.8

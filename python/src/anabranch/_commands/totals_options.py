@@ -39,11 +39,15 @@ def print_statistics(result: Document, style: str) -> None:
         print_json(result)
         return
     hidden = {"edges", "counts", "below", "above", *(("variance", "other") if style == "table" else ())}
+    # A table with the columns of the sites' limits would be too wide, and its warnings have the same facts.
+    if style == "table" or not any(each.get("withheld") or each.get("grouped") for each in result["columns"]):
+        hidden |= {"withheld", "grouped", "max_error"}
     rows = [{key: value for key, value in column.items() if key not in hidden}
             for column in result["columns"]]
     for row in rows:
         if "categories" in row:
             row["categories"] = ", ".join(f"{name}: {count}" for name, count in row["categories"].items())
+        row.update({key: " ".join(row[key]) for key in ("withheld", "grouped") if key in row})
     print_rows(rows, style)
 
 

@@ -23,6 +23,7 @@ from anabranch._daemon.offers import Offer, offers_of
 from anabranch._daemon.site_folder import SiteFolder
 from anabranch._daemon.supervisor import Supervisor
 from anabranch._site.sent_log import SentLog
+from anabranch._totals.query import LAYOUT_FEATURE
 from anabranch._wire.signature import Signer
 from anabranch.errors import AnabranchError, Away
 from anabranch.invitation import Invitation
@@ -78,8 +79,8 @@ class _Loop:
                     self._offers or [], settings.config, not settings.is_changing, settings.is_broken)
                 checked_at, runs = time.monotonic(), {uid: each._asdict() for uid, each in statuses.items()}
             if self._offers is not None:
-                self._mailbox.report(
-                    {"key": self._own_key, "maxRuns": settings.config.max_runs, "runs": runs})
+                self._mailbox.report({"key": self._own_key, "maxRuns": settings.config.max_runs, "runs": runs,
+                                      "features": [LAYOUT_FEATURE]})
 
     def _receive(self) -> bool:
         try:

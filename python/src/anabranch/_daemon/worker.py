@@ -93,7 +93,7 @@ def _take_part(folder: pathlib.Path, task: documents.Document, saves: bool) -> s
     declare(task["tables"])
     if task["task"] == "statistics":
         query = Query.read(task["input"])
-        own = SiteStatistics(paths[query.dataset], query, floor.min_rows)
+        own = SiteStatistics(paths[query.dataset], query, floor.min_rows, task["min_cell"] or 1)
         contribute(invitation, state, layout_of(query), own, floor, Console())
         return "the statistics are complete"
     sys.argv[1:] = []  # some libraries parse it

@@ -16,10 +16,11 @@ from anabranch._totals.digits import Totals
 from anabranch._totals.exchange import TENSOR
 from anabranch._totals.query import Query
 from anabranch._totals.statistics import layout_of
-from anabranch._totals.summary import summarize
+from anabranch._totals.summary import OLD_LAYOUT, summarize
 from anabranch.errors import AnabranchError
 
 LABELS = {"heldOutAuc": "AUC", "heldOutAccuracy": "accuracy", "heldOutScore": "score"}
+OTHER_LAYOUT = "anabranch/_totals/digits.py:81 in decode"  # all that release 0.3 reports of that error
 
 
 def result_of(run: Run, task: str) -> Document:
@@ -27,7 +28,9 @@ def result_of(run: Run, task: str) -> Document:
     if run.task != task:
         raise AnabranchError(f"the task of run {run.id} is {run.task}, not {task}")
     if run.state != "finished":
-        raise AnabranchError(f"run {run.id} has no result ({run.state}): {run.reason}")
+        hint = ". A site of release 0.3 was offline at submission: submit the run again" * (
+            OTHER_LAYOUT in run.reason)
+        raise AnabranchError(f"run {run.id} has no result ({run.state}): {run.reason}{hint}")
     file = run.folder / "result.json"
     if file.exists():
         return documents.read(file)
@@ -41,10 +44,13 @@ def result_of(run: Run, task: str) -> Document:
     if not layout.is_complete(totals := layout.decode(means)):
         raise AnabranchError(f"run {run.id} was ended before its totals were complete: submit it again")
     if query:
-        result = {**summarize(query, totals), "sites": sorted(rounds[0])}
-        if rounds[0].keys() != rounds[-1].keys():
-            result["notes"].append("the automatic histograms and their quantiles are of other sites than the "
-                                   f"rest: {', '.join(sorted(rounds[-1]))}")
+        cohorts = [report["cohort"]["clientIds"] for report in reports]
+        result = {**summarize(query, totals, cohorts), "sites": sorted(rounds[0])}
+        if asked.get("layout") == 1:
+            result["notes"].append(f"run {run.id} had a site or server of release 0.3, so {OLD_LAYOUT}")
+        if others := next((each for each in rounds if each.keys() != rounds[0].keys()), None):
+            result["notes"].append("the automatic histograms and the quantiles are of other sites than the "
+                                   f"rest: {', '.join(sorted(others))}")
     else:
         result = _evaluation(run, totals, rounds[-1])
     if absent := sorted(run.sites.keys() - set(result["sites"])):

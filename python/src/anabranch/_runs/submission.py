@@ -7,6 +7,7 @@ import base64
 import contextlib
 import dataclasses
 import pathlib
+import time
 import warnings
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
@@ -23,11 +24,14 @@ from anabranch._runs.weights import load_weights
 from anabranch._totals import outcomes
 from anabranch._totals.digits import MAX_SITES
 from anabranch._totals.exchange import publish_totals, settings_for
-from anabranch._totals.query import Query
+from anabranch._totals.query import LAYOUT_FEATURE, Query
 from anabranch._totals.statistics import layout_of
+from anabranch._totals.summary import OLD_LAYOUT
 from anabranch.errors import AnabranchError, AnabranchWarning, Away
 from anabranch.invitation import Invitation
 from anabranch.publish import publish
+
+FIRST_REPORT_SECONDS = 10
 
 
 class App(NamedTuple):
@@ -77,11 +81,30 @@ class Submission:
         return run.id
 
     def statistics(self, query: Query, settings: Mapping[str, object]) -> int:
+        settings_for(layout_of(query), settings)  # so that a wrong one is refused at once
+        if older := self._without(LAYOUT_FEATURE, "statistics"):
+            warnings.warn(f"release 0.3 runs at {', '.join(older)}, so {OLD_LAYOUT}", AnabranchWarning,
+                          stacklevel=3)
+            query = dataclasses.replace(query, layout=1)
         layout = layout_of(query)
         with self._created("statistics", query.dataset, settings_for(layout, settings),
                            dataclasses.asdict(query)) as (run, where):
             publish_totals(layout, where)
         return run.id
+
+    def _without(self, feature: str, task: str) -> list[str]:
+        """Returns the sites that lack a feature. One that has never been online is assumed to have it."""
+        deadline = time.monotonic() + FIRST_REPORT_SECONDS
+        while True:
+            try:
+                sites = self._manager.send("features", task=task, sites=self._sites)["sites"]
+            except AnabranchError as problem:
+                if str(problem) == "unknown command":  # it has not been restarted since an upgrade
+                    return ["the server"]
+                raise
+            if None not in sites.values() or time.monotonic() > deadline:
+                return [site for site, own in sites.items() if own is not None and feature not in own]
+            time.sleep(0.3)
 
     def evaluation(self, app: App, weights: Weights, settings: Mapping[str, object]) -> int:
         own = {key: value for key, value in app.settings.items() if key.startswith(EXTRA) or key == "seed"}

@@ -6,6 +6,7 @@ from __future__ import annotations
 import dataclasses
 import math
 import numbers
+import unicodedata
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
@@ -15,6 +16,8 @@ DEFAULT_BINS = 100
 MAX_BINS = 1_000  # of a column, and as many categories
 MAX_COUNTS = 30_000  # of all columns
 MAX_MAGNITUDE = 1e30
+LAYOUT = 2  # of the totals. Release 0.3 knows only 1, which has no rounds for quantiles and no flags
+LAYOUT_FEATURE = "totals-2"  # in a site's report
 
 Numeric = Iterable[str] | Mapping[str, Sequence[float] | None]
 Categories = Mapping[str, Iterable[object]] | None
@@ -52,9 +55,11 @@ class Column:
 class Query:
     dataset: str
     columns: Sequence[Column]
+    layout: int = LAYOUT
 
     def __post_init__(self) -> None:
-        names = [column.name for column in self.columns]
+        # Two spellings of one column would give two histograms that can be subtracted.
+        names = [unicodedata.normalize("NFC", column.name).strip() for column in self.columns]
         if not names:
             raise AnabranchError("name at least one numeric or categorical column")
         if sum(len(each.categories or ()) or max(each.bins, 20) for each in self.columns) > MAX_COUNTS:
@@ -74,8 +79,9 @@ class Query:
     def read(fields: Any) -> Query:
         """Reads what `dataclasses.asdict` gives."""
         try:
-            return Query(str(fields["dataset"]), [Column(**each) for each in fields["columns"]])
-        except (KeyError, TypeError):
+            layout = range(1, LAYOUT + 1).index(fields.get("layout", 1)) + 1
+            return Query(str(fields["dataset"]), [Column(**each) for each in fields["columns"]], layout)
+        except (AttributeError, KeyError, TypeError, ValueError):
             raise AnabranchError("the run's list of columns is invalid, or from a newer release") from None
 
 

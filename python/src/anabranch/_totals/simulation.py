@@ -48,7 +48,8 @@ def simulate_statistics(tables: Mapping[str, Any] | Iterable[Any], numeric: Nume
             raise AnabranchError(f"{name}: {problem}") from None
     if not 0 < len(sites) <= MAX_SITES:
         raise AnabranchError(f"statistics need the tables of 1 to {MAX_SITES} sites")
-    result = summarize(query, sum_over(sites, query, {"protection.kind": "masked" if masked else "plain"}))
+    totals = sum_over(sites, query, {"protection.kind": "masked" if masked else "plain"})
+    result = summarize(query, totals, [sorted(sites)] * len(totals))
     for note in result["notes"]:
         warnings.warn(note, AnabranchWarning, stacklevel=2)
     return as_frame({**result, "sites": list(sites)})

@@ -1,120 +1,135 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a site sums for a statistics run.
-
-The first round has counts, moments and the histograms whose range is given. A second round has the other
-histograms, with bins around the pooled mean, so that no site has to reveal its extremes.
-"""
+"""What a site sends in a statistics run, within its limits."""
 
 from __future__ import annotations
 
-import math
-from collections.abc import Mapping, Sequence
-from fractions import Fraction
 from typing import Any
 
 import numpy as np
 
+from anabranch._base.shareable import ShareableError
 from anabranch._base.vectors import Array
-from anabranch._totals.columns import count_indices, read_columns
-from anabranch._totals.digits import COUNT_BITS, Field, Layout, Totals
+from anabranch._totals.digits import Totals
 from anabranch._totals.query import Column, Query
+from anabranch._totals.small_cells import GroupedRanks, is_small, rounded_ranks, without_small_categories
+from anabranch._totals.statistics_rounds import Progress, fields_of
+from anabranch._totals.statistics_rounds import layout_of as layout_of
+from anabranch._totals.table_scan import CategoryCounts, Moments, Ranks, scan
 from anabranch._totals.tables import TableError
-from anabranch.privacy._disclosure import require_rows
 
-UNIT_BITS = 160  # after the binary point
-VALUE_BITS = UNIT_BITS + 100  # 2^100 exceeds MAX_MAGNITUDE
-DEVIATIONS = 4  # that automatic bins cover on each side of the mean, at least
 FEWEST_VALUES = 3  # the sum and the squares of two values give both away
-
-
-def layout_of(query: Query) -> Layout:
-    first, second = {"rows": Field(1)}, {}
-    for column in query.columns:
-        name = column.name
-        if column.categories is not None:
-            first[f"{name}: categories"] = Field(len(column.categories) + 1)
-            continue
-        first |= {f"{name}: count": Field(1), f"{name}: sum": Field(1, VALUE_BITS + COUNT_BITS),
-                  f"{name}: squares": Field(1, 2 * VALUE_BITS + COUNT_BITS)}
-        if column.is_automatic:
-            second[f"{name}: histogram"] = Field(column.bins + 2)
-        else:
-            first[f"{name}: histogram"] = Field(column.bins + 2)
-    return Layout([first, second] if second else [first])
-
-
-def moments(totals: Totals, name: str) -> tuple[int, float | None, float | None]:
-    """The count, the mean and the sample variance. The subtraction is exact, whatever the mean."""
-    (count,), (total,), (squares,) = (totals[f"{name}: {part}"] for part in ("count", "sum", "squares"))
-    spread = max(0, count * squares - total**2)
-    return (count, total / (count << UNIT_BITS) if count > 0 else None,
-            spread / (count * (count - 1) << 2 * UNIT_BITS) if count > 1 else None)
-
-
-def edges_of(column: Column, first: Totals) -> Array:
-    """Exact fractions make an edge such as 0.3 equal to the value that a file's 0.3 is read as."""
-    if column.is_automatic:
-        _, mean, variance = moments(first, column.name)
-        least = max(2 * DEVIATIONS * math.sqrt(variance or 0) / max(1, column.bins - 1),
-                    abs(mean or 0) * 1e-12)
-        power = Fraction(10) ** int(f"{least or 1:e}".partition("e")[2])
-        width = next(step * power for step in (1, 2, 5, 10) if step * power >= least)
-        low = (round(Fraction(mean or 0) / width) - column.bins // 2) * width
-    else:
-        low = Fraction(str(column.low))
-        width = (Fraction(str(column.high)) - low) / column.bins
-    return np.array([float(low + index * width) for index in range(column.bins + 1)])
+# The count, the sum and the squares are three equations for the counts of the different values.
+SOLVABLE_VALUES = 3
+MANY_RARE_VALUES = 8
+NEEDS_LAYOUT = "needs release 0.4 at the server and at every site of the run"
 
 
 class SiteStatistics:
-    """Reads the table once here, so that a wrong one fails before other sites wait for this one."""
+    """Reads the table once here, so that a wrong one fails before other sites wait for this one.
 
-    def __init__(self, source: Any, query: Query, min_rows: int = 1) -> None:
-        self._source, self._query, self._least = source, query, max(min_rows, FEWEST_VALUES)
-        self._first = self._scan(query.columns, {
-            each.name: edges_of(each, {}) for each in query.columns if each.low is not None})
+    A call returns the site's values for a round, given the totals of the rounds before it. They depend on
+    nothing else, so a restarted site gives answers that fit its earlier ones.
+    """
+
+    def __init__(self, source: Any, query: Query, min_rows: int = 1, min_cell: int = 1) -> None:
+        if query.layout == 1 and min_cell > 1:
+            raise ShareableError(f"privacy.min_cell {NEEDS_LAYOUT}")
+        self._source, self._query, self._cell = source, query, min_cell
+        self._least = max(min_rows, min_cell, FEWEST_VALUES)
+        self._categories = {each.name: CategoryCounts(each.categories)
+                            for each in query.columns if each.categories is not None}
+        self._moments = {each.name: Moments(self._cuts(each, []))
+                         for each in query.columns if each.categories is None}
+        self._rows = scan(source, {**self._moments, **self._categories})
+        self._hide_few_missing_values()
+        self._ranks: dict[str, Ranks] = dict(self._moments)
+        self._withheld = [each.name for each in query.columns if self._is_withheld(each.name)]
+        if query.layout == 1 and self._withheld:
+            raise ShareableError(f"the column {self._withheld[0]!r} has fewer than {self._least} values, the "
+                                 f"minimum for this site. To withhold it, the site {NEEDS_LAYOUT}")
+
+    def _cuts(self, column: Column, earlier: list[Totals]) -> Array:
+        asked = Progress(column, earlier, self._query.layout).asked
+        return np.concatenate([[], *(cuts for each in asked for cuts in each.values())])
+
+    def _hide_few_missing_values(self) -> None:
+        """Their number follows from the rows, so evenly spaced other values are left out with them."""
+        again = {}
+        for name, own in self._moments.items():
+            if is_small(missing := self._rows - own.count, self._cell) and own.count >= self._least:
+                more = self._cell - missing
+                again[name] = Moments(own.cuts, (2 * np.arange(more) + 1) * own.count // (2 * more))
+        self._scan_again(again, {name: self._rows - self._cell for name in again})
+        self._moments |= again
+
+    def _scan_again(self, counters: dict[str, Any], counts: dict[str, int]) -> None:
+        if counters and (scan(self._source, counters) != self._rows
+                         or any(counters[name].count != count for name, count in counts.items())):
+            raise TableError("the data has changed during the run: submit it again")
+
+    def _is_withheld(self, name: str) -> bool:
+        if self._rows < self._least:
+            return True
+        if name in self._categories:
+            return bool(self._categories[name].counts.any() and self._kept(name).sum() < self._least)
+        own = self._moments[name]
+        if is_small(own.count, self._least):
+            return True
+        # The moments of an indicator, or of a nearly constant column, are counts in another form.
+        return own.is_discrete and bool(is_small(own.counts, self._cell).any() and (
+            len(own.counts) <= SOLVABLE_VALUES or own.count - own.counts.max() < self._cell))
+
+    def _kept(self, name: str) -> Array:
+        return without_small_categories(self._categories[name].counts, self._rows, self._cell)
 
     def __call__(self, earlier: list[Totals]) -> Totals:
-        if not earlier:
-            return self._first
-        columns = [each for each in self._query.columns if each.is_automatic]
-        again = self._scan(columns, {each.name: edges_of(each, earlier[0]) for each in columns})
-        if again["rows"] != self._first["rows"]:
-            raise TableError("the data has changed during the run: submit it again")
-        return {name: values for name, values in again.items() if name not in self._first}
-
-    def _scan(self, columns: Sequence[Column], edges: Mapping[str, Array]) -> Totals:
-        sums: dict[str, Any] = {"rows": 0}
-        for chunk in read_columns(self._source, {each.name: each.categories for each in columns}):
-            sums["rows"] += len(chunk[0])
-            for column, values in zip(columns, chunk, strict=True):
-                parts = (_summed(values[~np.isnan(values)], edges.get(column.name))
-                         if column.categories is None
-                         else {"categories": count_indices(values, column.categories)})
-                for part, value in parts.items():
-                    sums[f"{column.name}: {part}"] = sums.get(f"{column.name}: {part}", 0) + value
-        require_rows(sums["rows"], self._least, "the table")
-        totals = {name: [value] if isinstance(value, int) else value.tolist() for name, value in sums.items()}
-        for column in columns:
-            self._require_usable(column, totals)
+        numeric = [each for each in self._query.columns
+                   if each.categories is None and each.name not in self._withheld]
+        again = {each.name: Ranks(cuts, self._moments[each.name].left_out) for each in numeric
+                 if not self._ranks[each.name].knows(cuts := self._cuts(each, earlier))}
+        self._scan_again(again, {name: self._moments[name].count for name in again})
+        self._ranks |= again
+        totals = {} if earlier else {"rows": [self._rows if self._rows >= self._least else 0]}
+        for column in self._query.columns:
+            if fields := fields_of(column, len(earlier), self._query.layout):
+                own = self._values(column, earlier)
+                for part, field in fields.items():
+                    zeros = [False if field.by_site else 0] * field.length
+                    totals[f"{column.name}: {part}"] = own.get(part, zeros)
         return totals
 
-    def _require_usable(self, column: Column, totals: Totals) -> None:
-        counts = totals[f"{column.name}: {'count' if column.categories is None else 'categories'}"]
-        if sum(counts):
-            require_rows(sum(counts), self._least, f"without its missing values, the column {column.name!r}")
+    def _values(self, column: Column, earlier: list[Totals]) -> Totals:
+        """Parts that are left out are zero."""
+        if column.name in self._withheld:
+            return {"withheld": [True]}
+        if column.categories is None:
+            return self._numeric(column, earlier)
+        kept = self._kept(column.name)
+        removed = int((self._categories[column.name].counts - kept).max())
+        # Only a multiple of the limit, because the exact number is a small count.
+        return {"categories": kept.tolist(), "reduced": [removed > 0],
+                "error": [removed and (removed // self._cell + 1) * self._cell]}
 
-
-def _summed(values: Array, edges: Array | None) -> dict[str, Any]:
-    """Floats sum only the deviations from a value of the chunk. The rest is done in integers."""
-    count = len(values)
-    center = float(np.partition(values, count // 2)[count // 2]) if count else 0.0
-    deviations = values - center
-    shift, total = (round(math.ldexp(each, UNIT_BITS)) for each in (center, float(deviations.sum())))
-    squares = round(math.ldexp(float(np.square(deviations).sum()), 2 * UNIT_BITS))
-    parts: dict[str, Any] = {"count": count, "sum": count * shift + total,
-                             "squares": count * shift**2 + 2 * shift * total + squares}
-    if edges is not None:  # as in NumPy, the last bin includes its high end
-        bins = np.searchsorted(edges, values, "right") - (values == edges[-1])
-        parts["histogram"] = np.bincount(bins, minlength=len(edges) + 1)
-    return parts
+    def _numeric(self, column: Column, earlier: list[Totals]) -> Totals:
+        own = self._moments[column.name]
+        ranks, is_grouped = GroupedRanks(own.count, self._cell), False
+        # With exact counts of all common values, the sums would give away those of a few rare ones.
+        is_rounded = 0 < is_small(own.counts, self._cell).sum() < MANY_RARE_VALUES
+        for asked in Progress(column, earlier, self._query.layout).asked:
+            answers: dict[str, Array] = {}
+            for part, cuts in asked.items():
+                true = self._ranks[column.name].at(cuts)
+                answers[part] = (rounded_ranks(true, own.count, self._cell) if is_rounded
+                                 else ranks.answer(cuts, true))
+                is_grouped |= bool((answers[part] != true).any())
+        is_reduced = len(own.left_out) > 0
+        values: Totals = {
+            "count": [own.count], "sum": [own.sum], "squares": [own.squares], "grouped": [is_grouped],
+            "reduced": [is_reduced], "error": [self._cell * (is_grouped + is_reduced)],
+            "continuous": [not own.is_discrete or bool((own.values % 1).any())]}
+        if "histogram" in answers:
+            values["histogram"] = np.diff([0, *answers["histogram"], own.count]).tolist()
+        if "below" in answers:
+            length = fields_of(column, len(earlier), self._query.layout)["below"].length
+            values["below"] = answers["below"].tolist() + [own.count] * (length - len(answers["below"]))
+        return values

@@ -12,22 +12,36 @@ from typing import Any
 from anabranch._base.documents import Document
 from anabranch._base.optional import optional
 from anabranch._totals.digits import Totals
+from anabranch._totals.limit_notes import Limits, notes_of
+from anabranch._totals.quantiles import PERCENTILES
 from anabranch._totals.query import Column, Query
-from anabranch._totals.statistics import edges_of, moments
+from anabranch._totals.statistics_rounds import Progress, edges_of, moments
 
-PERCENTILES = 5, 25, 50, 75, 95
 NUMBERS = "mean", "variance", "std", *(f"{percent}%" for percent in PERCENTILES)
+OLD_LAYOUT = ("the quantiles are only interpolated in the histograms, and no site can withhold a column or "
+              "apply privacy.min_cell. Upgrade the server and all sites")
 
 
-def summarize(query: Query, rounds: Sequence[Totals]) -> Document:
-    totals = {name: values for each in rounds for name, values in each.items()}
+def summarize(query: Query, rounds: Sequence[Totals], cohorts: Sequence[Sequence[str]] = ()) -> Document:
+    """cohorts: the sites that each round has selected, by which the result names those with limits"""
+    # Later rounds repeat only the fields of the quantile search.
+    totals = {name: values for each in reversed(rounds) for name, values in each.items()}
     rows, = totals["rows"]
     columns = [_numeric(each, totals) if each.categories is None else _categorical(each, totals)
                for each in query.columns]
     notes = [f"{each['other']:,} values of {each['column']!r} are in none of its categories"
              for each in columns if each.get("other")]
-    notes += [_crowded(each) for each in columns
-              if each.get("variance") and 2 * max(each["counts"]) > each["count"]]
+    if query.layout == 1:
+        notes += [_crowded(each) for each in columns
+                  if each.get("variance") and 2 * max(each["counts"]) > each["count"]]
+    else:
+        limits = [Limits.of(each.name, rounds, cohorts) for each in query.columns]
+        for column, own, found in zip(query.columns, limits, columns, strict=True):
+            found.update(own.fields())
+            if found.get("variance"):
+                search = Progress(column, rounds, query.layout).search
+                found.update({f"{percent}%": search.quantile(percent) for percent in PERCENTILES})
+        notes += notes_of(limits)
     return {"rows": rows, "notes": notes,
             "columns": [{"column": each["column"], "count": each["count"], "missing": rows - each["count"],
                          **each} for each in columns]}
@@ -57,7 +71,7 @@ def _numeric(column: Column, totals: Totals) -> Document:
 
 
 def _quantile(edges: list[float], histogram: list[int], percent: int) -> float | None:
-    """Interpolates within the quantile's bin. Returns None if it lies outside the bins."""
+    """Layout 1 can only interpolate within the quantile's bin. Returns None if it lies outside the bins."""
     ends = list(itertools.accumulate(histogram))
     rank = ends[-1] * percent / 100
     place = bisect.bisect_left(ends, rank)
