@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Different exports of the same rows agree in a simulation."""
+"""Different exports of the same rows agree in a statistics run, a training run and a simulation."""
 
 import numpy as np
 import pytest
+from consortium import Consortium
+from safetensors.numpy import load_file
 
 from anabranch._apps.simulation import simulate_app
 
@@ -54,3 +56,23 @@ def test_a_simulation_reads_by_each_sites_format(app, tmp_path):
         site.mkdir()
     write_sites(*sites)
     np.testing.assert_allclose(simulate_app(app, sites)["north"].model["means"], MEANS, rtol=1e-6)
+
+
+@pytest.mark.full
+def test_runs_read_by_each_sites_format(app, tmp_path):
+    with Consortium(tmp_path) as study:
+        study.serve()
+        write_sites(study.home("north"), study.home("south"))
+        for site in "north", "south":
+            study.invite(site)
+            study.command(site, "site", "check")
+            study.start(site, "site", "own.invite")
+        summary = study.ended(study.runs.submit_statistics("train", ["grams"], {"sex": [1, 2]}))
+        assert summary.state == "finished", summary.sites
+        found = study.runs.statistics(summary)
+        assert (found["mean"]["grams"], found["missing"].tolist()) == (2100, [12, 12])
+        assert found["categories"]["sex"] == {"1": 12, "2": 24}
+        run = study.runs.submit(app)
+        for site in "north", "south":
+            study.command(site, "site", "approve", run.code)
+        np.testing.assert_allclose(load_file(study.ended(run).model_file())["means"], MEANS, rtol=1e-6)
