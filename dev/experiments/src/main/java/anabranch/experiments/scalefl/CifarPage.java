@@ -45,7 +45,8 @@ record CifarPage<S extends Settings>(Runs<S> runs) {
     return Optional.of(
         Page.format(
             "After %d rounds on CIFAR-10 (%s), FedAvg reaches %.1f%% without memory limits, and %.1f%%"
-                + " with micro-batches in at most half the memory. SCALEFL reaches %.1f%%, and the best"
+                + " with the clients that fit micro-batches in half the memory (estimated, not"
+                + " executed). SCALEFL reaches %.1f%%, and the best"
                 + " low-memory baseline in the table (`%s`) %.1f%%.",
             runs.scale().rounds(),
             seeds.size() == 1 ? "one seed" : seeds.size() + " paired seeds",
