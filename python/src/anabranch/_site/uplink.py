@@ -14,6 +14,7 @@ from anabranch._transport.cluster import MAX_UNACKNOWLEDGED, PIPELINED as PIPELI
 from anabranch.errors import AnabranchError, Away
 from anabranch.invitation import Invitation
 from anabranch._transport.local_login import local_login
+from anabranch._transport.renewal import replacement_settings
 from anabranch._wire.records import Fields, Records
 from anabranch._wire.signature import HEADER, Signer
 from anabranch._site.state import State
@@ -57,6 +58,7 @@ class Uplink:
         self._part_at = 0.0  # when the last part was acknowledged
         self._window = 1  # parts; on a slow link more would only delay check-ins and the next round
         self._stalled = STALLED
+        self._replaced = 0  # producers in a row whose connections have kept failing
         self._lock = threading.RLock()  # for what may run beside `keep_alive`
         self.observer = Observer()  # of uploads
         self._log: Callable[..., None] = lambda record, **fields: None
@@ -95,7 +97,7 @@ class Uplink:
             self._producer.poll(seconds)
         if any(sent.answered for sent in self._unanswered):
             self._unanswered = [sent for sent in self._unanswered if not sent.answered]
-            self._heard = time.monotonic()
+            self._heard, self._replaced = time.monotonic(), 0
 
     def _require_progress(self) -> None:
         """Raises Away if the connection has failed or is dead.
@@ -104,9 +106,13 @@ class Uplink:
         acknowledged. The time allowed for that therefore doubles whenever it runs out.
         """
         silent = time.monotonic() - self._heard
-        # While connections keep failing, the producer knows of it and reconnects by itself.
+        # While connections keep failing, the producer knows of it and usually reconnects by itself.
         if silent > self._stalled and time.monotonic() > self._cluster.failed_at + STALLED:
             self._stalled *= 2
+            self.reconnect()
+            raise self._cluster.away()
+        if silent > self._stalled * (1 + self._replaced):
+            self._replaced += 1
             self.reconnect()
             raise self._cluster.away()
         if silent > PATIENCE and self._cluster.failed_at > self._heard:
@@ -116,7 +122,7 @@ class Uplink:
         """Gives up what is under way, and continues with a new producer."""
         with contextlib.suppress(KafkaException):  # it repeats a fatal error
             self._producer.purge()
-        self._producer = self._cluster.producer(**PIPELINED)
+        self._producer = self._cluster.producer(**PIPELINED, **replacement_settings(self._replaced))
         self._under_way, self._unanswered, self._checking_in, self._reporting = {}, [], None, None
         self._window = 1
 

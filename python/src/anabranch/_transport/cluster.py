@@ -14,6 +14,7 @@ from confluent_kafka import (
     OFFSET_BEGINNING, OFFSET_END, Consumer, KafkaError, KafkaException, Message, Producer, TopicPartition)
 
 from anabranch._transport.access import is_rejected_login, is_token_outage, kafka_settings, refusal_message
+from anabranch._transport.renewal import Renewal, replacement_settings
 from anabranch.errors import AnabranchError, Away
 from anabranch.invitation import TOKEN_ENDPOINT, Invitation
 from anabranch.proxy import Route
@@ -176,7 +177,7 @@ class Cluster:
         wait = 1000 * PARKED_SECONDS if parks else 500 if follows else 20
         settings = {**self._settings, "fetch.wait.max.ms": wait}
         if follows and not download:
-            return Reader(self, topic, settings)
+            return Follower(self, topic, settings, reports_stalls=parks)
         small = download is None or time.monotonic() < self.slow_until
         fetch = ONE_BATCH if sparing else SMALL_FETCH if small else {}
         return Reader(self, topic, {**settings, "socket.timeout.ms": 1000 * MAX_TRANSFER_SECONDS},
@@ -232,14 +233,15 @@ class Reader:
         self._partitions: int | None = None
         # The callback must not refer to this reader, or the consumer's buffers would wait for the collector.
         self._activity = Activity()
-        self._consumer = Consumer({
+        self._settings = {
             **settings, "group.id": "none", "isolation.level": "read_committed",
             "enable.auto.commit": False, "auto.offset.reset": "earliest",
             "allow.auto.create.topics": False, "enable.partition.eof": True,
             # The broker cuts a batch off at each partition's limit, and that batch is then fetched again.
             "max.partition.fetch.bytes": (4 if download else 1) * ABOUT_TWO_SEGMENTS,
             "fetch.max.bytes": 4 * ABOUT_TWO_SEGMENTS, "max.poll.interval.ms": A_DAY,
-            "queued.max.messages.kbytes": 16_384, "stats_cb": self._activity, **(queue or {})}, logger=LOG)
+            "queued.max.messages.kbytes": 16_384, "stats_cb": self._activity, **(queue or {})}
+        self._consumer = Consumer(self._settings, logger=LOG)
         self._read: set[int] = set()  # partitions that are read to their end
         self._assigned: set[int] = set()
 
@@ -419,6 +421,42 @@ class Reader:
             if self.can_fetch_less and now > record_at + (SECONDS if is_doubtful else LARGE_FETCH_SECONDS):
                 self._cluster.slow_until = now + SLOW_SECONDS
                 raise SlowFetch("the link is slow")
+
+
+class Follower(Reader):
+    """Waits for new records. After a connection failure, it continues with a new consumer.
+
+    reports_stalls: whether `poll` raises Away while the new consumers fail too
+    """
+
+    def __init__(self, cluster: Cluster, topic: str, settings: dict[str, Any], reports_stalls: bool) -> None:
+        self.renewal, self._reports_stalls = Renewal(settings["error_cb"]), reports_stalls
+        super().__init__(cluster, topic, {**settings, "error_cb": self.renewal})
+        self._next: dict[int, int] = {}
+        self._has_answer = False
+
+    def begin_at(self, offsets: dict[int, int]) -> None:
+        super().begin_at(offsets)
+        self._next = dict(offsets)
+
+    def poll(self, seconds: float, max_bytes: float = math.inf) -> list[Record]:
+        self._has_answer = False
+        records = super().poll(seconds, max_bytes)
+        self._next.update((record.partition, record.offset + 1) for record in records)
+        if self.renewal.is_due(self._has_answer):
+            self._consumer.close()
+            self._consumer = Consumer(
+                {**self._settings, **replacement_settings(self.renewal.count)}, logger=LOG)
+            self._read = set()
+            self._consumer.assign([TopicPartition(self.topic, *place) for place in self._next.items()])
+        if self._reports_stalls and self.renewal.is_stalled:
+            raise self._cluster.away()
+        return records
+
+    def _take(self, message: Message, records: list[Record]) -> None:
+        super()._take(message, records)
+        error = message.error()
+        self._has_answer |= error is None or error.code() == KafkaError._PARTITION_EOF
 
 
 def partition_of(key: bytes, partitions: int) -> int:
