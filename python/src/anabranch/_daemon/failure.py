@@ -3,18 +3,21 @@
 
 from __future__ import annotations
 
-import errno
-import os
 import pathlib
+import re
 import traceback
 
 from anabranch._base.held_files import FileInUse
+from anabranch._base.os_errors import os_error_in, os_reason
 from anabranch._base.shareable import PACKAGE, ShareableError, fixed_text
 from anabranch._totals.tables import TableError
 from anabranch.errors import AnabranchError, Away
 from anabranch.privacy._disclosure import TooFewRows
 
 MAX_CHARACTERS = 500
+# PyTorch, safetensors and SQLite report a failed write with exceptions of their own.
+_FAILED_WRITE = re.compile("No space left on device|Disk quota exceeded|disk is full|disk I/O error|"
+                           "PytorchStreamWriter failed writing|unexpected pos [0-9]+ vs")
 
 
 def describe(problem: BaseException, code: pathlib.Path, with_message: bool) -> str:
@@ -23,7 +26,8 @@ def describe(problem: BaseException, code: pathlib.Path, with_message: bool) -> 
     code: the folder of the app
     """
     if isinstance(problem, (ShareableError, TableError)):
-        return (str(problem) if with_message else problem.shared)[:MAX_CHARACTERS]
+        parts = [str(problem)] if with_message else [problem.shared, os_reason(problem)]
+        return ": ".join(filter(None, parts))[:MAX_CHARACTERS]
     if isinstance(problem, TooFewRows):
         return str(problem)[:MAX_CHARACTERS]
     places = [(pathlib.Path(frame.filename), frame.lineno, frame.name)
@@ -37,15 +41,15 @@ def describe(problem: BaseException, code: pathlib.Path, with_message: bool) -> 
         text += f": {problem}"
     elif isinstance(problem, ModuleNotFoundError) and problem.name:
         text += f": the module {problem.name} is not installed"
-    elif isinstance(problem, OSError) and problem.errno and problem.errno in errno.errorcode:
-        text += f": {os.strerror(problem.errno)}"
-    elif explanation := fixed_text(problem):
+    elif explanation := os_reason(problem) or fixed_text(problem):
         text += f": {explanation}"
     return text[:MAX_CHARACTERS]
 
 
 def is_temporary(problem: BaseException) -> bool:
     """Whether the network or the disk has failed, so that a new process may succeed."""
+    if os_error_in(problem) or _FAILED_WRITE.search(str(problem)):
+        return True
     origin = pathlib.Path(traceback.extract_tb(problem.__traceback__)[-1].filename)
     return isinstance(problem, (Away, FileInUse)) or isinstance(problem, AnabranchError) and any(
         origin.is_relative_to(PACKAGE / part)

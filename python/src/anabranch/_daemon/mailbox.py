@@ -8,46 +8,99 @@ import hashlib
 import math
 import time
 
-from confluent_kafka import KafkaError, KafkaException
+from confluent_kafka import KafkaError, KafkaException, Producer
 
 from anabranch._base import documents
-from anabranch._daemon.offers import Offer
+from anabranch._daemon.offers import Offer, offers_of, suspended_in
+from anabranch._daemon.status_log import StatusLog
 from anabranch._site.sent_log import SentLog
-from anabranch._transport.cluster import SECONDS, Cluster, Reader
+from anabranch._transport.cluster import SECONDS, Cluster, Follower
+from anabranch._transport.renewal import replacement_settings
 from anabranch.errors import AnabranchError, Away
 from anabranch.invitation import Invitation
 
 HEARTBEAT_SECONDS = 20
 LOOK_SECONDS = 2
+DELIVERY_SECONDS = 30  # for a report, after which the producer is replaced
 
 
 class Mailbox:
     """Its methods raise Away during an outage, and AnabranchError if the server refuses the site."""
 
     def __init__(self, invitation: Invitation, log: SentLog) -> None:
-        self._log = log
-        self._invitation, self._cluster = invitation, Cluster(invitation)
+        self._log, self._invitation = StatusLog(log), invitation
         name = hashlib.sha256(invitation.client.encode()).hexdigest()[:24]
         self._inbox = f"{invitation.federation}-runs.inbox-{name}"
         self._outbox = f"{invitation.federation}-runs.outbox-{name}"
-        # A repeated report does no harm, and an idempotent producer would not outlive a restored broker.
-        self._producer = self._cluster.producer(**{"enable.idempotence": False})
-        self._reader: Reader | None = None
+        self._cluster = Cluster(invitation)
+        self._reader: Follower | None = None
+        self._renewals = 0  # of the reader, when it has last looked for the newest record
+        self._offset = 0  # of the newest inbox
+        self._uids: list[str] = []  # of the runs in the last inbox
         self._has_logged_in = False
-        self._sent, self._sent_at = b"", -math.inf
+        self._fields: documents.Document | None = None  # of the last report
+        self._sent_at, self._producers = -math.inf, 0
+        self._producer = self._new_producer()
+
+    def _new_producer(self) -> Producer:
+        self._fields, self._producers = None, self._producers + 1
+        # A repeated report does no harm, and an idempotent producer would not outlive a restored broker.
+        return self._cluster.producer(
+            **{"enable.idempotence": False}, **replacement_settings(self._producers - 1))
+
+    def _replace_producer(self) -> None:
+        with contextlib.suppress(KafkaException):
+            self._producer.purge()
+            self._producer.poll(0)
+        self._producer = self._new_producer()
 
     def poll(self, seconds: float) -> documents.Document | None:
-        """Returns the inbox if it has changed."""
+        """Returns the inbox if it has changed, and after each outage."""
         try:
             if not self._reader and not self._open():
                 time.sleep(LOOK_SECONDS)
-            records = self._reader.poll(seconds) if self._reader else []
+                return self._without_inbox()
+            content = self._read(seconds)
         except (Away, AnabranchError) as problem:
-            self.close()
-            self._has_logged_in = False
-            self._cluster.require_access()
+            self._recover(isinstance(problem, AnabranchError))
             raise Away(str(problem)) from None  # a starting broker may not know its topics yet
-        return documents.decode("the server's list of runs", records[-1].value or b"") if records else None
+        if content is None:
+            return None
+        inbox = documents.decode("the server's list of runs", content)
+        self._uids = [offer.uid for offer in offers_of(inbox)] + suspended_in(inbox)
+        return inbox
+
+    def _read(self, seconds: float) -> bytes | None:
+        assert self._reader
+        records = self._reader.poll(seconds)
+        if len(self._producer) and time.monotonic() > self._sent_at + DELIVERY_SECONDS:
+            raise self._cluster.away()
+        has_reconnected = self._renewals != self._reader.renewal.count and (records or self._reader.is_at_end)
+        # A restored topic may be read from its beginning, and an old list would end the newer runs.
+        if has_reconnected or records and records[0].offset < self._offset:
+            self._replace_producer()
+            self._begin(self._reader)
+        elif records:
+            self._offset = records[-1].offset
+            return records[-1].value or b""
+        return None
+
+    def _recover(self, is_refusal: bool) -> None:
+        """Prepares new clients. A restored server may deny a topic that it has not created yet."""
+        was_open = self._reader is not None
+        self.close()
+        self._has_logged_in = False
+        if was_open and is_refusal:  # the next login tells that from a revocation
+            self._cluster = Cluster(self._invitation)
+        self._cluster.require_access()
+        self._replace_producer()
+
+    def _without_inbox(self) -> documents.Document | None:
+        """The backup is older than the site's first run, or the broker is starting. So all state is kept."""
+        if not (self._has_logged_in and self._uids):
+            return None
+        uids, self._uids = self._uids, []
+        return {"runs": [], "groups": {}, "suspended": uids}
 
     def _open(self) -> bool:
         """The server creates the topics with the site's first run. Asking for them earlier is refused."""
@@ -62,24 +115,31 @@ class Mailbox:
             visible = self._producer.list_topics(timeout=SECONDS).topics
         self._has_logged_in = known in visible
         if self._inbox in visible and self._outbox in visible:
-            self._reader = self._cluster.reader(self._inbox, follows=True, parks=True)
-            self._reader.begin_at({0: max(0, self._reader.end(0) - 1)})
+            reader = self._cluster.reader(self._inbox, follows=True, parks=True)
+            assert isinstance(reader, Follower)
+            self._reader = reader
+            self._begin(reader)
         return self._reader is not None
+
+    def _begin(self, reader: Follower) -> None:
+        self._renewals, self._offset = reader.renewal.count, max(0, reader.end(0) - 1)
+        reader.begin_at({0: self._offset})
 
     def report(self, fields: documents.Document) -> None:
         """Sends the report if it has changed, and repeats it as a heartbeat while the site has runs."""
         self._producer.poll(0)
-        value = documents.encode(fields)
-        is_due = fields["runs"] and time.monotonic() > self._sent_at + HEARTBEAT_SECONDS
-        if self._reader and not len(self._producer) and (value != self._sent or is_due):
-            self._log("status", **fields if value != self._sent else {"repeated": True})
+        may_be_lost = self._cluster.failed_at > self._sent_at  # a restored server has an older report
+        is_due = (fields["runs"] or may_be_lost or self._log.is_behind) and (
+            time.monotonic() > self._sent_at + HEARTBEAT_SECONDS)
+        if self._reader and not len(self._producer) and (fields != self._fields or is_due):
+            value = documents.encode(self._log.permitted(fields))
             with contextlib.suppress(KafkaException):  # `poll` reports what is wrong
                 self._producer.produce(self._outbox, value, b"state", on_delivery=self._delivered)
-                self._sent, self._sent_at = value, time.monotonic()
+                self._fields, self._sent_at = fields, time.monotonic()
 
     def _delivered(self, error: KafkaError | None, message: object) -> None:
         if error:
-            self._sent = b""
+            self._fields = None
 
     def download(self, offer: Offer, sha256: str) -> bytes:
         """Returns a run's archive or its input, whichever should have this hash. The caller checks that."""

@@ -3,9 +3,11 @@
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import hashlib
 import re
+from collections.abc import Iterator
 from typing import Any
 
 from anabranch._base.documents import Document
@@ -13,6 +15,7 @@ from anabranch._base.printable import printable
 from anabranch.errors import AnabranchError
 
 _KEY = "[0-9a-f]{64}"
+_UID = "[0-9a-f]{16}"
 _NAME = "[A-Za-z0-9._-]{1,128}"
 _MEMBERS = rf"job {_KEY}(\nopener {_NAME} [0-9a-f:]+)+(\nsite {_NAME} {_KEY})+"
 
@@ -45,6 +48,7 @@ class Offer:
     state: "waiting", "running" or "finished"
     group: None unless the run is masked and its unmasking servers have agreed on their keys
     input: the SHA-256 of the columns to summarize, or of the statistics that the app gets
+    attempt: increases whenever the operator resumes the run
     """
 
     id: int
@@ -60,14 +64,27 @@ class Offer:
     group: KeyGroup | None
     task: str
     input: str | None
+    attempt: int
 
     def federation(self, server: str) -> str:
         return f"{server}-run-{self.id}"
 
 
 def offers_of(inbox: Document) -> list[Offer]:
-    try:
+    with _validating():
         return [_offer(run, inbox["groups"].get(run["group"])) for run in inbox["runs"]]
+
+
+def suspended_in(inbox: Document) -> list[str]:
+    """The uids of the runs that are not offered now, but may be resumed."""
+    with _validating():
+        return [_matching(_UID, uid) for uid in inbox.get("suspended") or ()]
+
+
+@contextlib.contextmanager
+def _validating() -> Iterator[None]:
+    try:
+        yield
     except (KeyError, TypeError, ValueError, AttributeError) as problem:
         raise AnabranchError(f"the server's list of runs is invalid ({printable(problem)}), so nothing is "
                              "started: tell the operator") from None
@@ -78,11 +95,12 @@ def _offer(run: Document, group: Document | None) -> Offer:
     if group and group["openers"]:
         keys = KeyGroup(_matching(_MEMBERS, group["members"]), _matching("[0-9a-f/-]+", group["openers"]))
     return Offer(
-        int(_matching("[0-9]{1,9}", run["id"])), _matching("[0-9a-f]{16}", run["uid"]), str(run["state"]),
+        int(_matching("[0-9]{1,9}", run["id"])), _matching(_UID, run["uid"]), str(run["state"]),
         printable(run["app"]), _matching(_KEY, run["code"]), list(map(str, run["signatures"])),
         {name: str(value) for name, value in run["extra"].items()}, printable(run["protection"]),
         printable(run["noise"]), int(_matching("-?[0-9]{1,19}", run["seed"])), keys,
-        printable(run.get("task", "training")), run.get("input") and _matching(_KEY, run["input"]))
+        printable(run.get("task", "training")), run.get("input") and _matching(_KEY, run["input"]),
+        int(_matching("[0-9]{1,19}", run.get("attempt") or 0)))
 
 
 def _matching(pattern: str, value: Any) -> str:

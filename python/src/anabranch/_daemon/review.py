@@ -37,7 +37,7 @@ def pending(config: SiteConfig, folder: SiteFolder, command: str) -> Iterator[st
 def _code(offers: list[Offer], config: SiteConfig, folder: SiteFolder, command: str) -> Iterator[str]:
     app, code = offers[0].app, offers[0].code
     yield f"App {app}, with the SHA-256 {code}"
-    yield from (f"  for run {offer.id} ({offer.task})" for offer in offers)
+    yield from (f"  for run {folder.name_of(offer)} ({offer.task})" for offer in offers)
     archive, approved = folder.archive(code), _baseline(offers[0], config, folder)
     if not archive:
         yield from ("The site has no valid copy of this code. Its output says why.", "")

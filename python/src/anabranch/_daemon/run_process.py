@@ -9,27 +9,41 @@ import pathlib
 import secrets
 import subprocess
 import sys
-import time
+from time import monotonic
 from typing import IO
 
 from anabranch._apps.archive import Archive
 from anabranch._base import documents, held_files
-from anabranch._base._durable import make_private_folder
+from anabranch._base._durable import make_private_folder, replacing
 from anabranch._base.file_lock import locked
+from anabranch._base.os_errors import os_reason
 from anabranch._daemon import watchdog
 from anabranch._daemon.gate import Status
 from anabranch._daemon.process_tree import ProcessTree
 from anabranch._daemon.working_folder import absolute_search_paths
+from anabranch.errors import AnabranchError
 
 MAX_CRASHES = 3  # without a completed round in between
 RETRY_SECONDS = 5
+LONGEST_RETRY_SECONDS = 30  # well below a round's default deadline
+CANNOT_WRITE = 75  # the status of a worker that cannot even report its failure
+PROBE_BYTES = 64 << 10
 STOP_SECONDS = 3
 # Copies of the model in the client's state, which nothing needs after the run.
 _CACHES = "block-*", "download-*", "residual-*", "update-*", "initial"
 
 
+def cannot_write(reason: str) -> str:
+    return ": ".join(filter(None, ["the site cannot write to its disk", reason]))
+
+
 class RunProcess:
-    """failure: why the run has failed at this site. It is tried again after `forgive` or a restart"""
+    """One run at this site.
+
+    failure: why it has failed. It is tried again after `forgive` or a restart
+    setback: why its last process has ended, until a round has been completed since
+    attempt: that of the run's last offer
+    """
 
     def __init__(self, folder: pathlib.Path) -> None:
         self.folder, self.log, self.lock = folder, folder / "log.txt", folder / "state" / "lock"
@@ -39,7 +53,8 @@ class RunProcess:
         self._process: ProcessTree | None = None
         self._lease: IO[str] | None = None
         self._watchdog: subprocess.Popen[bytes] | None = None
-        self._crashes, self._rounds, self._retry_at = 0, 0, 0.0
+        self.attempt = 0
+        self._crashes, self._retries, self._rounds, self._retry_at = 0, 0, 0, 0.0
 
     @property
     def is_running(self) -> bool:
@@ -51,8 +66,28 @@ class RunProcess:
         file = self.folder / "finished.json"
         return documents.read(file)["result"] if file.exists() else None
 
+    @property
+    def is_closed(self) -> bool:
+        """Whether the server has acknowledged the end of a run that has finished here."""
+        return (self.folder / "closed").exists()
+
+    def close(self) -> None:
+        with contextlib.suppress(OSError):
+            (self.folder / "closed").touch()
+
+    @property
+    def is_pausing(self) -> bool:
+        """Whether it waits for a disk or network error to pass."""
+        return self._retries > 0 and monotonic() < self._retry_at
+
+    def check_disk(self) -> None:
+        """Extends a pause that has ended, so that a site with a full disk never reports that it is ready."""
+        if self._retries and self.can_start() and self.folder.exists():
+            if (reason := self._disk_problem()) is not None:
+                self.retry_later(cannot_write(reason))
+
     def can_start(self) -> bool:
-        return not (self._process or self.failure or time.monotonic() < self._retry_at)
+        return not (self._process or self.failure or monotonic() < self._retry_at)
 
     def has_survivor(self) -> bool:
         """Whether a process that this service has not started holds the run's state."""
@@ -62,7 +97,21 @@ class RunProcess:
 
     def forgive(self) -> None:
         """The cause of a failure may be gone, so the run is tried again at once."""
-        self.failure, self.setback, self._crashes, self._retry_at = None, "", 0, 0.0
+        self.failure, self.setback, self._crashes, self._retries, self._retry_at = None, "", 0, 0, 0.0
+
+    def retry_later(self, setback: str) -> None:
+        """After a disk or network error, which never fails the run."""
+        self.setback, self._retries = setback, self._retries + 1
+        self._retry_at = monotonic() + min(RETRY_SECONDS * 2 ** min(self._retries - 1, 10),
+                                           LONGEST_RETRY_SECONDS)
+
+    def note_progress(self) -> None:
+        """A completed round shows that the earlier setbacks are over."""
+        with contextlib.suppress(OSError, AnabranchError):
+            rounds = documents.read(self.folder / "state" / "state.json").get("rounds", 0)
+            if rounds > self._rounds:
+                self.setback, self._crashes, self._retries = "", 0, 0
+            self._rounds = rounds
 
     def start(self, archive: Archive | None, task: documents.Document) -> None:
         """Unpacks the verified archive anew, so that nothing else can be in its folder."""
@@ -74,7 +123,7 @@ class RunProcess:
         if archive:
             archive.unpack(self.folder / "code")
         documents.write(self.folder / "task.json", task)
-        self.task, self.setback = task, ""
+        self.task = task
         self._lease = open(self.folder / f"lease-{secrets.token_hex(8)}", "a")
         locked(self._lease)
         lease = self._lease.name
@@ -103,22 +152,35 @@ class RunProcess:
         with contextlib.suppress(subprocess.TimeoutExpired):
             self._process.wait(STOP_SECONDS)
         self.stop()
-        if failures:
-            reported = documents.read(failures[0])
-            self.setback, is_final = reported["detail"], not reported["temporary"]
-        else:
-            how = f"by signal {-status}" if status and status < 0 else f"with status {status}"
-            self.setback, is_final = f"the run's process has ended {how}", self._crashes_too_often()
-        if is_final and self.result is None:
-            self.failure = Status("failed", self.setback)
-        self._retry_at = time.monotonic() + RETRY_SECONDS
+        if self.result is None:
+            self.note_progress()
+            self._note_end(status, documents.read(failures[0]) if failures else None)
         return True
 
-    def _crashes_too_often(self) -> bool:
-        file = self.folder / "state" / "state.json"
-        rounds = documents.read(file).get("rounds", 0) if file.exists() else 0
-        self._crashes, self._rounds = 1 if rounds > self._rounds else self._crashes + 1, rounds
-        return self._crashes >= MAX_CRASHES
+    def _note_end(self, status: int | None, reported: documents.Document | None) -> None:
+        if reported and reported["temporary"]:
+            self.retry_later(reported["detail"])
+        elif (reason := self._disk_problem()) is not None or status == CANNOT_WRITE:
+            self.retry_later(cannot_write(reason or ""))  # a full disk can cause any error or crash
+        elif reported:
+            self.failure = Status("failed", reported["detail"])
+        else:
+            how = f"by signal {-status}" if status and status < 0 else f"with status {status}"
+            self.setback = f"the run's process has ended {how}"
+            self._crashes, self._retries, self._retry_at = self._crashes + 1, 0, monotonic() + RETRY_SECONDS
+            if self._crashes >= MAX_CRASHES:
+                self.failure = Status("failed", self.setback)
+
+    def _disk_problem(self) -> str | None:
+        """Returns None if the run's folder can be written."""
+        probe = self.folder / "probe"
+        try:
+            with replacing(probe) as stream:
+                stream.write(os.urandom(PROBE_BYTES))  # a file system may compress zeros
+        except AnabranchError as problem:
+            return os_reason(problem)
+        held_files.discard(probe)
+        return None
 
     def stop(self) -> None:
         """The site does not leave the run, so an open round waits for it to come back."""
@@ -137,6 +199,8 @@ class RunProcess:
         """Keeps the log, the models, the local tensors and the app's own files."""
         self.stop()
         self._tidy()
+        if self.result is not None:
+            self.close()
         for pattern in _CACHES:
             for file in (self.folder / "state").glob(pattern):
                 with contextlib.suppress(OSError):

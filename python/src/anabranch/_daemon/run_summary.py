@@ -28,12 +28,12 @@ def summary(offer: Offer, config: SiteConfig, folder: SiteFolder) -> Iterator[st
             obstacle = obstacle or not_opted_in(query, config)
         except (AnabranchError, TypeError):
             lines = [UNREADABLE]
-        yield f"Run {offer.id}: statistics, without an app"
+        yield f"Run {folder.name_of(offer)}: statistics, without an app"
     else:
         lines = [f"can read {_dataset(name, config)}" for name in config.data] or ["gets no dataset"]
         lines += [_statistics(given)] if offer.input else []
         lines += [f"extra = {offer.extra}"]
-        yield f"Run {offer.id}: {offer.task} with the app {offer.app} ({offer.code[:12]})"
+        yield f"Run {folder.name_of(offer)}: {offer.task} with the app {offer.app} ({offer.code[:12]})"
     lines += [f"protection.kind={offer.protection}, noise.by={offer.noise}", str(obstacle or "permitted")]
     yield from (f"  {printable(line)}" for line in lines)
 

@@ -7,6 +7,7 @@ import contextlib
 import os
 import pathlib
 import time
+from collections.abc import Iterator
 from typing import NoReturn
 
 from anabranch._apps import signatures
@@ -19,7 +20,7 @@ from anabranch._base.schedule import Backoff
 from anabranch._daemon import watchdog
 from anabranch._daemon.config_watch import ConfigWatch
 from anabranch._daemon.mailbox import Mailbox
-from anabranch._daemon.offers import Offer, offers_of
+from anabranch._daemon.offers import Offer, offers_of, suspended_in
 from anabranch._daemon.site_folder import SiteFolder
 from anabranch._daemon.supervisor import Supervisor
 from anabranch._site.sent_log import SentLog
@@ -60,44 +61,64 @@ class _Loop:
         self._settings, self._folder, self._mailbox, self._supervisor = settings, folder, mailbox, supervisor
         self._own_key, self._backoff = own_key, Backoff()
         self._offers: list[Offer] | None = None
+        self._suspended: list[str] = []
         self._unsaved_inbox: Document | None = None
+        self._is_connected = False
+        self._runs: Document = {}
+        self._checked_at = 0.0
+        self._problems: dict[str, str] = {}
 
     def run(self) -> NoReturn:
         while True:
-            try:
-                self._serve()
-            except held_files.FileInUse as problem:
-                _say(f"{problem}; retrying")
-
-    def _serve(self) -> NoReturn:
-        checked_at, runs, settings = 0.0, {}, self._settings
-        while True:
-            has_news = self._receive() | self._supervisor.has_news()
-            if has_news or time.monotonic() > checked_at + CHECK_SECONDS:
-                settings.refresh()
-                statuses = self._supervisor.update(
-                    self._offers or [], settings.config, not settings.is_changing, settings.is_broken)
-                checked_at, runs = time.monotonic(), {uid: each._asdict() for uid, each in statuses.items()}
+            has_news = self._receive()
+            with self._outliving("inbox"):
+                if self._unsaved_inbox is not None:
+                    self._folder.keep_inbox(self._unsaved_inbox)
+                    self._unsaved_inbox = None
+            with self._outliving("runs"):
+                self._supervise(has_news)
             if self._offers is not None:
-                self._mailbox.report({"key": self._own_key, "maxRuns": settings.config.max_runs, "runs": runs,
-                                      "features": [LAYOUT_FEATURE]})
+                self._mailbox.report({"key": self._own_key, "maxRuns": self._settings.config.max_runs,
+                                      "runs": self._runs, "features": [LAYOUT_FEATURE]})
+
+    @contextlib.contextmanager
+    def _outliving(self, step: str) -> Iterator[None]:
+        """A disk error delays only one step, so the site still stops runs and reports its state."""
+        try:
+            yield
+        except (OSError, AnabranchError) as problem:
+            if self._problems.get(step) != str(problem):
+                _say(f"{problem}; retrying")
+            self._problems[step] = str(problem)
+        else:
+            self._problems.pop(step, None)
+
+    def _supervise(self, has_news: bool) -> None:
+        if self._supervisor.has_news() or has_news or time.monotonic() > self._checked_at + CHECK_SECONDS:
+            settings, self._checked_at = self._settings, time.monotonic()
+            settings.refresh()
+            # During an outage, the server may have been restored and given a run's id to another one.
+            may_start = self._is_connected and not settings.is_changing
+            statuses = self._supervisor.update(
+                self._offers or [], settings.config, may_start, settings.is_broken, self._suspended)
+            self._runs = {uid: each._asdict() for uid, each in statuses.items()}
 
     def _receive(self) -> bool:
         try:
             inbox = self._mailbox.poll(POLL_SECONDS)
         except Away as away:
+            self._is_connected = False
             if self._backoff.failed():
                 _say(f"{away}; retrying")
             return False
         if self._backoff.succeeded():
             _say("the server is reachable again")
         if inbox is not None:
-            self._offers, self._unsaved_inbox = offers_of(inbox), inbox
-        if self._unsaved_inbox is not None:
-            self._folder.keep_inbox(self._unsaved_inbox)
-            self._unsaved_inbox = None
+            self._offers, self._suspended, self._unsaved_inbox = offers_of(inbox), suspended_in(inbox), inbox
+            self._is_connected = True
         return inbox is not None
 
 
 def _say(text: str) -> None:
-    print(printable(text), flush=True)
+    with contextlib.suppress(OSError):  # the output may be a file on a full disk
+        print(printable(text), flush=True)

@@ -75,6 +75,14 @@ class SiteFolder:
     def run(self, offer: Offer) -> pathlib.Path:
         return self.path / "runs" / f"{offer.id}-{offer.uid[:8]}"
 
+    def run_with(self, uid: str) -> pathlib.Path | None:
+        return next((self.path / "runs").glob(f"*-{uid[:8]}"), None)
+
+    def name_of(self, offer: Offer) -> str:
+        """The run's id, or its folder's name if a restored server has given that id to an earlier run."""
+        own = self.run(offer)
+        return own.name if set(own.parent.glob(f"{offer.id}-*")) - {own} else str(offer.id)
+
     def archive_file(self, code: str) -> pathlib.Path:
         if not re.fullmatch("[0-9a-f]{64}", code):
             raise AnabranchError(f"{code!r} is not a SHA-256: pass all 64 digits that 'site review' prints")

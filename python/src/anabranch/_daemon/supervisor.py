@@ -3,9 +3,10 @@
 
 from __future__ import annotations
 
+import contextlib
 import hashlib
 import pathlib
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 
 from anabranch._apps.archive import Archive
 from anabranch._apps.requirements import require_installed
@@ -13,6 +14,7 @@ from anabranch._apps.site_config import SiteConfig
 from anabranch._base import documents
 from anabranch._base.documents import Document
 from anabranch._base.optional import MissingPackages
+from anabranch._base.os_errors import os_error_in, os_reason
 from anabranch._daemon.gate import (
     FINISHED,
     READY,
@@ -33,6 +35,8 @@ from anabranch.errors import AnabranchError, Away
 
 PAUSED = Status("waiting", "the site's settings in site.yaml await a correction or a restart")
 BLOCKED = Status("waiting", "an earlier process of this run is still alive at the site")
+REPEATED = Status("refused", "the run has already finished at this site, so the server was restored from a "
+                             "backup: submit it again")
 
 
 class Supervisor:
@@ -53,17 +57,17 @@ class Supervisor:
         return any([process.has_just_ended() for process in self._processes.values()])
 
     def update(self, offers: Sequence[Offer], config: SiteConfig, may_start: bool = True,
-               is_paused: bool = False) -> dict[str, Status]:
-        """Starts and stops processes. Returns the site's status in each run, by uid."""
+               is_paused: bool = False, suspended: Collection[str] = ()) -> dict[str, Status]:
+        """Starts and stops processes. Returns the site's status in each run, by uid.
+
+        suspended: the uids of runs whose state must be kept
+        """
         if config != self._config:
             self._config = config
             for process in self._processes.values():
                 process.forgive()
-        for uid in self._processes.keys() - {offer.uid for offer in offers}:
-            process, title = self._processes.pop(uid), self._printed.pop(uid, "").partition(" (")[0]
-            process.retire()
-            if process.result is None:
-                self._say(f"{title} has ended")
+        for uid in {*self._processes, *suspended} - {offer.uid for offer in offers}:
+            self._withdraw(uid, uid in suspended)
         for code in self._archives.keys() - {offer.code for offer in offers}:
             del self._archives[code]
         for sha256 in self._inputs.keys() - {offer.input for offer in offers}:
@@ -71,30 +75,62 @@ class Supervisor:
         statuses = {}
         for offer in offers:
             process = self._processes.setdefault(offer.uid, RunProcess(self._folder.run(offer)))
+            if offer.attempt != process.attempt:
+                process.attempt = offer.attempt
+                process.forgive()
             try:
                 status = self._advance(offer, config, process, may_start, is_paused)
                 hint = _hint(status, process)
             except (OSError, AnabranchError, Away) as problem:
                 process.stop()
-                status, hint = Status("waiting", "the site cannot prepare the run yet"), f" ({problem})"
+                detail = ": ".join(filter(None, ["the site cannot prepare the run yet", os_reason(problem)]))
+                status, hint = Status("waiting", detail), f" ({problem})"
+                if os_error_in(problem):
+                    process.retry_later(detail)
             statuses[offer.uid] = status
-            line = f"run {offer.id} ({offer.app}): {status}{hint}"
+            name = self._folder.name_of(offer)
+            if name != str(offer.id) and offer.uid not in self._printed:
+                self._say(f"the server uses the id {offer.id} again, as it does when it was restored from a "
+                          f"backup; this site calls the new run {name}")
+            line = f"run {name} ({offer.app}): {status}{hint}"
             if line != self._printed.get(offer.uid):
                 self._say(line)
             self._printed[offer.uid] = line
-        self._folder.note_approved(offer for offer in offers if offer.task != "statistics"
-                                   and is_approved(offer, config, self._folder))
+        with contextlib.suppress(OSError, AnabranchError):  # the next update tries again
+            self._folder.note_approved(offer for offer in offers if offer.task != "statistics"
+                                       and is_approved(offer, config, self._folder))
         return statuses
+
+    def _withdraw(self, uid: str, is_suspended: bool) -> None:
+        if uid not in self._processes:  # it was suspended before this service has started
+            if folder := self._folder.run_with(uid):
+                self._processes[uid] = RunProcess(folder)
+            return
+        process, title = self._processes[uid], self._printed.pop(uid, "").partition(" (")[0]
+        if is_suspended:
+            process.stop()
+            process.forgive()
+        else:
+            self._processes.pop(uid).retire()
+        if title and process.result is None:
+            self._say(f"{title} is suspended" if is_suspended else f"{title} has ended")
 
     def _advance(self, offer: Offer, config: SiteConfig, process: RunProcess, may_start: bool,
                  is_paused: bool) -> Status:
         if process.result is not None:
+            if offer.state != "finished" and process.is_closed:
+                return REPEATED
+            if offer.state == "finished" and not process.is_closed:
+                process.close()
             return FINISHED
         if offer.state == "finished" and not process.folder.exists():
             return Status("absent", "the run has ended without this site")
         if is_paused:
             process.stop()
             return PAUSED
+        process.check_disk()
+        if process.is_pausing:
+            return Status("waiting", f"retrying after: {process.setback}")
         if not process.failure:
             self._receive(offer, process)
         obstacle = process.failure or objection(offer, config, self._folder)
@@ -104,7 +140,7 @@ class Supervisor:
             obstacle = self._missing(offer, config)
         if obstacle or offer.state not in ("running", "finished"):
             process.stop()
-            return obstacle or READY
+            return obstacle or _after_setback(READY, process)
         task = self._task(offer, config)
         if process.is_running and not may_continue(process.task, task):
             process.stop()
@@ -114,12 +150,15 @@ class Supervisor:
         busy = sum(each.is_running for each in self._processes.values())
         if may_start and busy < config.max_runs and process.can_start():
             process.start(None if offer.task == "statistics" else self._archives[offer.code], task)
-        if process.setback and not process.failure:
-            return RUNNING._replace(detail=f"restarting after: {process.setback}")
-        return process.failure or (RUNNING if process.is_running else READY)
+        if process.setback:
+            process.note_progress()
+        return process.failure or _after_setback(
+            RUNNING if process.is_running or process.setback else READY, process)
 
     def _receive(self, offer: Offer, process: RunProcess) -> None:
         """What runs is this verified copy in memory, whatever happens to the file afterwards."""
+        if offer.input and offer.input not in self._inputs and (kept := self._folder.input(offer.input)):
+            self._inputs[offer.input] = kept
         if offer.input and offer.input not in self._inputs:
             content = self._download(offer, offer.input)
             if hashlib.sha256(content).hexdigest() != offer.input:
@@ -166,6 +205,10 @@ class Supervisor:
             process.stop()
 
 
+def _after_setback(status: Status, process: RunProcess) -> Status:
+    return status._replace(detail=f"restarting after: {process.setback}") if process.setback else status
+
+
 def _hint(status: Status, process: RunProcess) -> str:
     """What only the site's administrator sees."""
     if status in (UNAPPROVED, UNCONFIRMED):
@@ -174,4 +217,5 @@ def _hint(status: Status, process: RunProcess) -> str:
         return f"; end the process that has {process.lock} open"
     if status == FINISHED:
         return f", {process.result}; see {process.folder}"
-    return f"; see {process.log}" if status.state in ("running", "failed") and process.log.exists() else ""
+    has_run = status.state in ("running", "failed") or process.is_pausing
+    return f"; see {process.log}" if has_run and process.log.exists() else ""

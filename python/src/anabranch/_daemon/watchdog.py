@@ -31,6 +31,8 @@ def watch(lease: str, pid: int) -> subprocess.Popen[bytes]:
 
 def kill_leased(prefix: str) -> None:
     """Kills the processes whose lease starts with this path, in any process group. Needs Linux's /proc."""
+    if sys.platform != "linux":
+        return
     start = os.fsencode(prefix)
     for process in pathlib.Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(OSError):

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import os
 import pathlib
@@ -23,6 +24,7 @@ from anabranch._base._durable import replacing
 from anabranch._base.file_lock import locked
 from anabranch._base.vectors import chunks
 from anabranch._daemon import failure, watchdog, working_folder
+from anabranch._daemon.run_process import CANNOT_WRITE
 from anabranch._model.model import model_of
 from anabranch._model.wrappers import unwrap
 from anabranch._totals.evaluation import evaluate
@@ -62,11 +64,15 @@ def main(folder: pathlib.Path, lease: pathlib.Path) -> int:
             documents.write(folder / "finished.json", {"result": result})
         return 0
     except (Exception, SystemExit) as problem:
-        traceback.print_exc()
-        # The time orders the failures of several ranks; the first one has caused the others.
-        documents.write(folder / f"failure-{time.time_ns()}-{os.getpid()}.json", {
-            "detail": failure.describe(problem, folder / "code", task["share_errors"]),
-            "temporary": failure.is_temporary(problem)})
+        with contextlib.suppress(OSError):
+            traceback.print_exc()
+        try:
+            # The time orders the failures of several ranks; the first one has caused the others.
+            documents.write(folder / f"failure-{time.time_ns()}-{os.getpid()}.json", {
+                "detail": failure.describe(problem, folder / "code", task["share_errors"]),
+                "temporary": failure.is_temporary(problem)})
+        except AnabranchError:
+            os._exit(CANNOT_WRITE)  # an ordinary exit has another status if the log cannot be flushed
         return 1
 
 

@@ -14,7 +14,7 @@ from anabranch._memory.errors import TrainAgain
 from anabranch.codec import UpdateEncoder
 from anabranch.codec.hooks import SegmentHooks
 from anabranch.errors import AnabranchError, Away, SitOut
-from anabranch._wire.features import _EVALUATOR, PROVISIONAL, declare_all, transferring
+from anabranch._wire.features import _EVALUATOR, PROVISIONAL, declare_all, max_deadline_millis, transferring
 from anabranch.invitation import Invitation
 from anabranch._methods.method_run import MethodRun, needs_run, requested
 from anabranch._methods.method_store import MethodStore
@@ -26,6 +26,7 @@ from anabranch.privacy.floor import PrivacyFloor
 from anabranch.privacy.protector import Protector
 from anabranch._wire.records import Fields
 from anabranch._transport.runs import RunStart, follows_restore
+from anabranch._base.os_errors import os_error_in
 from anabranch._base.schedule import Backoff, CheckIns
 from anabranch._model.spans import within
 from anabranch._site import server_facts
@@ -394,6 +395,12 @@ class Client:
                         self._train(self._open)
                 except _MayBeOutdated:
                     return
+                except Exception as problem:
+                    if os_error_in(problem) and max_deadline_millis(plan):
+                        # The site may be back soon, and a round that fails is not repeated with its seed.
+                        with contextlib.suppress(Away, AnabranchError):
+                            self._report_transfer(plan["planId"])
+                    raise
             if self._provisional and self.state.samples:
                 self.check_in()
             if self.state.pending:

@@ -9,19 +9,23 @@ import contextlib
 import importlib
 import os
 import sys
-from importlib.machinery import FileFinder
 
 VARIABLE = "ANABRANCH_NO_IMPORTS_FROM"
+
+
+class _Empty:
+    def find_spec(self, fullname: str, target: object = None) -> None:
+        return None
 
 
 def exclude(folder: str) -> None:
     """Makes every entry of sys.path in this folder appear empty, also one that is added later."""
     prefix = os.path.join(os.path.normcase(os.path.realpath(folder)), "")
 
-    def hook(entry: str) -> FileFinder:
+    def hook(entry: str) -> _Empty:
         is_path = not entry.startswith("__editable__.")  # setuptools puts such names on sys.path
         if is_path and os.path.join(os.path.normcase(os.path.realpath(entry)), "").startswith(prefix):
-            return FileFinder(os.devnull)  # a real folder would still offer namespace packages
+            return _Empty()
         raise ImportError
 
     sys.path_hooks.insert(0, hook)

@@ -1,0 +1,141 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Kafka clients behind a faulty link. The broker is librdkafka's own, so that no JVM has to start."""
+
+import contextlib
+import errno
+import hashlib
+import json
+import time
+from unittest import mock
+
+import pytest
+from confluent_kafka import Producer
+from site_service import until
+from tcp_relay import Relay
+
+from anabranch import Invitation
+from anabranch._base import documents, held_files
+from anabranch._daemon import mailbox
+from anabranch._site import uplink
+from anabranch._site.sent_log import SentLog
+from anabranch._transport import cluster, renewal
+from anabranch._transport.cluster import Cluster
+from anabranch.errors import Away
+
+NAME = hashlib.sha256(b"me").hexdigest()[:24]
+INBOX, OUTBOX = f"f-runs.inbox-{NAME}", f"f-runs.outbox-{NAME}"
+
+
+class Broker:
+    def __init__(self):
+        self._producer = Producer({"test.mock.num.brokers": 1, "log_level": 0})
+        self.port = next(iter(self._producer.list_topics().brokers.values())).port
+        for topic in "f.plans", "f.clients", OUTBOX:
+            self.put(topic, b"{}")
+
+    def put(self, topic, value):
+        self._producer.produce(topic, value, partition=0)
+        self._producer.flush()
+
+    def offer(self, *marks):
+        for mark in marks:
+            self.put(INBOX, documents.encode({"runs": [], "groups": {}, "mark": mark}))
+
+    def reports(self):
+        with Cluster(Invitation("f", [f"127.0.0.1:{self.port}"])).reader(OUTBOX) as reader:
+            reader.begin()
+            return [json.loads(record.value) for record in reader.there() if record.key]
+
+
+@pytest.fixture
+def link(monkeypatch):
+    monkeypatch.setattr(renewal, "FIRST_SECONDS", 1)
+    monkeypatch.setattr(cluster, "PARKED_SECONDS", 1)
+    monkeypatch.setattr(mailbox, "HEARTBEAT_SECONDS", 1)
+    broker = Broker()
+    with contextlib.closing(Relay(broker.port, rewrites=True)) as relay:
+        relay.broker, relay.invitation = broker, Invitation("f", [f"127.0.0.1:{relay.port}"], client="me")
+        yield relay
+
+
+def retried(action):
+    def attempt():
+        with contextlib.suppress(Away):
+            return action()
+
+    return until(attempt)
+
+
+def cut_periodically(link, period, phase):
+    first = link.connections
+    link.is_cut = lambda number: (number - first) % period == phase
+    link.cut_all()
+
+
+@pytest.mark.parametrize("phase", range(3))
+def test_a_follower_misses_and_repeats_nothing_if_every_third_connection_is_cut(link, phase):
+    with Cluster(link.invitation).reader("f.plans", follows=True, parks=True) as reader:
+        reader.begin_at({0: 0})
+        retried(lambda: reader.poll(0.1))
+        cut_periodically(link, 3, phase)
+        link.broker.put("f.plans", b"next")
+        assert [record.value for record in retried(lambda: reader.poll(0.1))] == [b"next"]
+
+
+def test_a_follower_says_that_it_makes_no_progress(link):
+    with Cluster(link.invitation).reader("f.plans", follows=True, parks=True) as reader:
+        reader.begin_at({0: 0})
+        retried(lambda: reader.poll(0.1))
+        cut_periodically(link, 1, 0)
+        with pytest.raises(Away, match="no answer from 127.0.0.1"):
+            until(lambda: reader.poll(0.1))
+
+
+def test_a_check_in_arrives_if_every_second_connection_is_cut(link, monkeypatch):
+    monkeypatch.setattr(uplink, "STALLED", 3)
+    records = mock.Mock(**{"encode.return_value": b"here"})
+    with contextlib.closing(uplink.Uplink(link.invitation, Cluster(link.invitation), records)) as own:
+        own.check_in({})
+        cut_periodically(link, 2, 1)
+        monkeypatch.setattr(uplink, "PATIENCE", 1)
+        # The producer's own failures must not look like silence.
+        monkeypatch.setattr(type(own._cluster), "failed_at",
+                            property(lambda _: time.monotonic(), lambda *_: None), raising=False)
+        assert retried(lambda: own.check_in({}) is None)
+
+
+@pytest.mark.parametrize("restored", [["old", "newest"], ["a", "b", "newest"], ["a", "b", "c", "newest"]])
+def test_after_a_restore_a_site_reads_only_the_newest_inbox_and_reports_again(link, tmp_path, restored):
+    def received():
+        inbox = box.poll(0.1)
+        box.report({"runs": {}, "maxRuns": 7})
+        return inbox
+
+    link.broker.offer(1, 2, 3)
+    with contextlib.closing(mailbox.Mailbox(link.invitation, SentLog(tmp_path))) as box:
+        assert retried(received)["mark"] == 3
+        backup = Broker()
+        backup.offer(*restored)
+        link.target, before = None, link.connections
+        link.cut_all()
+        until(lambda: link.connections > before + 3)
+        link.target = backup.port
+        assert retried(received)["mark"] == "newest"
+        assert retried(lambda: not received() and backup.reports())[-1]["maxRuns"] == 7
+
+
+def test_a_site_that_cannot_log_sends_only_a_fixed_text_and_logs_that_later(link, tmp_path, monkeypatch):
+    def reported(runs):
+        count = len(link.broker.reports())
+        return until(lambda: box.report({"runs": runs}) or link.broker.reports()[count:])[-1]["runs"]
+
+    link.broker.offer(1)
+    with contextlib.closing(mailbox.Mailbox(link.invitation, SentLog(tmp_path))) as box:
+        retried(lambda: box.poll(0.1))
+        with monkeypatch.context() as patch:
+            patch.setattr(held_files, "opener", mock.Mock(side_effect=OSError(errno.ENOSPC, "")))
+            assert reported({"a": {"state": "failed", "detail": "patient 4711"}}) == {"a": {
+                "state": "waiting", "detail": "the site cannot write to its disk: No space left on device"}}
+        assert reported({}) == {}
+    first, second = map(json.loads, (tmp_path / "sent.jsonl").read_text().splitlines())
+    assert first["runs"]["a"]["state"] == "waiting" and first["sentAt"] and second["runs"] == {}
