@@ -26,6 +26,7 @@ from anabranch.errors import AnabranchError
 MAX_CRASHES = 3  # without a completed round in between
 RETRY_SECONDS = 5
 LONGEST_RETRY_SECONDS = 30  # well below a round's default deadline
+HOLDING_RETRIES = 20  # for which the open round waits, even if the run could do without this site
 CANNOT_WRITE = 75  # the status of a worker that cannot even report its failure
 PROBE_BYTES = 64 << 10
 STOP_SECONDS = 3
@@ -122,7 +123,7 @@ class RunProcess:
             held_files.remove(file)
         if archive:
             archive.unpack(self.folder / "code")
-        documents.write(self.folder / "task.json", task)
+        documents.write(self.folder / "task.json", {**task, "holds_round": self._retries < HOLDING_RETRIES})
         self.task = task
         self._lease = open(self.folder / f"lease-{secrets.token_hex(8)}", "a")
         locked(self._lease)

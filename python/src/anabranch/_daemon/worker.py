@@ -27,6 +27,7 @@ from anabranch._daemon import failure, watchdog, working_folder
 from anabranch._daemon.run_process import CANNOT_WRITE
 from anabranch._model.model import model_of
 from anabranch._model.wrappers import unwrap
+from anabranch._site.client import restarted_after
 from anabranch._totals.evaluation import evaluate
 from anabranch._totals.exchange import contribute
 from anabranch._totals.query import Query
@@ -52,6 +53,8 @@ def main(folder: pathlib.Path, lease: pathlib.Path) -> int:
         _watchdogs.append(watchdog.watch(str(lease), os.getpid()))
     working_folder.enter(folder / "work")
     task = documents.read(folder / "task.json")
+    if task.get("holds_round"):
+        restarted_after.set(failure.is_temporary)
     try:
         is_first = os.environ.get("RANK", "0") == "0"
         if task["task"] != "training":  # these need one process, whatever the launch command starts

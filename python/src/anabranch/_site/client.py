@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import contextvars
 from typing import Any, Callable, Collection, Iterable, Mapping, NamedTuple
 
 import numpy as np
@@ -26,7 +27,6 @@ from anabranch.privacy.floor import PrivacyFloor
 from anabranch.privacy.protector import Protector
 from anabranch._wire.records import Fields
 from anabranch._transport.runs import RunStart, follows_restore
-from anabranch._base.os_errors import os_error_in
 from anabranch._base.schedule import Backoff, CheckIns
 from anabranch._model.spans import within
 from anabranch._site import server_facts
@@ -48,6 +48,10 @@ from anabranch._base.vectors import Sliced
 AGENT = "Python"  # features and digests need nearly all of the 256 characters
 PLAIN_ON_THE_WIRE = "", "fedcom", "sign-sgd", "ditto", "personal-top-k"  # deprecated: see anabranch.methods
 AFTER_THE_END = 60  # polls for a receipt that may still come when the federation is finished
+
+# Whether the process will be started again after an exception, so that the site keeps its place in the round.
+restarted_after: contextvars.ContextVar[Callable[[Exception], bool]] = contextvars.ContextVar(
+    "restarted_after", default=lambda problem: False)
 
 
 class _Work(NamedTuple):
@@ -81,7 +85,7 @@ class Client:
         self.trainer, self.listener = trainer, listener
         self.uplink = Uplink(invitation, topics.cluster, topics.records)
         self.uplink._log = SentLog(state.folder)
-        self._only_evaluates = False
+        self._only_evaluates = self._will_return = False
         self._transfers = Transfers(self._report_transfer, lambda text: self.listener.say(text),
                                     getattr(listener, "now", None))
         topics.observer = self.uplink.observer = self._transfers
@@ -154,6 +158,9 @@ class Client:
                     self._transfers.interrupted(away)
                     if backoff.failed():
                         self.listener.say(f"{away}; retrying")
+                except Exception as problem:
+                    self._will_return = restarted_after.get()(problem)
+                    raise
 
     def _follow_run(self, news: list[Fields]) -> bool:
         """Makes sure that the state belongs to the run that these announcements are from.
@@ -227,6 +234,12 @@ class Client:
 
     def check_in(self, status: str = "READY") -> None:
         """Says that this client takes part, or leaves."""
+        if status == "LEAVING" and self._will_return:
+            # A round that misses its deadline is not repeated with its seed, which changes the result.
+            if self._open and max_deadline_millis(plan := self._open["plan"]):
+                with contextlib.suppress(AnabranchError):
+                    self.uplink.leave(self._check_in("READY", transferring(AGENT, plan["planId"])))
+            return
         check_in = self._check_in(status, AGENT)
         if status == "LEAVING":
             self._transfers.follow(None)
@@ -395,12 +408,6 @@ class Client:
                         self._train(self._open)
                 except _MayBeOutdated:
                     return
-                except Exception as problem:
-                    if os_error_in(problem) and max_deadline_millis(plan):
-                        # The site may be back soon, and a round that fails is not repeated with its seed.
-                        with contextlib.suppress(Away, AnabranchError):
-                            self._report_transfer(plan["planId"])
-                    raise
             if self._provisional and self.state.samples:
                 self.check_in()
             if self.state.pending:
