@@ -1,0 +1,36 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Stored totals of sites with limits: an evaluation (run 1), and masked statistics in layout 2 (run 3)."""
+
+import json
+import pathlib
+import shutil
+
+import pytest
+
+import anabranch
+from anabranch._commands.run_command import run as run_command
+from anabranch._runs.results import result_of
+
+FIXTURE = pathlib.Path(__file__).parent / "fixtures/totals-2"
+
+
+@pytest.fixture
+def state(tmp_path):
+    return shutil.copytree(FIXTURE, tmp_path / "state", ignore=shutil.ignore_patterns("result.json"))
+
+
+def test_they_decode_as_they_did(state):
+    evaluation, statistics = (result_of(run, run.task) for run in anabranch.Runs(state).list())
+    stored = [json.loads((FIXTURE / f"run-store/{run}/result.json").read_text()) for run in (1, 3)]
+    assert statistics["columns"] == stored[1]["columns"]
+    assert dict(evaluation["row"][1:]) == pytest.approx(dict(stored[0]["row"][1:]), rel=1e-12)
+    assert evaluation["withheld"] == ["west"]
+
+
+def test_the_command_names_the_sites_with_limits(state, capsys):
+    with pytest.warns(anabranch.AnabranchWarning) as notes, pytest.raises(SystemExit):
+        run_command("anabranch", ["show", "3", "--format=csv", "--state", str(state)])
+    header, crp, *_ = (line.split(",") for line in capsys.readouterr().out.splitlines())
+    row = dict(zip(header, crp, strict=True))
+    assert (row["withheld"], row["grouped"], row["max_error"]) == ("west", "north south west", "26")
+    assert str(notes[0].message).startswith("west withheld 'troponin', 'dialysis'")
