@@ -205,7 +205,7 @@ def test_statistics_scale_a_run_that_an_evaluator_then_validates(study):
     found = runs.statistics(study.ended(summed))
     assert found["std"]["dose"] == pytest.approx((pooled["dose"] - 1e9).std(), rel=1e-9)
     assert found["categories"]["ward"] == {"Nord": 0, "Süd": pooled["ward"].count()}
-    assert "statistics.rows in site.yaml lacks id" in runs.show(private).reason
+    assert "statistics.rows in site.yaml lacks id" in study.ended(private).reason
     runs.delete(private)
 
     app = write_app(study.folder / "logistic", LOGISTIC, "round.limit: 2")
@@ -307,8 +307,8 @@ def test_a_privacy_budget_spans_runs_and_revocation_covers_them(study):
     runs = [study.runs.submit(signed, each, sites=["careful"]) for each in (noised, noised, {})]
     first, second = map(study.ended, runs[:2])
     assert [(run.state, run.version) for run in (first, second)] == [("finished", 2), ("failed", 1)]
-    assert "beyond its ε of 4" in second.reason
-    assert "requires noise.by=clients" in study.runs.show(runs[2]).reason
+    assert second.reason.count("beyond its ε of 4") == 1
+    assert "requires noise.by=clients" in study.ended(runs[2]).reason
 
     shared = study.runs.submit(signed, {"round.quorum": 1, "round.limit": 0}, sites=["careful", "north"])
     study.until(shared.reports)
@@ -316,7 +316,7 @@ def test_a_privacy_budget_spans_runs_and_revocation_covers_them(study):
     site = study.processes.pop("careful")
     study.command("operator", "clients", "revoke", "careful")
     assert site.wait(120) == 1 and "has been revoked" in study.output("careful")
-    assert "careful (revoked)" in study.ended(runs[2]).reason
+    assert "careful (revoked)" in study.ended(study.runs.resume(runs[2])).reason
     with pytest.raises(anabranch.AnabranchError, match="denies access"):
         read(study, "careful", f"{shared.federation}.plans")
     assert study.runs.stop(shared).state == "stopped"

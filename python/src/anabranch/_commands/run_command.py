@@ -64,7 +64,10 @@ def _parser(name: str) -> argparse.ArgumentParser:
     submit.add_argument("--from", dest="start_from", metavar="RUN[:best]",
                         help="start from the final or best model of this run")
     add(_list, "list all runs", takes_run=False)
-    for parser in submit, add(_show, "show a run's settings, sites and rounds"):
+    resume = add(_resume, "continue a suspended run from its checkpoint")
+    resume.add_argument("--without", metavar="NAME", nargs="+", action="extend",
+                        help="sites that will not return, separated by commas or spaces")
+    for parser in submit, resume, add(_show, "show a run's settings, sites and rounds"):
         parser.add_argument("--wait", action="store_true",
                             help="follow the run to its end, and exit with 1 unless it finishes")
     compare = add(_compare, "show the differing settings and last metrics of runs", takes_run=False)
@@ -83,13 +86,17 @@ def _parser(name: str) -> argparse.ArgumentParser:
 
 
 def _sites(given: Given) -> list[str] | None:
-    return None if given.sites is None else re.findall(r"[^\s,]+", " ".join(given.sites))
+    return None if given.sites is None else _names(given.sites)
+
+
+def _names(arguments: Sequence[str]) -> list[str]:
+    return re.findall(r"[^\s,]+", " ".join(arguments))
 
 
 def _statistics(runs: Runs, given: Given) -> None:
     run = runs.submit_statistics(given.dataset, dict(given.numeric), dict(given.category),
                                  settings=dict(given.set), sites=_sites(given))
-    _print_results(runs, [_follow(runs, run)], given.format)
+    _print_results(runs, [_follow(runs, run, for_result=True)], given.format)
 
 
 def _evaluate(runs: Runs, given: Given) -> None:
@@ -101,7 +108,7 @@ def _evaluate(runs: Runs, given: Given) -> None:
         code = {} if own else {"app": given.app, "statistics": given.statistics}
         submitted.append(runs.submit_evaluation(model, settings=settings, sites=_sites(given), **code))
         _progress(f"run {submitted[-1].id} evaluates {model}")
-    _print_results(runs, [_follow(runs, run) for run in submitted], given.format)
+    _print_results(runs, [_follow(runs, run, for_result=True) for run in submitted], given.format)
 
 
 def _print_results(runs: Runs, ended: Sequence[Run], style: str) -> None:
@@ -125,7 +132,7 @@ def _submit(runs: Runs, given: Given) -> None:
     sys.exit(int(given.wait and run.state != "finished"))
 
 
-def _follow(runs: Runs, run: Run) -> Run:
+def _follow(runs: Runs, run: Run, for_result: bool = False) -> Run:
     """Progress goes to standard error, so that JSON and CSV output stay valid."""
     status, shown, size = "", 0, 0
     while True:
@@ -136,7 +143,10 @@ def _follow(runs: Runs, run: Run) -> Run:
                 parts = [report["outcome"].lower(), *measured(comparison.metrics_of(report)), report["note"]]
                 _progress(f"round {report['round']}: {', '.join(filter(None, parts))}")
                 shown += 1
-        if status != (status := _state(run)):
+        # The reason of a run's end is printed once: here, or as the error of a missing result.
+        is_repeated = run.state == "ending" and not run.reason.endswith("; retrying") or (
+            for_result and run.state in ("stopped", "failed"))
+        if status != (status := _state(run)) and not is_repeated:
             _progress(f"run {run.id} {status}")
         if run.state in ENDED:
             return run
@@ -154,9 +164,12 @@ def _state(run: Run) -> str:
 def _note(run: Run) -> str:
     """A run can finish although some of its sites have failed."""
     named = {word.strip(":;,()") for word in run.reason.split()}
-    failed = [f"{name} failed with {site['detail']}" for name, site in run.sites.items()
-              if site["state"] == "failed" and run.state != "failed"
-              and not (name in named and site["detail"] in run.reason)]
+    alike: dict[str, list[str]] = {}
+    for name, site in run.sites.items():
+        if site["state"] == "failed" and run.state != "failed" and not (
+                name in named and site["detail"] in run.reason):
+            alike.setdefault(site["detail"], []).append(name)
+    failed = [f"{', '.join(names)} failed with {detail}" for detail, names in alike.items()]
     return "; ".join(filter(None, [run.reason if run.state != "finished" else "", *failed]))
 
 
@@ -227,6 +240,14 @@ def _compare(runs: Runs, given: Given) -> None:
 
 def _stop(runs: Runs, given: Given) -> None:
     _print_run(runs.stop(given.run), given.format)
+
+
+def _resume(runs: Runs, given: Given) -> None:
+    run = runs.resume(given.run, without=_names(given.without or ()))
+    if given.wait:
+        run = _follow(runs, run)
+    _print_run(run, given.format)
+    sys.exit(int(given.wait and run.state != "finished"))
 
 
 def _export(runs: Runs, given: Given) -> None:

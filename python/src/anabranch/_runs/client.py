@@ -184,6 +184,9 @@ class Runs:
     def wait(self, run: Run | int, timeout: float = math.inf) -> Run:
         """Returns a run once it has finished, stopped or failed. It waits through restarts of the server.
 
+        A run that cannot continue, for example because too many sites have refused it, is returned as failed.
+        Its `reason` says why, and `Runs.resume` can continue it.
+
         Args:
             run: The run or its id.
             timeout: The seconds after which to raise TimeoutError. The run continues in that case.
@@ -209,13 +212,30 @@ class Runs:
         return comparison.compare(chosen, [metrics] if isinstance(metrics, str) else metrics)
 
     def stop(self, run: Run | int) -> Run:
-        """Ends a run at once, without its open round. Its reports and models are kept.
+        """Ends a run at once, without its open round, also a suspended one. Its reports and models are kept.
 
         Args:
             run: The run or its id.
         """
         Manager(self._store).send(f"{self.show(run).id}/stop")
         return self.wait(run, COMMAND_SECONDS)
+
+    def resume(self, run: Run | int, *, without: Iterable[str] = ()) -> Run:
+        """Queues a suspended run again. It continues its open round, with the server optimizer's state.
+
+        Args:
+            run: The run or its id.
+            without: The names of sites that will not return. Later rounds wait only for the others. With
+                this, the run may also be one that is still waiting for these sites.
+
+        Returns:
+            The `Run`, which `Runs.wait` takes.
+        """
+        manager, found = Manager(self._store), self.show(run)
+        if found.state == "ending":
+            self.wait(found, COMMAND_SECONDS)
+        manager.send(f"{found.id}/resume", without=[without] if isinstance(without, str) else [*without])
+        return self.show(found)
 
     def delete(self, run: Run | int) -> None:
         """Deletes a run that has ended or never started, with its reports and models.

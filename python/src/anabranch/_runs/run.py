@@ -23,7 +23,8 @@ class Run:
         id: The run's number on its server.
         app: The app's name.
         code: The SHA-256 of the app's code.
-        state: "submitting", "queued", "running", "ending", "finished", "stopped" or "failed".
+        state: "submitting", "queued", "running", "ending", "finished", "stopped" or "failed". A suspended run
+            is "failed", and has `resumable_until`.
         reason: What the run is waiting for, or why it has ended.
         sites: A dict with the "state" and "detail" of each site, by site name.
         settings: The keys that the run sets or has inherited from the server.
@@ -38,6 +39,8 @@ class Run:
         best_version: The version number of the best model, if the run has kept one.
         folder: Where the server keeps the run.
         task: "training", "statistics" or "evaluation".
+        resumable_until: Until when `Runs.resume` can continue a suspended run, in ISO 8601 format. It is None
+            for any other run.
     """
 
     id: int
@@ -58,6 +61,7 @@ class Run:
     best_version: int | None
     folder: pathlib.Path = dataclasses.field(repr=False)
     task: str = "training"
+    resumable_until: str | None = None
 
     def reports(self) -> list[dict[str, Any]]:
         """The round reports so far; see docs/rounds.md."""
@@ -99,12 +103,15 @@ def read_run(folder: pathlib.Path) -> Run:
         unknown = {"state": "no answer yet", "detail": ""}
         effective = {key: value for key, value in fixed["effective"].items() if value != "{}"}
         effective |= {key: value for key, value in fixed["settings"].items() if ".extra." in key}
+        reason = f"{status['problem']}; retrying" if status["problem"] else status["reason"]
+        until = status.get("resumableUntil") if status["state"] == "FAILED" else None
+        if until:
+            reason += f"; the run is suspended, and 'anabranch run resume {fixed['id']}' works until {until}"
         return Run(
-            fixed["id"], fixed["app"], fixed["code"], status["state"].lower(),
-            f"{status['problem']}; retrying" if status["problem"] else status["reason"],
+            fixed["id"], fixed["app"], fixed["code"], status["state"].lower(), reason,
             {site: status["sites"].get(site, unknown) for site in fixed["sites"]}, fixed["settings"],
             effective, fixed["from"], fixed["federation"], fixed["submittedAt"], status["startedAt"],
             status["endedAt"], result.get("version"), result.get("digest"), result.get("bestVersion"), folder,
-            fixed.get("task", "training"))
+            fixed.get("task", "training"), until)
     except (KeyError, TypeError, AttributeError) as problem:
         raise AnabranchError(f"{folder} is damaged ({problem!r}): restore it from a backup") from None

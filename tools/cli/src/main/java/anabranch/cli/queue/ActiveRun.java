@@ -28,6 +28,9 @@ final class ActiveRun {
   private static final Duration RETRY = Duration.ofSeconds(5);
   private static final Duration STALLED = Duration.ofMinutes(1);
 
+  /** For a site to report a decision that it has changed just before a run was resumed. */
+  private static final Duration REPORTING = Duration.ofSeconds(10);
+
   /** For the initial model to be published, and for an offline site to fetch the final one. */
   private static final Duration PATIENCE = Duration.ofDays(1);
 
@@ -56,6 +59,7 @@ final class ActiveRun {
   private String awaited = "";
   private long retryAt = System.nanoTime();
   private long completeAt = System.nanoTime();
+  private long settledAt = System.nanoTime();
   private long version = -1;
   private int failures;
 
@@ -78,7 +82,7 @@ final class ActiveRun {
     try {
       topics.admit(run);
       if (status.outcome == null || status.outcome == State.FINISHED) {
-        run.definition().sites().forEach(site -> status.sites.put(site, topics.stateOf(site, run)));
+        run.current().sites().forEach(site -> status.sites.put(site, topics.stateOf(site, run)));
       }
       if (status.outcome == null) {
         checkMembers(topics);
@@ -125,14 +129,19 @@ final class ActiveRun {
   }
 
   private void checkMembers(RunTopics topics) throws IOException {
-    List<String> absent = new ArrayList<>(run.definition().sites());
-    int spare = absent.size() - run.definition().neededSites();
-    List<String> lost = run.sitesIn(Outbox.Entry.FAILED, Outbox.Entry.REVOKED);
+    List<String> absent = new ArrayList<>(run.current().sites());
+    int spare = absent.size() - run.current().neededSites();
+    List<String> lost =
+        run.sitesIn(Outbox.Entry.FAILED, Outbox.Entry.REFUSED, Outbox.Entry.REVOKED);
     boolean isOver =
         watch != null
             && watch.head().filter(head -> head.state() == Announcement.State.FINISHED).isPresent();
-    if (lost.size() > spare && !isOver) {
-      status.end(State.FAILED, "too few sites are left: " + describe(lost));
+    boolean isSettled = status.state != State.SUBMITTING && System.nanoTime() - settledAt > 0;
+    if (lost.size() > spare && !isOver && isSettled) {
+      boolean isRefused = lost.equals(run.sitesIn(Outbox.Entry.REFUSED));
+      status.suspend(
+          (isRefused ? "too many sites have refused: " : "too few sites are left: ")
+              + describe(lost));
       return;
     }
     absent.removeAll(run.sitesIn(Outbox.Entry.READY, Outbox.Entry.RUNNING, Outbox.Entry.FINISHED));
@@ -181,14 +190,70 @@ final class ActiveRun {
         && status.state == State.RUNNING
         && (watch.idle().compareTo(STALLED) > 0
             || System.nanoTime() - completeAt > STALLED.toNanos())) {
-      watch.request(State.QUEUED, "suspended while it makes no progress");
+      watch.request(State.QUEUED, "it gives way while it makes no progress");
     }
   }
 
+  /** Has its job cancelled, if it has one. It returns to the queue with its checkpoint. */
+  void interrupt(String why) {
+    if (status.state == State.RUNNING) {
+      status.interruption = why;
+    }
+  }
+
+  /**
+   * Queues a suspended run again. With sites to leave out, the run may also be waiting for them.
+   *
+   * @throws IllegalArgumentException if it cannot continue so; nothing has changed then
+   */
+  void resume(List<String> without) throws IOException, ConfigException {
+    RunAdmission.require(
+        status.state != State.ENDING,
+        "run %d is storing its results: try again in a moment",
+        run.id());
+    RunAdmission.require(
+        status.isSuspended()
+            || !without.isEmpty() && List.of(State.QUEUED, State.RUNNING).contains(status.state),
+        "run %d is %s, and only a suspended run can be resumed",
+        run.id(),
+        status.state.name().toLowerCase(Locale.ROOT));
+    if (!without.isEmpty()) {
+      RunAdmission.requireViableWithout(run, without, context.settings());
+    }
+    status.leftOut.addAll(without);
+    if (status.isSuspended()) {
+      status.resume();
+      settledAt = System.nanoTime() + REPORTING.toNanos();
+      failures = 0;
+      retryAt = System.nanoTime();
+    } else {
+      interrupt("it restarts without " + String.join(", ", without));
+    }
+    status.outdated.removeAll(status.leftOut);
+    status.leftOut.forEach(site -> status.sites.put(site, new Outbox.Entry("left out", "")));
+    // It is not ready until its sites have been checked again.
+    awaited = "waiting for the sites";
+  }
+
+  private void cancelJob() throws Exception {
+    context.host().jobs().cancel(run.definition().federation(), run.checkpoints());
+  }
+
   private void followJob() throws IOException, ConfigException, InterruptedException {
-    if (watching == null) {
+    if (watching == null && status.interruption != null) {
+      // A job on another cluster may have outlived the last watch.
+      JobWatch.End end = new JobWatch.End(State.QUEUED, status.interruption);
+      watching =
+          context
+              .threads()
+              .submit(
+                  () -> {
+                    cancelJob();
+                    return end;
+                  });
+    } else if (watching == null) {
       Map<String, String> settings =
-          context.settings().ofJob(run.definition(), context.keys().openers(run));
+          context.settings().ofJob(run.current(), context.keys().openers(run));
       watch =
           new JobWatch(
               run,
@@ -197,14 +262,22 @@ final class ActiveRun {
               text -> context.out().printf("warning  run %d: %s%n", run.id(), text));
       watching = context.threads().submit(watch);
     }
-    watch.head().ifPresent(this::take);
+    if (watch != null) {
+      watch.head().ifPresent(this::take);
+      if (status.interruption != null) {
+        watch.request(State.QUEUED, status.interruption);
+      }
+    }
     if (!watching.isDone()) {
       return;
     }
     try {
       JobWatch.End end = watching.get();
       if (end.state() == State.QUEUED) {
+        status.interruption = null;
         status.enqueue(end.reason());
+      } else if (end.state() == State.FAILED) {
+        status.suspend(end.reason());
       } else {
         status.end(end.state(), end.reason());
       }
@@ -213,7 +286,7 @@ final class ActiveRun {
           e.getCause() instanceof IOException || e.getCause() instanceof KafkaException;
       failures += isOutage ? 0 : 1;
       if (failures >= MAX_FAILURES) {
-        status.end(State.FAILED, message(e.getCause()));
+        status.suspend(message(e.getCause()));
       } else {
         retryLater(e.getCause());
       }
@@ -234,7 +307,9 @@ final class ActiveRun {
 
   private void archive() throws ExecutionException, InterruptedException {
     if (watching != null && !watching.isDone()) {
-      watch.request(status.outcome, status.reason);
+      if (watch != null) {
+        watch.request(status.outcome, status.reason);
+      }
       return;
     }
     watch = null;
@@ -248,10 +323,7 @@ final class ActiveRun {
               .submit(
                   () -> {
                     if (started) {
-                      context
-                          .host()
-                          .jobs()
-                          .cancel(run.definition().federation(), run.checkpoints());
+                      cancelJob();
                     }
                     return wanted ? new RunArchive(run, context.host().admin()).store() : null;
                   });
@@ -273,6 +345,7 @@ final class ActiveRun {
   /** Whether nobody needs its topics any more. */
   boolean canBeReleased() {
     return status.hasEnded()
+        && !status.isSuspended()
         && !isDelayed()
         && (status.deleted
             || status.state != State.FINISHED
@@ -290,7 +363,11 @@ final class ActiveRun {
     }
     String detail = status.problem.isEmpty() ? status.reason : status.problem + "; retrying";
     String line =
-        status.state.name().toLowerCase(Locale.ROOT) + (detail.isEmpty() ? "" : ": " + detail);
+        status.isSuspended()
+            ? "suspended: %s; 'anabranch run resume %d' continues it until %s"
+                .formatted(detail, run.id(), status.resumableUntil)
+            : status.state.name().toLowerCase(Locale.ROOT)
+                + (detail.isEmpty() ? "" : ": " + detail);
     boolean isBrief = status.state == State.SUBMITTING || status.state == State.ENDING;
     if (!line.equals(printed) && !(isBrief && status.problem.isEmpty())) {
       context.out().printf("run %-4d %s%n", run.id(), line.replaceAll("\\p{C}", " "));

@@ -28,6 +28,7 @@ final class JobWatch implements Callable<JobWatch.End> {
   private final Map<String, String> settings;
   private final FederationConfig config;
   private final Consumer<String> warnings;
+  private final int sites;
 
   private volatile End requested;
   private volatile Announcement head;
@@ -41,6 +42,7 @@ final class JobWatch implements Callable<JobWatch.End> {
     this.settings = settings;
     this.config = RunSettings.load(settings);
     this.warnings = warnings;
+    this.sites = run.current().sites().size();
   }
 
   /** Ends watching. With {@code QUEUED}, the job is cancelled so that another can take its slot. */
@@ -106,15 +108,12 @@ final class JobWatch implements Callable<JobWatch.End> {
     boolean refused =
         !report.failure().isEmpty()
             && report.deliveries() != null
-            && report.deliveries().refused().count()
-                > run.definition().sites().size() - report.cohort().quorum();
+            && report.deliveries().refused().count() > sites - report.cohort().quorum();
     refusedInRow = refused ? refusedInRow + 1 : 0;
     if (refusedInRow >= config.round().retry().pauseAfter()) {
       request(
           RunStatus.State.FAILED,
-          "%d rounds failed in a row: %s %s"
-              .formatted(refusedInRow, report.failure(), report.note())
-              .strip());
+          "%d rounds failed in a row: %s".formatted(refusedInRow, report.failure()));
     }
   }
 }

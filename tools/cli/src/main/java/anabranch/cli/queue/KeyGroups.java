@@ -57,7 +57,7 @@ final class KeyGroups {
     Mailboxes mailboxes = topics.mailboxes();
     if (run.status().group == null) {
       List<String> silent =
-          run.definition().members().stream()
+          run.current().members().stream()
               .filter(
                   name ->
                       openers.contains(name)
@@ -67,7 +67,7 @@ final class KeyGroups {
       if (!silent.isEmpty()) {
         return Optional.of("waiting for the keys of " + String.join(", ", silent));
       }
-      run.status().group = choose(run.definition(), topics);
+      run.status().group = choose(run.current(), topics);
     }
     KeyGroup group = get(run.status().group).keys();
     for (String opener : group.awaited()) {

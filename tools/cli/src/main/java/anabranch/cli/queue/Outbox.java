@@ -33,12 +33,18 @@ record Outbox(
     features = features == null ? List.of() : List.copyOf(features);
   }
 
+  /** Every release that reports features keeps the state of the runs listed as suspended. */
+  boolean keepsSuspended() {
+    return !features.isEmpty();
+  }
+
   /** A member's state in one run. */
   record Entry(String state, String detail) {
     static final String READY = "ready";
     static final String RUNNING = "running";
     static final String FINISHED = "finished";
     static final String FAILED = "failed";
+    static final String REFUSED = "refused";
     static final String OFFLINE = "offline";
     static final String REVOKED = "revoked";
 

@@ -22,6 +22,11 @@ record Run(Path folder, RunDefinition definition, RunStatus status) {
     return definition.id();
   }
 
+  /** The definition without the sites that the operator has left out since. */
+  RunDefinition current() {
+    return definition.without(status.leftOut);
+  }
+
   Topics topics() {
     return new Topics(definition.federation());
   }

@@ -153,6 +153,28 @@ record RunAdmission(RunStore store, RunSettings settings, RunTopics topics) {
     return openers;
   }
 
+  /** Refuses to leave out sites that the run does not have, or that it cannot do without. */
+  static void requireViableWithout(Run run, List<String> absent, RunSettings settings)
+      throws ConfigException, IOException {
+    for (String site : absent) {
+      require(
+          run.definition().sites().contains(site),
+          "'%s' is not a site of run %d. Its sites are %s",
+          site,
+          run.id(),
+          String.join(", ", run.definition().sites()));
+    }
+    RunDefinition rest = run.current().without(absent);
+    int fewest = rest.openers().isEmpty() ? 1 : Masks.FEWEST_CONTRIBUTORS;
+    require(
+        rest.sites().size() >= fewest,
+        "run %d needs at least %d of its sites, and %d would be left",
+        run.id(),
+        fewest,
+        rest.sites().size());
+    settings.validate(rest.settings(), rest.sites().size());
+  }
+
   private void requireLogin(String name, Role role) {
     require(
         !topics.membership().hasAcls() || !topics.membership().principals(name, role).isEmpty(),

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cli.queue;
 
+import java.util.Collection;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -54,6 +56,35 @@ record RunDefinition(
   /** The sites without which no round opens. */
   int neededSites() {
     return Integer.parseInt(effective.get("cohort.min-available"));
+  }
+
+  /** Rounds then wait for no more sites than are left. */
+  RunDefinition without(Collection<String> absent) {
+    if (absent.isEmpty()) {
+      return this;
+    }
+    List<String> left = sites.stream().filter(site -> !absent.contains(site)).toList();
+    Map<String, String> own = new HashMap<>(settings);
+    Map<String, String> all = new HashMap<>(effective);
+    for (String key : RunSettings.SITE_COUNTS) {
+      all.put(key, Integer.toString(Math.min(left.size(), Integer.parseInt(all.get(key)))));
+      own.put(key, all.get(key));
+    }
+    return new RunDefinition(
+        id,
+        uid,
+        federation,
+        task,
+        input,
+        app,
+        code,
+        signatures,
+        left,
+        openers,
+        own,
+        all,
+        from,
+        submittedAt);
   }
 
   /** The app's own settings. */

@@ -12,7 +12,7 @@ import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayList;
+import java.time.Instant;
 import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
@@ -41,6 +41,7 @@ public final class RunManager implements AutoCloseable {
   /** Null until the first run, so that a server without runs opens no connection. */
   private RunTopics topics;
 
+  private List<String> crowding = List.of();
   private volatile boolean closed;
   private long changedAt = System.nanoTime();
 
@@ -103,7 +104,7 @@ public final class RunManager implements AutoCloseable {
       throws ConfigException, IOException {
     RunAdmission.require(
         active.size() < MAX_UNFINISHED,
-        "%d runs have topics, which is the limit: wait for some, or stop or delete them",
+        "%d runs are unfinished or suspended, which is the limit: wait for some, or stop or delete them",
         MAX_UNFINISHED);
     RunAdmission.Admitted admitted =
         new RunAdmission(store, context.settings(), topics()).admit(request);
@@ -115,6 +116,7 @@ public final class RunManager implements AutoCloseable {
       delete(run.id());
       throw e;
     }
+    admitted.warnings().addAll(Suspensions.warnings(runs()));
     wake();
     return admitted;
   }
@@ -149,10 +151,24 @@ public final class RunManager implements AutoCloseable {
   }
 
   synchronized void stop(int id) throws IOException {
-    if (statusOf(id).outcome == null) {
-      statusOf(id).end(State.STOPPED, "stopped by the operator");
+    RunStatus status = statusOf(id);
+    if (!status.released) {
+      status.stop("stopped by the operator");
       saveAndWake(id);
     }
+  }
+
+  synchronized void resume(int id, List<String> without) throws IOException, ConfigException {
+    RunAdmission.require(
+        !statusOf(id).released,
+        "run %d has ended for good. To continue from its model, submit it again with --from %1$d",
+        id);
+    active.get(id).resume(without);
+    saveAndWake(id);
+  }
+
+  private List<Run> runs() {
+    return active.values().stream().map(ActiveRun::run).toList();
   }
 
   synchronized void delete(int id) throws IOException {
@@ -165,7 +181,7 @@ public final class RunManager implements AutoCloseable {
       store.delete(store.get(id));
       return;
     }
-    status.end(State.STOPPED, "deleted by the operator");
+    status.stop("deleted by the operator");
     status.deleted = true;
     saveAndWake(id);
   }
@@ -231,6 +247,7 @@ public final class RunManager implements AutoCloseable {
                 .toList());
     topics.mailboxes().poll(Duration.ZERO);
     active.values().forEach(each -> each.advance(topics));
+    boundSuspensions();
     schedule();
     for (ActiveRun each : active.values()) {
       each.save();
@@ -238,11 +255,7 @@ public final class RunManager implements AutoCloseable {
     List<ActiveRun> done = active.values().stream().filter(ActiveRun::canBeReleased).toList();
     // Sites drop a run before its topics go, also if the server crashes in between.
     offer(
-        active.values().stream()
-            .filter(each -> !done.contains(each))
-            .map(ActiveRun::run)
-            .filter(run -> run.status().outcome == null || run.status().outcome == State.FINISHED)
-            .toList());
+        active.values().stream().filter(each -> !done.contains(each)).map(ActiveRun::run).toList());
     for (ActiveRun each : done) {
       try {
         release(each.run());
@@ -250,6 +263,15 @@ public final class RunManager implements AutoCloseable {
         each.retryLater(e);
       }
     }
+  }
+
+  private void boundSuspensions() {
+    Suspensions.enforce(runs(), Instant.now(), this::warn);
+    List<String> current = Suspensions.crowding(runs());
+    if (!current.equals(crowding)) {
+      current.forEach(this::warn);
+    }
+    crowding = current;
   }
 
   private void schedule() {
@@ -267,7 +289,7 @@ public final class RunManager implements AutoCloseable {
               ? List.of()
               : willing.stream().filter(site -> isBusy(site, running)).toList();
       if (running.size() < host.maxRuns()
-          && willing.size() - busy.size() >= next.run().definition().neededSites()) {
+          && willing.size() - busy.size() >= next.run().current().neededSites()) {
         next.start();
         wake();
         continue;
@@ -295,18 +317,16 @@ public final class RunManager implements AutoCloseable {
 
   private void offer(List<Run> runs) throws IOException {
     Map<String, Inbox> inboxes = new HashMap<>();
-    topics
-        .mailboxes()
-        .members()
-        .forEach(member -> inboxes.put(member, new Inbox(new ArrayList<>(), new HashMap<>())));
+    topics.mailboxes().members().forEach(member -> inboxes.put(member, Inbox.empty()));
     for (Run run : runs) {
-      Inbox.Offer offer = Inbox.Offer.of(run);
-      for (String member : run.definition().members()) {
-        inboxes.get(member).runs().add(offer);
-        context
-            .keys()
-            .find(offer.group())
-            .ifPresent(group -> inboxes.get(member).groups().put(offer.group(), group));
+      for (String member : run.current().members()) {
+        inboxes
+            .get(member)
+            .add(
+                run,
+                member,
+                topics.mailboxes().report(member),
+                context.keys().find(run.status().group));
       }
     }
     for (Map.Entry<String, Inbox> each : inboxes.entrySet()) {

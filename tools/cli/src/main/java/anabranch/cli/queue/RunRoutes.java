@@ -30,9 +30,15 @@ import java.util.regex.Pattern;
 final class RunRoutes implements FederationPage.RunSource {
   static final String ENDPOINT = "manager.json";
 
-  private static final Pattern COMMAND = Pattern.compile("(\\d{1,9})/(enqueue|stop|delete)");
+  private static final Pattern COMMAND = Pattern.compile("(\\d{1,9})/(enqueue|stop|resume|delete)");
   private static final Pattern CURVE = Pattern.compile("(\\d{1,9})/(metrics|result)");
   private static final int MAX_REQUEST_BYTES = 3 * RunAdmission.MAX_ARCHIVE_BYTES;
+
+  private record Resumption(List<String> without) {
+    Resumption {
+      without = without == null ? List.of() : List.copyOf(without);
+    }
+  }
 
   private final String token = Logins.newPassword();
   private final RunManager manager;
@@ -109,6 +115,8 @@ final class RunRoutes implements FederationPage.RunSource {
     switch (command.group(2)) {
       case "enqueue" -> manager.enqueue(id);
       case "stop" -> manager.stop(id);
+      case "resume" ->
+          manager.resume(id, Documents.decode("the request", body, Resumption.class).without());
       default -> manager.delete(id);
     }
     return Map.of("id", id);

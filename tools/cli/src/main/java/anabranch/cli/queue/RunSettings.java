@@ -35,6 +35,9 @@ final class RunSettings {
   private static final String KEY_FILE = "protection.key-file";
   private static final String OPENERS = "protection.openers";
 
+  /** The keys that count sites. */
+  static final List<String> SITE_COUNTS = List.of(SIZE, AVAILABLE, QUORUM);
+
   private final Map<String, String> server;
   private final FederationConfig serverConfig;
   private final Path ownKey;
@@ -64,8 +67,7 @@ final class RunSettings {
       }
     }
     Map<String, String> all = new TreeMap<>(server);
-    all.keySet()
-        .removeIf(OF_SERVER.asMatchPredicate().or(List.of(SIZE, AVAILABLE, QUORUM)::contains));
+    all.keySet().removeIf(OF_SERVER.asMatchPredicate().or(SITE_COUNTS::contains));
     if (!trains) {
       // Compression, clipping or a server optimizer would change the sums.
       all.keySet().retainAll(List.of("round.deadline", "round.max-deadline"));

@@ -2,8 +2,12 @@
 package anabranch.cli.queue;
 
 import com.fasterxml.jackson.annotation.JsonAutoDetect;
+import com.fasterxml.jackson.annotation.JsonInclude;
+import java.time.Instant;
 import java.util.Map;
+import java.util.Set;
 import java.util.TreeMap;
+import java.util.TreeSet;
 
 /** What changes during a run: the content of {@code status.json}. The manager's lock guards it. */
 @JsonAutoDetect(fieldVisibility = JsonAutoDetect.Visibility.ANY)
@@ -50,6 +54,36 @@ final class RunStatus {
   /** Whether its folder is to be deleted too. */
   boolean deleted;
 
+  /**
+   * Set while the run is suspended. Its state is then {@code FAILED} and its results are stored,
+   * which is what programs that know no suspension expect of a run that cannot continue.
+   */
+  @JsonInclude(JsonInclude.Include.NON_NULL)
+  String resumableUntil;
+
+  /** Whether the operator has been told that the suspension is about to expire. */
+  @JsonInclude(JsonInclude.Include.NON_DEFAULT)
+  boolean warned;
+
+  /** How often the run has been resumed. */
+  @JsonInclude(JsonInclude.Include.NON_DEFAULT)
+  int attempt;
+
+  /** The sites without which the operator has resumed the run. */
+  @JsonInclude(JsonInclude.Include.NON_EMPTY)
+  Set<String> leftOut = new TreeSet<>();
+
+  /**
+   * The sites that still report their failure from before the run was resumed. They are offered the
+   * run once they have dropped it, so that an old failure is never taken for a new one.
+   */
+  @JsonInclude(JsonInclude.Include.NON_EMPTY)
+  Set<String> outdated = new TreeSet<>();
+
+  /** Why the running job must be cancelled and the run queued again, or null. */
+  @JsonInclude(JsonInclude.Include.NON_NULL)
+  String interruption;
+
   boolean hasEnded() {
     return state == outcome;
   }
@@ -58,6 +92,45 @@ final class RunStatus {
     state = State.QUEUED;
     reason = why;
     queuedAt = System.currentTimeMillis();
+  }
+
+  boolean isSuspended() {
+    return hasEnded() && resumableUntil != null;
+  }
+
+  /** Ends the run as failed, but keeps its topics and checkpoint. */
+  void suspend(String why) {
+    if (outcome == null) {
+      end(State.FAILED, why);
+      resumableUntil = Suspensions.deadline(Instant.now(), Suspensions.KEPT);
+    }
+  }
+
+  void endSuspension() {
+    resumableUntil = null;
+    warned = false;
+  }
+
+  void resume() {
+    endSuspension();
+    outcome = null;
+    endedAt = null;
+    result = null;
+    interruption = null;
+    attempt++;
+    outdated.addAll(sites.keySet());
+    enqueue("");
+  }
+
+  /** A suspended run ends for good too. */
+  void stop(String why) {
+    if (resumableUntil != null) {
+      endSuspension();
+      state = hasEnded() ? State.STOPPED : state;
+      outcome = State.STOPPED;
+      reason = "%s while it was suspended: %s".formatted(why, reason);
+    }
+    end(State.STOPPED, why);
   }
 
   /** The first outcome holds. */

@@ -102,7 +102,7 @@ final class RunTopics implements AutoCloseable {
   /** Gives a run's current members access, and takes it from revoked ones. */
   void admit(Run run) throws IOException {
     Map<String, Role> all = new HashMap<>();
-    for (String member : run.definition().members()) {
+    for (String member : run.current().members()) {
       Role role = run.definition().sites().contains(member) ? Role.SITE : Role.OPENER;
       all.putAll(admitToMailbox(member, role));
     }
@@ -163,7 +163,10 @@ final class RunTopics implements AutoCloseable {
     for (String site : run.definition().sites()) {
       Enrolment before = roster.get(site);
       Enrolment wanted = enrolment(site).orElse(before);
-      if (wanted != null && wanted.revokedAt() == null && !membership.isCurrent(wanted)) {
+      if (run.status().leftOut.contains(site)) {
+        wanted =
+            before == null || before.revokedAt() != null ? before : before.revoked(Instant.now());
+      } else if (wanted != null && wanted.revokedAt() == null && !membership.isCurrent(wanted)) {
         wanted = wanted.revoked(Instant.now());
       }
       if (!Objects.equals(wanted, before)) {
@@ -186,6 +189,13 @@ final class RunTopics implements AutoCloseable {
     Outbox.Entry reported = mailboxes.report(member).runs().get(run.definition().uid());
     if (isSite ? !membership.isSite(member) : !membership.openers().contains(member)) {
       return new Outbox.Entry(Outbox.Entry.REVOKED, "");
+    }
+    if (run.status().outdated.contains(member)) {
+      if (reported != null && reported.state().equals(Outbox.Entry.FAILED)) {
+        return new Outbox.Entry(
+            mailboxes.isOnline(member) ? "no answer yet" : Outbox.Entry.OFFLINE, "");
+      }
+      run.status().outdated.remove(member);
     }
     if (reported == null
         && isSite

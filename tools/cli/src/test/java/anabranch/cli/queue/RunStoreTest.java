@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cli.queue;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
@@ -14,6 +15,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -65,6 +67,33 @@ class RunStoreTest {
         .isEqualTo(config.privacy().protection().openers());
     assertThat(config.kafka().bootstrapServers()).isEqualTo("moved:1");
     assertThat(config.round().limit()).isEqualTo(4);
+  }
+
+  @Test
+  void suspendedRunLeavesTheInboxOnlyOfSitesThatKeepItsState() throws IOException {
+    Run run = copy().get(10);
+    Outbox old = Documents.decode("", "{\"format\":1}".getBytes(UTF_8), Outbox.class);
+    Outbox keeping =
+        Documents.decode(
+            "", "{\"format\":1,\"features\":[\"totals-2\"]}".getBytes(UTF_8), Outbox.class);
+    assertThat(Documents.encode(inbox(run, keeping))).doesNotContain("suspended", "attempt");
+
+    run.status().suspend("a site has failed");
+    assertThat(inbox(run, keeping).suspended()).containsExactly(run.definition().uid());
+    assertThat(inbox(run, keeping).runs()).isEmpty();
+    assertThat(inbox(run, old).runs()).extracting(Inbox.Offer::state).containsExactly("waiting");
+
+    run.status().resume();
+    run.status().outdated.clear();
+    assertThat(Documents.encode(inbox(run, keeping)))
+        .contains(run.definition().uid(), "\"attempt\":1")
+        .doesNotContain("suspended");
+  }
+
+  private static Inbox inbox(Run run, Outbox report) {
+    Inbox inbox = Inbox.empty();
+    inbox.add(run, "north", report, Optional.empty());
+    return inbox;
   }
 
   @Test

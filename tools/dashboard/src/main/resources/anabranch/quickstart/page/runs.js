@@ -10,18 +10,22 @@ let runs = [];
 let chosenMetric = null;
 /** Null until the user selects a run; until then the newest runs that have started are shown. */
 let selection = null;
-/** By run id: its rounds, and whether they were read after its end. */
+/** By run id: its rounds, and when the run had ended as they were read. A resumed run ends again. */
 const curves = new Map();
 
 const selected = () => selection
   ? runs.filter(run => selection.has(run.id)) : runs.filter(run => run.startedAt).slice(-PRESELECTED);
 const roundsOf = run => curves.get(run.id)?.rounds ?? [];
+const isSuspended = run => run.state === "FAILED" && Boolean(run.resumableUntil);
 const color = index => d3.schemeTableau10[index % 10];
 
 function details(run) {
-  const failed = run.state === "FAILED" ? [] : Object.entries(run.sites).filter(([, site]) => site.state === "failed");
-  return [run.problem || run.reason, ...failed.map(([name, site]) => `${name} failed: ${site.detail}`)]
-    .filter(Boolean).join("; ");
+  const reason = run.problem || run.reason;
+  const failed = Object.entries(run.sites).filter(([, site]) => site.state === "failed" && !reason.includes(site.detail));
+  const errors = d3.groups(failed, ([, site]) => site.detail)
+    .map(([detail, sites]) => `${sites.map(([name]) => name).join(", ")} failed: ${detail}`);
+  const hint = isSuspended(run) && `'anabranch run resume ${run.id}' continues it until ${run.resumableUntil}`;
+  return [reason, ...errors, hint].filter(Boolean).join("; ");
 }
 
 function toggle(event, run) {
@@ -38,7 +42,7 @@ function drawList(shown) {
   rows.select("input").property("checked", run => shown.includes(run)).on("change", toggle);
   rows.selectAll("td:not(:first-child)").data(run => [
     run.task, run.app, run.task === "statistics" ? "" : run.code.slice(0, 12),
-    run.state.toLowerCase(), run.result?.version ?? roundsOf(run).at(-1)?.modelVersion,
+    isSuspended(run) ? "suspended" : run.state.toLowerCase(), run.result?.version ?? roundsOf(run).at(-1)?.modelVersion,
     new Date(run.submittedAt).toLocaleString(), details(run),
   ]).join("td").text(cell => cell);
 }
@@ -101,8 +105,8 @@ async function refresh() {
   try {
     runs = (await d3.json("runs/list")).runs;
     for (const run of new Set([...selected(), ...runs.filter(each => each.state === "RUNNING")])) {
-      if (!curves.get(run.id)?.complete) {
-        curves.set(run.id, { ...await d3.json(`runs/${run.id}/metrics`), complete: Boolean(run.endedAt) });
+      if (!run.endedAt || curves.get(run.id)?.endedAt !== run.endedAt) {
+        curves.set(run.id, { ...await d3.json(`runs/${run.id}/metrics`), endedAt: run.endedAt });
       }
     }
     await loadResults(selected());
