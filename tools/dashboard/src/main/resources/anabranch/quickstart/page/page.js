@@ -229,6 +229,7 @@ async function look(before) {
     view = { ...news, rounds: [...view.rounds, ...news.rounds] };
   } catch (problem) {
     const isLocked = problem instanceof MissingToken;
+    if (isLocked) text = problem.message;
     view.offline = !isLocked && view.now?.state !== "FINISHED";
     view.trouble = isLocked ? problem.message : view.offline ? "The dashboard server is not responding." : null;
   }
