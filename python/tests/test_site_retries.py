@@ -2,23 +2,27 @@
 """A site outlives disk and network errors, and keeps what a suspended run needs."""
 
 import contextlib
+import contextvars
 import dataclasses
 import errno
 import os
 import pathlib
 import sys
+from unittest import mock
 
 import pytest
 from site_service import Service, until
 from test_standing_site import site as site
 
-from anabranch import AnabranchError, read_table
+from anabranch import AnabranchError, Invitation, read_table
 from anabranch._base import documents, held_files
 from anabranch._base._durable import writing_to
 from anabranch._daemon import failure, run_process
 from anabranch._daemon.gate import FINISHED, RUNNING
 from anabranch._daemon.offers import offers_of, suspended_in
 from anabranch._daemon.supervisor import Supervisor
+from anabranch._site import client
+from anabranch._site.state import State
 
 READS = """
 import pathlib, time
@@ -215,3 +219,19 @@ def test_a_finished_run_does_not_start_over_after_a_restore(site):
     site.folder.keep_inbox({"runs": site.runs, "groups": {}})
     status, = site.statuses()
     assert status.state == "refused" and "restored from a backup" in status.detail
+
+
+@pytest.mark.parametrize("problem, leaves", [(OSError(errno.ESTALE, ""), False), (ZeroDivisionError(), True)])
+def test_a_site_leaves_its_round_only_if_it_will_not_retry(tmp_path, monkeypatch, problem, leaves):
+    monkeypatch.setattr(client, "Uplink", mock.Mock())
+    topics = mock.MagicMock()
+    topics.announcements.return_value.__enter__.return_value.poll.side_effect = problem
+    topics.announcements.return_value.__exit__.return_value = False
+    with contextlib.closing(State(tmp_path, "f", "me")) as state:
+        own = client.Client(Invitation("f", client="me"), topics, state, mock.Mock(), mock.Mock())
+        context = contextvars.copy_context()
+        context.run(client.restarted_after.set, failure.is_temporary)
+        with pytest.raises(type(problem)):
+            context.run(own.take_part)
+        own.check_in("LEAVING")
+    assert [call.args[0]["status"] for call in own.uplink.leave.call_args_list] == ["LEAVING"] * leaves
