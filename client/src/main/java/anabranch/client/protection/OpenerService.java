@@ -3,6 +3,7 @@ package anabranch.client.protection;
 
 import anabranch.client.topic.AccessRefusal;
 import anabranch.client.topic.AnnouncementReader;
+import anabranch.client.topic.ConnectionWatch;
 import anabranch.client.topic.KafkaConnection;
 import anabranch.client.topic.ModelCache;
 import anabranch.client.topic.ModelIncompleteException;
@@ -44,8 +45,8 @@ public record OpenerService(
   public void run() {
     ProducerActivity activity = new ProducerActivity(Uploader.PATIENCE);
     try {
+      AtomicBoolean admitted = new AtomicBoolean();
       while (true) {
-        AtomicBoolean admitted = new AtomicBoolean();
         try {
           follow(activity, admitted);
         } catch (InterruptException e) {
@@ -53,7 +54,7 @@ public record OpenerService(
         } catch (KafkaException | ModelIncompleteException e) {
           Optional<KafkaException> refusal = AccessRefusal.of(e, connection);
           Optional<KafkaException> outage =
-              AccessRefusal.tokenOutage(e, connection, admitted.get());
+              AccessRefusal.tokenOutage(e, connection, admitted.getAndSet(false));
           if (refusal.isPresent() && outage.isEmpty()) {
             throw refusal.get();
           }
@@ -66,14 +67,17 @@ public record OpenerService(
     }
   }
 
+  /** Returns after a lost connection, so that new clients take over. */
   private void follow(ProducerActivity activity, AtomicBoolean admitted)
       throws InterruptedException {
     try (AnnouncementReader plans = new AnnouncementReader(connection, topics);
         ModelCache model = new ModelCache(connection, topics);
         Uploader uploader = new Uploader(connection, activity)) {
       try {
-        while (true) {
+        ConnectionWatch connections = null;
+        while (connections == null || !connections.hasLostConnection()) {
           List<Announcement> news = plans.poll(POLL);
+          connections = connections == null ? plans.watchConnections() : connections;
           admitted.set(true);
           if (!news.isEmpty() && !news.get(news.size() - 1).opening().isEmpty()) {
             answer(news.get(news.size() - 1), model, uploader);

@@ -79,6 +79,12 @@ public final class AnnouncementReader implements AutoCloseable {
     return announcements(Downlink.poll(consumer, patience, downlink));
   }
 
+  /** Call this after the first poll. Internal. */
+  @Internal
+  public ConnectionWatch watchConnections() {
+    return new ConnectionWatch(consumer);
+  }
+
   /** The notices about all sites that have come with announcements since the last call. */
   public List<SiteNotice> takeNotices() {
     return notices.take();

@@ -5,6 +5,7 @@ import anabranch.client.invitation.Invitation;
 import anabranch.client.protection.Opener;
 import anabranch.client.protection.OpenerService;
 import anabranch.client.topic.AccessRefusal;
+import anabranch.client.topic.ConnectionWatch;
 import anabranch.client.topic.KafkaConnection;
 import anabranch.protocol.Internal;
 import anabranch.protocol.privacy.KeyGroup;
@@ -94,6 +95,7 @@ public final class StandingOpener {
     }
   }
 
+  /** Returns after a lost connection, so that new clients take over. */
   private void follow() throws IOException, InterruptedException, ExecutionException {
     TopicPartition inbox = new TopicPartition(names.inbox(invitation.clientId()), 0);
     try (KafkaConsumer<byte[], byte[]> consumer = connection.openConsumer();
@@ -109,7 +111,8 @@ public final class StandingOpener {
       Inbox newest = null;
       Outbox sent = null;
       long sentAt = 0;
-      while (true) {
+      ConnectionWatch connections = new ConnectionWatch(consumer);
+      while (!connections.hasLostConnection()) {
         for (ConsumerRecord<byte[], byte[]> record : consumer.poll(POLL)) {
           newest = Documents.decode("the server's list of runs", record.value(), Inbox.class);
         }
