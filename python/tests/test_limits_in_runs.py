@@ -135,6 +135,14 @@ def test_the_default_limit_keeps_the_pooled_auc(study, protection):
     assert result["grouped"] == list(ROWS) and "east, north, south, west grouped" in result["notes"][0]
 
 
+def test_masks_among_too_few_histograms_are_not_taken_for_protection(study):
+    configure(study, {**dict.fromkeys(ROWS, "metrics: [heldOutAuc]"), "north": "",
+                      "east": "protection: masked"})
+    result, row = evaluated(study, dict.fromkeys(ROWS, 5), "masked")
+    assert (row["rows"], result["withheld"]) == (ROWS["north"], ["east", "south", "west"])
+    assert row["east AUC"] == pytest.approx(auc_of("east")) and "has not hidden" in result["notes"][-1]
+
+
 def test_a_site_that_permits_no_histogram_sends_its_own_score(study):
     configure(study, {**dict.fromkeys(ROWS, "min_cell: 1"), "west": "metrics: [heldOutAuc]"})
     result, row = evaluated(study, dict.fromkeys(ROWS, 1))
@@ -159,7 +167,7 @@ def test_statistics_withhold_and_group_instead_of_failing(study, protection):
 
     found, pooled = {each["column"]: each for each in result["columns"]}, pd.concat(map(frame_of, ROWS))
     others = pd.concat(frame_of(site) for site in ROWS if site != "west")
-    assert {name: each["withheld"] for name, each in found.items()} == {
+    assert {name: each["withheld"] + each["partly_withheld"] for name, each in found.items()} == {
         "crp": ["west"], "age": [], "troponin": ["west"], "dialysis": ["west"], "ward": ["west"], "died": []}
     assert (found["age"]["count"], found["age"]["mean"]) == (2000, pytest.approx(pooled["age"].mean()))
     assert found["troponin"]["mean"] == pytest.approx(others["troponin"].mean())

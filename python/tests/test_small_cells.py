@@ -2,6 +2,7 @@
 """Under privacy.min_cell, no small count follows from a site's totals, and the errors are bounded."""
 
 import dataclasses
+import itertools
 import types
 
 import numpy as np
@@ -65,12 +66,12 @@ def test_no_small_count_follows_from_statistics_and_the_stated_error_holds(seed)
             frame[name] for frame, rounds in zip(frames, sent, strict=True)
             if not rounds[0][f"{name}: withheld"][0])]).dropna()
         error = max(0, column["max_error"] - 1)
-        assert bool(error) <= bool(column["grouped"] or column["withheld"])
+        assert bool(error) <= bool(column["grouped"] or column["partly_withheld"])
         if name in categories:
             for value in categories[name]:
                 assert 0 <= (values == value).sum() - column["categories"][str(value)] <= error
             continue
-        if not column["withheld"] and len(values):
+        if not column["partly_withheld"] and len(values):
             assert (column["count"], column["mean"]) == (len(values), pytest.approx(values.mean()))
         below = np.cumsum([column["below"], *column["counts"]])[:-1]
         assert np.abs(below - np.searchsorted(np.sort(values), column["edges"][:-1])).max() <= error
@@ -147,13 +148,13 @@ def test_one_column_cannot_be_asked_for_twice_and_layout_1_changes_nothing_silen
             SiteStatistics(pd.DataFrame({"x": values}), old, min_cell=min_cell)
 
 
-def evaluated(sites, limit, monkeypatch, tmp_path, floor=None):
-    """sites: the Outcomes of each, and its own score"""
+def evaluated(sites, limit, monkeypatch, tmp_path, floors=(), needs_masks=False):
+    """sites: the Outcomes of each, and its own score. floors: those of the first sites"""
     evaluators = []
-    for outcomes, score in sites:
+    for (outcomes, score), floor in itertools.zip_longest(sites, floors, fillvalue=PrivacyFloor()):
         monkeypatch.setattr(evaluation, "outcomes_of", lambda *_, own=outcomes: own)
         training = types.SimpleNamespace(evaluate=lambda *_, own=score: own.metrics(), warn=print)
-        evaluators.append(evaluation.Evaluator("site", tmp_path, training, floor or PrivacyFloor(), limit))
+        evaluators.append(evaluation.Evaluator("site", tmp_path, training, floor, limit, needs_masks))
         evaluators[-1].evaluate({"assignment": {}}, {})
     totals, sent = recorded(LAYOUT, [each.totals for each in evaluators])
     reported = dict(zip(NAMES, (each.metrics(totals[:1]) for each in evaluators), strict=False))
@@ -223,9 +224,19 @@ def test_a_few_errors_among_several_classes_are_not_counted_exactly(monkeypatch,
 def test_a_site_without_a_histogram_sends_its_score_unless_it_has_too_few_rows(monkeypatch, tmp_path):
     sites = [binary(np.linspace(-1, 1, rows), np.arange(rows) % 2 == 0) for rows in (40, 28)]
     floor = PrivacyFloor(min_rows=30, metrics=["heldOutAccuracy"])
-    result, reported = evaluated(sites, 5, monkeypatch, tmp_path, floor)
+    result, reported = evaluated(sites, 5, monkeypatch, tmp_path, [floor, floor])
     assert [each.get("heldOutAccuracy") for each in reported.values()] == [0.5, None]
     assert (result["rows"], result["auc"], result["withheld"]) == (0, None, ["a", "b"])
+
+
+@pytest.mark.parametrize(("needs_masks", "abstaining", "rows"),
+                         [(True, 1, 120), (True, 2, 0), (False, 2, 80)])
+def test_a_site_that_requires_masks_sends_no_labels_among_fewer_than_three(
+        needs_masks, abstaining, rows, monkeypatch, tmp_path):
+    sites = [binary(np.linspace(-1, 1, 40), np.arange(40) % 2 == 0)] * 4
+    floors = [PrivacyFloor(metrics=["heldOutAccuracy"])] * abstaining
+    result, reported = evaluated(sites, 5, monkeypatch, tmp_path, floors, needs_masks)
+    assert result["rows"] == rows and [each["heldOutAccuracy"] for each in reported.values()] == [0.5] * 4
 
 
 def test_small_counts_from_an_apps_function_are_withheld():

@@ -32,5 +32,5 @@ def test_the_command_names_the_sites_with_limits(state, capsys):
         run_command("anabranch", ["show", "3", "--format=csv", "--state", str(state)])
     header, crp, *_ = (line.split(",") for line in capsys.readouterr().out.splitlines())
     row = dict(zip(header, crp, strict=True))
-    assert (row["withheld"], row["grouped"], row["max_error"]) == ("west", "north south west", "26")
+    assert (row["partly_withheld"], row["grouped"], row["max_error"]) == ("west", "north south west", "26")
     assert str(notes[0].message).startswith("west withheld 'troponin', 'dialysis'")

@@ -42,7 +42,7 @@ def test_the_run_falls_back_to_the_layout_that_all_its_sites_know(tmp_path):
 
         save_file({"w": np.float32([1, 0])}, model := tmp_path / "risk.safetensors")
         run = study.ended(study.runs.submit_evaluation(model, app=app, sites=["east", "north"]))
-        with pytest.warns(AnabranchWarning, match="^east grouped"):
+        with pytest.warns(AnabranchWarning, match="in run 3, east grouped"):
             found = study.runs.evaluation(run)["pooled AUC"].item()
         assert found == pytest.approx(auc_of("east", "north"), abs=0.002)
 

@@ -10,6 +10,8 @@ from collections.abc import Sequence
 from anabranch._base.documents import Document
 from anabranch._commands.output import print_json, print_rows
 
+SITE_LISTS = "withheld", "partly_withheld", "grouped"
+
 
 def add_columns(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("dataset", metavar="DATASET", help="the table's name under `data` in each site.yaml")
@@ -40,14 +42,14 @@ def print_statistics(result: Document, style: str) -> None:
         return
     hidden = {"edges", "counts", "below", "above", *(("variance", "other") if style == "table" else ())}
     # A table with the columns of the sites' limits would be too wide, and its warnings have the same facts.
-    if style == "table" or not any(each.get("withheld") or each.get("grouped") for each in result["columns"]):
-        hidden |= {"withheld", "grouped", "max_error"}
+    if style == "table" or not any(each.get(key) for each in result["columns"] for key in SITE_LISTS):
+        hidden |= {*SITE_LISTS, "max_error"}
     rows = [{key: value for key, value in column.items() if key not in hidden}
             for column in result["columns"]]
     for row in rows:
         if "categories" in row:
             row["categories"] = ", ".join(f"{name}: {count}" for name, count in row["categories"].items())
-        row.update({key: " ".join(row[key]) for key in ("withheld", "grouped") if key in row})
+        row.update({key: " ".join(row[key]) for key in SITE_LISTS if key in row})
     print_rows(rows, style)
 
 

@@ -197,7 +197,8 @@ class Supervisor:
             "federation": offer.federation(self._server), "code": offer.code, "extra": offer.extra,
             "seed": offer.seed, "data": {name: str(path) for name, path in config.data.items()},
             "floor": {**config.privacy, **keys}, "journal": str(self._folder.journal),
-            "min_cell": config.min_cell, "tables": config.tables,
+            "min_cell": config.min_cell, "needs_masks": config.protection == "masked",
+            "tables": config.tables,
             "max_memory": config.max_memory, "launch": config.launch, "share_errors": config.share_errors}
 
     def close(self) -> None:

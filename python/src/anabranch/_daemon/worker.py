@@ -109,7 +109,7 @@ def _take_part(folder: pathlib.Path, task: documents.Document, saves: bool) -> s
     code = AppCode(import_app(folder / "code"), task["extra"], task["seed"], task["input"])
     options = {**code.load_data(paths, task["task"] == "training"), "max_memory": task["max_memory"]}
     if task["task"] == "evaluation":
-        evaluate(invitation, code.make_model, state, floor, task["min_cell"], **options)
+        evaluate(invitation, code.make_model, state, floor, task["min_cell"], task["needs_masks"], **options)
         return "the evaluation is complete"
     result = join(invitation, code.make_model, code.fit, state=state, floor=floor, alone=False, **options)
     if not result.finished:

@@ -12,7 +12,7 @@ from anabranch._runs.comparison import SCORES, metrics_of
 from anabranch._runs.run import Run
 from anabranch._runs.weights import open_safetensors
 from anabranch._totals import outcomes, pooled_scores
-from anabranch._totals.digits import Totals
+from anabranch._totals.digits import CONTRIBUTORS, FEWEST_MASKED, Totals
 from anabranch._totals.exchange import TENSOR
 from anabranch._totals.query import Query
 from anabranch._totals.statistics import layout_of
@@ -55,9 +55,21 @@ def result_of(run: Run, task: str) -> Document:
         result = _evaluation(run, totals, rounds[-1])
     if absent := sorted(run.sites.keys() - set(result["sites"])):
         result["notes"].append(f"run {run.id} lacks the data of {', '.join(absent)}")
+    if run.effective_settings["protection.kind"] == "masked":
+        result["notes"] += _barely_masked(run, result, totals)
     with contextlib.suppress(AnabranchError):  # the folder may be a read-only backup
         documents.write(file, result)
     return result
+
+
+def _barely_masked(run: Run, result: Document, totals: list[Totals]) -> list[str]:
+    """The job counts a site that withholds its values among those that hide each other."""
+    columns = [repr(each["column"]) for each in result.get("columns", ())
+               if 0 < len(set(result["sites"]) - set(each.get("withheld", ()))) < FEWEST_MASKED]
+    if columns or any(0 < each[CONTRIBUTORS][0] < FEWEST_MASKED for each in totals):
+        return [f"fewer than {FEWEST_MASKED} sites sent {', '.join(columns) or 'totals'} in run {run.id}, so "
+                "secure aggregation has not hidden their values"]
+    return []
 
 
 def _evaluation(run: Run, totals: list[Totals], sites: dict[str, dict[str, float]]) -> Document:
@@ -79,4 +91,5 @@ def _evaluation(run: Run, totals: list[Totals], sites: dict[str, dict[str, float
         row += [["pooled AUC 95% low", low], ["pooled AUC 95% high", high],
                 *([f"pooled {name.replace('_', ' ')}", pooled[name]]
                   for name in ("sensitivity", "specificity", "average_precision"))]
-    return {**pooled, "sites": sorted(sites), "row": row}
+    return {**pooled, "sites": sorted(sites), "row": row,
+            "notes": [f"in run {run.id}, {note}" for note in pooled["notes"]]}

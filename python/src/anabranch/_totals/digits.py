@@ -22,8 +22,11 @@ BASE = 256
 SUM_BITS = 21
 DIGIT_BITS = 19
 MAX_SITES = 256  # with more, masks of 31 bits would round the digits
+FEWEST_MASKED = 3  # with two, each site could subtract its own values
 COUNT_BITS = 40
 SETTINGS = {"model.max-exponent.parameters": str(DIGIT_BITS), "protection.bits": "31"}
+# A flag in a site's values, which says that it adds only zeros. The totals have the number of other sites.
+ABSTAINS, CONTRIBUTORS = "abstains", "contributors"
 
 Totals = dict[str, list[int]]
 
@@ -80,7 +83,7 @@ class Layout:
         if sites > MAX_SITES:
             raise SitOut(f"exact totals are limited to {MAX_SITES} sites")
         change, (slots, fields) = np.zeros(self.size, np.float32), self._rounds[step]
-        change[slots][position] = 1
+        change[slots][position] = 2 if values.get(ABSTAINS) == [True] else 1
         reach = (2 ** min(DIGIT_BITS, SUM_BITS - (sites - 1).bit_length()) - BASE) // (BASE + 1)
         for name, (field, place) in fields.items():
             own = [value << position for value in values[name]] if field.by_site else values[name]
@@ -103,8 +106,8 @@ class Layout:
             sites = int(np.count_nonzero(means[slots]))
             if not sites:
                 break
-            complete.append({name: _integers(means[place], field, sites)
-                             for name, (field, place) in fields.items()})
+            totals = {name: _integers(means[place], field, sites) for name, (field, place) in fields.items()}
+            complete.append(totals | {CONTRIBUTORS: [int((np.rint(means[slots] * sites) == 1).sum())]})
         return complete
 
 

@@ -22,7 +22,7 @@ from anabranch._loop.score import score
 from anabranch._site.client import Client
 from anabranch._site.state import State
 from anabranch._site.training import Training
-from anabranch._totals.digits import Totals
+from anabranch._totals.digits import ABSTAINS, CONTRIBUTORS, FEWEST_MASKED, Totals
 from anabranch._totals.exchange import TotalsTrainer, of_totals, without_totals
 from anabranch._totals.outcomes import LAYOUT, LIMIT_METRICS, MISCOUNTED, WITHHELD, Outcomes
 from anabranch._transport.topics import Topics
@@ -38,13 +38,17 @@ DEFAULT_MIN_CELL = 5
 
 
 def evaluate(invitation: Invitation, model: Any, folder: pathlib.Path, floor: PrivacyFloor,
-             min_cell: int | None = None, **options: Any) -> None:
-    """Takes part until the run ends. options: `test`, `metric`, `evaluate` and `max_memory` of `join`"""
+             min_cell: int | None = None, needs_masks: bool = False, **options: Any) -> None:
+    """Takes part until the run ends.
+
+    needs_masks: whether the site itself requires secure aggregation
+    options: `test`, `metric`, `evaluate` and `max_memory` of `join`
+    """
     least = min_cell or max(floor.min_rows, DEFAULT_MIN_CELL)
 
     def take_part(client: Client, training: Training, *_: object) -> bool:
         # To the job, sending totals is training.
-        client.trainer = Evaluator(invitation.client, folder, training, floor, least)
+        client.trainer = Evaluator(invitation.client, folder, training, floor, least, needs_masks)
         client._only_evaluates = False
         client.take_part()
         return False  # there is no best version to fetch
@@ -79,10 +83,10 @@ def without_small_counts(function: Callable[..., Any], least: int) -> Callable[.
 class Evaluator(TotalsTrainer):
     """least: the site's minimum for a cell"""
 
-    def __init__(self, site: str, folder: pathlib.Path, training: Training, floor: PrivacyFloor, least: int
-                 ) -> None:
+    def __init__(self, site: str, folder: pathlib.Path, training: Training, floor: PrivacyFloor, least: int,
+                 needs_masks: bool = False) -> None:
         super().__init__(site, folder, LAYOUT, self.totals)
-        self._training, self._floor, self._least = training, floor, least
+        self._training, self._floor, self._least, self._needs_masks = training, floor, least, needs_masks
         self._scores: dict[str, float] | None = None
         self._outcomes = Outcomes(0)
 
@@ -104,12 +108,17 @@ class Evaluator(TotalsTrainer):
         """A function that scores an unknown number of rows is limited only by min_rows."""
         return max(1, self._outcomes.rows) < self._floor.min_rows or self._outcomes.is_too_small
 
-    def _withholds_totals(self) -> bool:
+    def _withholds_totals(self, earlier: list[Totals]) -> bool:
         is_permitted = self._floor.metrics is None or PERMISSION in self._floor.metrics
-        return self._has_too_few_rows() or not is_permitted
+        # Sites that send only zeros hide nobody. The first round, which has no labels, counts the others.
+        is_exposed = bool(earlier and self._needs_masks and len(self._outcomes.scores)
+                          and earlier[0][CONTRIBUTORS][0] < FEWEST_MASKED)
+        return self._has_too_few_rows() or not is_permitted or is_exposed
 
     def totals(self, earlier: list[Totals]) -> Totals:
-        return (Outcomes(0) if self._withholds_totals() else self._outcomes).totals(earlier)
+        if self._withholds_totals(earlier):
+            return Outcomes(0).totals(earlier) | {ABSTAINS: [True]}
+        return self._outcomes.totals(earlier)
 
     def metrics(self, earlier: list[Totals]) -> dict[str, float]:
         if not earlier:
@@ -121,7 +130,7 @@ class Evaluator(TotalsTrainer):
         scores = {} if self._outcomes.has_rare_label else {
             name: changes.get(name, value) for name, value in scores.items()}
         own = {name: changes[name] for name in LIMIT_METRICS if name in changes}
-        if self._withholds_totals():
+        if self._withholds_totals(earlier):
             is_rounded = MISCOUNTED in own and "heldOutAccuracy" in scores
             own = {WITHHELD: 1} | ({MISCOUNTED: own[MISCOUNTED]} if is_rounded else {})
         return limited({**own, **scores}, 0, self._training.warn)

@@ -32,8 +32,8 @@ class Limits(NamedTuple):
                       max(totals.get(f"{column}: error", [0])[0] for totals in rounds))
 
     def fields(self) -> Document:
-        return {"withheld": sorted({*self.withheld, *self.reduced}), "grouped": list(self.grouped),
-                "max_error": self.error}
+        return {"withheld": list(self.withheld), "partly_withheld": list(self.reduced),
+                "grouped": list(self.grouped), "max_error": self.error}
 
 
 def notes_of(columns: Sequence[Limits]) -> list[str]:
@@ -43,7 +43,8 @@ def notes_of(columns: Sequence[Limits]) -> list[str]:
         "withheld": "{sites} withheld {columns}, for too few values or too few that differ from the rest "
                     "(privacy.min_rows, privacy.min_cell). The results are of the other sites",
         "reduced": "{sites} withheld a few values of {columns}, to hide a small count (privacy.min_cell). "
-                   "They count as missing, and each bin or category lacks fewer than {error:,} rows",
+                   "They count as missing, and each column's max_error bounds the effect (at most "
+                   "{error:,} rows)",
         "grouped": "{sites} grouped values of {columns} (privacy.min_cell), so histograms and quantiles are "
                    "approximate: fewer than {error:,} rows are on the wrong side of an edge or a quantile",
     }.items():

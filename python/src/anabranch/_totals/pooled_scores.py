@@ -15,6 +15,7 @@ from anabranch._totals.outcomes import GROUPED, MISCOUNTED, RARE_LABEL, WITHHELD
 
 ROC_POINTS = 200
 DECILES = 10
+LIMIT = "privacy.min_cell, which defaults to min_rows and at least 5"
 NORMAL_975 = 1.959963984540054  # the quantile of a two-sided 95% interval
 
 
@@ -84,15 +85,18 @@ def effect_of_limits(totals: Totals, sites: Mapping[str, Mapping[str, float]]) -
              "sensitivity": share(wrong, positive), "specificity": share(wrong, negative),
              "accuracy": share(wrong, totals["labelled"][0]) if totals["labelled"][0]
              else share(wrong + rows(MISCOUNTED), negative + positive)}
+    changed = "accuracy", *(("sensitivity", "specificity") if negative + positive else ())
     notes = {
-        GROUPED: f"grouped rows with similar outputs (privacy.min_cell). In the worst case, that changes the "
-                 f"pooled AUC by {error['auc']:.2g}",
-        MISCOUNTED: "had too few right or wrong predictions to count them exactly (privacy.min_cell). In the "
-                    f"worst case, that changes the pooled accuracy by {error['accuracy']:.2g}",
+        GROUPED: f"grouped rows with similar outputs ({LIMIT}). In the worst case, that changes the pooled "
+                 f"AUC by {error['auc']:.2g}. Average precision and calibration are approximate too",
+        MISCOUNTED: f"had too few right or wrong predictions to count them exactly ({LIMIT}), so a few "
+                    "errors may be counted as none. In the worst case, that changes the pooled "
+                    + ", ".join(f"{name} by {error[name]:.2g}" for name in changed),
         RARE_LABEL: "withheld the rows of one label and the site's own score, because that label has too few "
-                    "rows (privacy.min_cell)",
+                    f"rows ({LIMIT})",
         WITHHELD: "sent no totals, so the pooled results are of the other sites. A site withholds them if "
-                  "privacy.metrics lacks scoreHistogram, or if it has too few test rows"}
+                  "privacy.metrics lacks scoreHistogram, if it has too few test rows, or if it requires "
+                  "secure aggregation and fewer than three sites send totals"}
     return {"grouped": named(GROUPED, MISCOUNTED), "withheld": named(RARE_LABEL, WITHHELD),
             "max_error": error,
             "notes": [f"{', '.join(named(name))} {text}" for name, text in notes.items() if named(name)]}
