@@ -110,3 +110,10 @@ def test_a_folder_of_parts_is_one_table(check, tmp_path):
 def test_cells_cannot_control_the_terminal(check):
     _, lines = check(TRAIN, "a\x1b[2J,b\nx\x1b[2J,1\n2,1\n3,1\n")
     assert "\\x1b[2J" in "".join(lines) and "\x1b" not in "".join(lines)
+
+
+def test_a_misspelled_permitted_metric_gets_a_warning(check):
+    status, lines = check(TRAIN + "privacy: {metrics: [heldoutAUC, scoreHistogram, loss, scorehistgram]}")
+    assert status == 0 and [line for line in lines if "privacy.metrics" in line] == [
+        "warning: privacy.metrics has heldoutAUC, which does not permit heldOutAuc",
+        "warning: privacy.metrics has scorehistgram, which does not permit scoreHistogram"]

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import codecs
+import difflib
 import pathlib
 from collections.abc import Sequence
 
@@ -13,6 +14,7 @@ from anabranch._commands.output import print_table
 from anabranch._totals.cells import exact_number
 from anabranch._totals.columns import open_table
 from anabranch._totals.csv_table import CsvTable
+from anabranch._totals.evaluation import PERMISSION
 from anabranch._totals.profile import ColumnProfile, profile
 from anabranch._totals.table_format import declared
 from anabranch._totals.tables import Table, caseless
@@ -21,6 +23,7 @@ from anabranch.errors import AnabranchError
 
 TABLE_SUFFIXES = ".csv", ".tsv", ".tab", ".psv", ".parquet", ".pq"
 TEXT_SUFFIXES = "", ".txt", ".dat", ".data", ".asc"  # that may or may not be tables
+METRICS = "heldOutAuc", "heldOutAccuracy", "heldOutScore", "heldOutLoss", "heldOutSamples", PERMISSION
 MAX_FILES = 20  # of a folder that is not one table
 MAX_CODES = 8  # a numeric column with more values shows its range
 SEPARATORS = {",": "commas", ";": "semicolons", "\t": "tabs", "|": "bars"}
@@ -32,6 +35,10 @@ def check(config: SiteConfig) -> None:
     print(f"{printable(config.file)} is valid")
     if not config.data:
         report.warn("it names no data")
+    for name in config.privacy["metrics"] or ():
+        known = {each.lower(): each for each in METRICS}
+        if name not in METRICS and (similar := difflib.get_close_matches(name.lower(), known, 1, 0.9)):
+            report.warn(f"privacy.metrics has {name}, which does not permit {known[similar[0]]}")
     with declared(config.tables):
         for name, path in config.data.items():
             print(f"\ndata.{printable(name)}: {printable(path)}")
