@@ -83,8 +83,8 @@ def test_no_process_of_a_run_outlives_it_or_its_site(tmp_path, is_killed):
         stop = subprocess.Popen([sys.executable, __file__, tmp_path]).kill
     else:
         stop = started(tmp_path).stop
-    until((tmp_path / "work/ready").exists)
-    with open(tmp_path / "work/lock", "a") as lock:
+    until((tmp_path / "launch/ready").exists)
+    with open(tmp_path / "launch/lock", "a") as lock:
         assert not locked(lock)
         stop()
         until(lambda: locked(lock))
