@@ -5,7 +5,7 @@ metadata:
   name: fashion
 spec:
   # The target "flink" of deploy/Dockerfile.
-  image: anabranch/flink:0.1.0
+  image: anabranch/flink:0.4.0.dev
   flinkVersion: v2_2
   serviceAccount: flink
   flinkConfiguration:
@@ -43,9 +43,17 @@ spec:
   podTemplate:
     spec:
       securityContext:
+        # The image's user "flink". Without this, its entry point starts as root.
+        runAsUser: 9999
+        runAsGroup: 9999
         fsGroup: 9999
+        runAsNonRoot: true
+        seccompProfile: {type: RuntimeDefault}
       containers:
         - name: flink-main-container
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: state, mountPath: /opt/flink/state}
             - {name: config, mountPath: /etc/anabranch, readOnly: true}

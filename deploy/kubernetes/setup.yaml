@@ -46,22 +46,33 @@ kind: Job
 metadata:
   name: fashion-init
 spec:
+  # A Job is immutable, so it must be gone before this file is applied with another image.
+  ttlSecondsAfterFinished: 60
   template:
     spec:
       restartPolicy: OnFailure
+      securityContext:
+        runAsNonRoot: true
+        seccompProfile: {type: RuntimeDefault}
       initContainers:
         - name: topics
-          image: anabranch/operator:0.1.0
+          image: anabranch/operator:0.4.0.dev
           command: [./anabranch, topics, create, --config, /etc/anabranch/federation.yaml]
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: config, mountPath: /etc/anabranch, readOnly: true}
             - {name: login, mountPath: /etc/kafka-login, readOnly: true}
       containers:
         - name: model
           # The built-in models need this image. For your own weights, the operator image is enough.
-          image: anabranch/anabranch:0.1.0
+          image: anabranch/anabranch:0.4.0.dev
           command: [./anabranch, model, init, --config, /etc/anabranch/federation.yaml,
                     --model, resnet, --model-setting, "cuts=2,4,6", --if-absent]
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: config, mountPath: /etc/anabranch, readOnly: true}
             - {name: login, mountPath: /etc/kafka-login, readOnly: true}

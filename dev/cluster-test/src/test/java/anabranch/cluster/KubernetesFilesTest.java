@@ -13,6 +13,9 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -116,6 +119,45 @@ class KubernetesFilesTest {
           .isEqualTo(DocumentedCommands.essence(DocumentedCommands.command(service)));
       assertThat(container.path("image").asText()).isEqualTo(service.get("image"));
     }
+  }
+
+  @Test
+  void imagesAreTaggedWithTheRelease() throws IOException {
+    Matcher release =
+        Pattern.compile("<anabranch.release>(.*)<")
+            .matcher(Files.readString(Repository.ROOT.resolve("pom.xml")));
+    assertThat(release.find()).isTrue();
+    JsonNode compose =
+        new YAMLMapper().readTree(Repository.ROOT.resolve("docker-compose.yml").toFile());
+
+    assertThat(Stream.concat(RESOURCES.values().stream(), Stream.of(compose)))
+        .flatMap(file -> file.findValuesAsText("image"))
+        .filteredOn(image -> image.startsWith("anabranch/"))
+        .isNotEmpty()
+        .allMatch(image -> image.endsWith(":" + release.group(1)));
+  }
+
+  @Test
+  void podsMeetTheRestrictedSecurityLevel() {
+    for (JsonNode pod :
+        List.of(
+            RESOURCES.get("Job/fashion-init").at("/spec/template/spec"),
+            RESOURCES.get("FlinkDeployment/fashion").at("/spec/podTemplate/spec"))) {
+      assertThat(pod.at("/securityContext/runAsNonRoot").asBoolean()).isTrue();
+      assertThat(pod.at("/securityContext/seccompProfile/type").asText())
+          .isEqualTo("RuntimeDefault");
+      for (JsonNode container : pod.findParents("volumeMounts")) {
+        JsonNode context = container.path("securityContext");
+        assertThat(context.path("allowPrivilegeEscalation").asBoolean(true)).isFalse();
+        assertThat(words(context.at("/capabilities/drop"))).containsExactly("ALL");
+      }
+    }
+  }
+
+  @Test
+  void finishedJobMakesRoomForOneWithAnotherImage() {
+    assertThat(RESOURCES.get("Job/fashion-init").at("/spec/ttlSecondsAfterFinished").asInt())
+        .isPositive();
   }
 
   private static List<String> words(JsonNode list) {
