@@ -177,7 +177,8 @@ public final class FederatedLearningJob {
             .uid("coordinate")
             .setDescription(
                 "coordinate round windows: selects clients, opens and closes"
-                    + " rounds. The Accumulators tab shows the current round")
+                    + " rounds. The Accumulators tab shows the current round, the sites that it"
+                    + " waits for, its deadline, and why the last one failed")
             .setParallelism(1)
             .setMaxParallelism(1);
 

@@ -24,10 +24,12 @@ import java.net.http.HttpResponse.BodyHandlers;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import org.apache.kafka.common.config.provider.DirectoryConfigProvider;
 import org.junit.jupiter.api.Test;
@@ -54,6 +56,7 @@ class WebUiITCase {
                 RecordedModel.THREE_BLOCKS.inThreeStages(),
                 "schedule.blocks=round-robin",
                 "round.quorum=12",
+                "round.limit=7",
                 "round.retry.backoff=100ms",
                 "curriculum.lambda.from=0.75",
                 "curriculum.lambda.to=0.75",
@@ -87,8 +90,19 @@ class WebUiITCase {
                   "trained blocks", "norm, head",
                   "lambda", "0.75",
                   "gamma", "0.125",
-                  "updates received", "2 of 12 (quorum 12)"));
-      assertThat(awaitStatus(status).get("latest score"))
+                  "updates received", "2 of 12 (quorum 12)",
+                  "round limit", "7 (2 completed)",
+                  "waiting for",
+                      RecordedUpdates.checkIns().stream()
+                          .skip(2)
+                          .map(ClientCheckIn::clientId)
+                          .sorted()
+                          .collect(Collectors.joining(", "))));
+      Map<String, String> shown = awaitStatus(status);
+      assertThat(shown.get("last round")).startsWith("2 COMPLETED");
+      assertThat(Instant.parse(shown.get("deadline")))
+          .isBetween(Instant.now(), Instant.now().plus(Duration.ofMinutes(10)));
+      assertThat(shown.get("latest score"))
           .contains("heldOutLoss " + meanLossOfRoundTwo())
           .endsWith("(round 2)");
 
@@ -104,6 +118,10 @@ class WebUiITCase {
       // One poll may return round 3's receipts together with the next plan.
       participants.watch("round 4", PATIENCE, n -> n.plan() != null && n.plan().round() == 4);
 
+      assertThat(awaitStatus(Map.of("round", "4 (training; model version 2)")).get("last round"))
+          .startsWith("3 QUORUM_MISSED; ")
+          .contains("rejected or skipped (" + site.clientId() + ")", "Too few updates arrived")
+          .doesNotContain("\n");
       assertLog();
       assertSettingsAndDescriptions();
       for (String path : everyPage()) {

@@ -364,10 +364,16 @@ public final class CoordinateFunction extends KeyedProcessFunction<Integer, Reco
     }
     republishIfLost();
     progress
-        .take(now, new RoundReporter(policy, coordinator.state())::progress)
+        .take(now, this::showProgress)
         .ifPresent(value -> output.tell(Topic.RECEIPTS, RoundProgress.KEY, value));
     handOverIfAsked();
     armTimer(context, now);
+  }
+
+  private Optional<RoundProgress> showProgress() {
+    Optional<RoundProgress> current = new RoundReporter(policy, coordinator.state()).progress();
+    current.ifPresent(open -> status.deliveriesChanged(open.round(), open.deliveries()));
+    return current;
   }
 
   /**

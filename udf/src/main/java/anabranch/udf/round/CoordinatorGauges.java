@@ -56,7 +56,9 @@ public final class CoordinatorGauges {
                 open.completed(),
                 open.quorum(coordinator.policy().round().quorum()),
                 open.cohort().size(),
-                open.plan().evaluates()));
+                open.plan().evaluates()),
+        state.control.completedRounds(state.modelVersion()),
+        state.control.limit(coordinator.policy().round()));
   }
 
   private static void ledger(CoordinatorState state, Map<String, Supplier<Number>> gauges) {

@@ -141,7 +141,7 @@ final class RunControl implements StateSection {
     return limit(policy) > 0 && completedRounds(modelVersion) >= limit(policy);
   }
 
-  private long completedRounds(long modelVersion) {
+  long completedRounds(long modelVersion) {
     return rollbacks.completedRounds(modelVersion);
   }
 

@@ -2,6 +2,7 @@
 package anabranch.udf.status;
 
 import anabranch.protocol.message.Assignment;
+import anabranch.protocol.message.Deliveries;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.RoundReport;
 import anabranch.protocol.model.ModelManifest;
@@ -12,16 +13,23 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Shows the coordinator's progress as accumulators, and logs each round. Only the score is kept
- * here; the rest is read from the coordinator's state, so it is correct after a restore.
+ * Shows the coordinator's progress as accumulators, and logs each round. Counters are read from the
+ * coordinator's state, so they are correct after a restore. Whatever needs a walk through that
+ * state is handed over by the operator's own thread.
  */
 public final class RoundStatus {
 
   private static final Logger LOG = LoggerFactory.getLogger(RoundStatus.class);
+  private static final String NONE_YET = "none since the job last started";
+  private static final String NO_ROUND = "no open round";
 
   private final RoundTexts texts;
   private final Supplier<RoundProgress> progress;
-  private volatile String score = "none since the job last started";
+  private volatile String score = NONE_YET;
+  private volatile String lastRound = NONE_YET;
+  private volatile Delivered delivered = new Delivered(0, null);
+
+  private record Delivered(long round, Deliveries deliveries) {}
 
   /**
    * @param stages number of stages in the schedule
@@ -43,11 +51,21 @@ public final class RoundStatus {
     context.addAccumulator("gamma", ofPlan(plan -> RoundTexts.number(plan.gamma())));
     context.addAccumulator("updates received", new LiveText(this::updates));
     context.addAccumulator("latest score", new LiveText(() -> score));
+    context.addAccumulator("last round", new LiveText(() -> lastRound));
+    context.addAccumulator("waiting for", ofDeliveries(RoundTexts::awaited));
+    context.addAccumulator("deadline", ofDeliveries(RoundTexts::deadline));
+    context.addAccumulator("round limit", new LiveText(this::limit));
+  }
+
+  /** Keeps what has arrived in the open round. */
+  public void deliveriesChanged(long round, Deliveries deliveries) {
+    delivered = new Delivered(round, deliveries);
   }
 
   /** Logs a round that has ended, and keeps its score if it has one. */
   public void roundEnded(RoundReport report) {
     LOG.info("{}", texts.logLine(report));
+    lastRound = RoundTexts.outcome(report);
     String scores = texts.scores(report.metrics());
     if (!scores.isEmpty()) {
       score = scores + " (round " + report.round() + ")";
@@ -60,6 +78,23 @@ public final class RoundStatus {
           Plan plan = progress.get().newestPlan();
           return plan == null ? "no plan yet" : text.apply(plan.assignment());
         });
+  }
+
+  private LiveText ofDeliveries(Function<Deliveries, String> text) {
+    return new LiveText(
+        () -> {
+          RoundProgress now = progress.get();
+          Delivered known = delivered;
+          if (now.open() == null) {
+            return NO_ROUND;
+          }
+          return known.round() == now.round() ? text.apply(known.deliveries()) : "not known yet";
+        });
+  }
+
+  private String limit() {
+    RoundProgress now = progress.get();
+    return (now.limit() == 0 ? "none" : now.limit()) + " (" + now.completed() + " completed)";
   }
 
   private String round() {
@@ -80,7 +115,7 @@ public final class RoundStatus {
   private String updates() {
     RoundProgress.Updates open = progress.get().open();
     return open == null
-        ? "no open round"
+        ? NO_ROUND
         : open.received() + " of " + open.selected() + " (quorum " + open.quorum() + ")";
   }
 }

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.status;
 
+import anabranch.protocol.message.Deliveries;
 import anabranch.protocol.message.RoundReport;
 import anabranch.protocol.model.Block;
 import java.math.BigDecimal;
 import java.math.MathContext;
+import java.time.temporal.ChronoUnit;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -23,6 +25,7 @@ record RoundTexts(List<Block> blocks, int stages, String stopMetric) {
       List.of("heldOutAccuracy", "heldOutAuc", "heldOutScore", "heldOutLoss", "accuracy", "loss");
   private static final MathContext DIGITS = new MathContext(4);
   private static final int MAX_BLOCK_NAMES = 8;
+  private static final int MAX_CLIENT_NAMES = 20;
   private static final int MAX_SCORES = 12;
   private static final int MAX_LINE = 2_000;
 
@@ -52,6 +55,44 @@ record RoundTexts(List<Block> blocks, int stages, String stopMetric) {
       line.append("; note: ").append(report.note());
     }
     return oneLine(line.toString());
+  }
+
+  /** How a round has ended, why, and what to do about a failure. */
+  static String outcome(RoundReport report) {
+    boolean failed = !report.outcome().advice().isEmpty();
+    return oneLine(
+        Stream.of(
+                report.round() + " " + report.outcome(),
+                failed && report.deliveries() != null ? report.deliveries().describe() : "",
+                report.note(),
+                report.outcome().advice())
+            .filter(part -> part != null && !part.isEmpty())
+            .collect(Collectors.joining("; ")));
+  }
+
+  /** The clients that can still deliver, with what the job knows of each. */
+  static String awaited(Deliveries deliveries) {
+    List<String> named =
+        Stream.of(deliveries.incomplete(), deliveries.missing())
+            .flatMap(group -> group.clientIds().stream())
+            .limit(MAX_CLIENT_NAMES)
+            .map(
+                client ->
+                    deliveries.details().containsKey(client)
+                        ? client + " (" + deliveries.details().get(client) + ")"
+                        : client)
+            .toList();
+    int more = deliveries.incomplete().count() + deliveries.missing().count() - named.size();
+    if (named.isEmpty()) {
+      return more == 0 ? "no client" : more + " clients";
+    }
+    return oneLine(String.join(", ", named) + (more > 0 ? " and " + more + " more" : ""));
+  }
+
+  static String deadline(Deliveries deliveries) {
+    return deliveries.deadline() == null
+        ? "starts when clients can read the plan"
+        : deliveries.deadline().truncatedTo(ChronoUnit.SECONDS).toString();
   }
 
   String stage(int stage) {

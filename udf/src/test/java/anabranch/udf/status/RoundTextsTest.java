@@ -3,8 +3,11 @@ package anabranch.udf.status;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import anabranch.protocol.message.Deliveries;
+import anabranch.protocol.message.Deliveries.Group;
 import java.util.List;
 import java.util.Map;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -16,6 +19,26 @@ class RoundTextsTest {
   void escapesWhatCouldForgeALogLine(int character) {
     assertThat(RoundTexts.oneLine("Zürich" + Character.toString(character) + "INFO"))
         .matches("Zürich<U\\+[0-9A-F]{4}>INFO");
+  }
+
+  @Test
+  void namesTheFirstAwaitedClientsWithTheirState() {
+    Group none = new Group(0, List.of());
+    List<String> missing = IntStream.range(0, 30).mapToObj("s%02d"::formatted).toList();
+    Deliveries deliveries =
+        new Deliveries(
+            null,
+            none,
+            new Group(1, List.of("slow\n")),
+            new Group(1, List.of("skipped")),
+            new Group(500, missing),
+            Map.of("slow\n", "1 of 3 parts", "s00", Deliveries.WORKING));
+
+    assertThat(RoundTexts.awaited(deliveries))
+        .startsWith("slow<U+000A> (1 of 3 parts), s00 (still working), s01, ")
+        .endsWith("s18 and 481 more");
+    assertThat(RoundTexts.awaited(new Deliveries(null, none, none, none, none, Map.of())))
+        .isEqualTo("no client");
   }
 
   @Test
