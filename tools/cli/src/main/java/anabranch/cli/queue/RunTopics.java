@@ -141,9 +141,13 @@ final class RunTopics implements AutoCloseable {
 
   /** Rights on the whole cluster are not a run's to give or take. */
   private static List<Right> ofParty(Run run, Party party) {
-    return RightsTable.of(run.topics(), party).stream()
-        .filter(right -> right.resource().resourceType() != ResourceType.CLUSTER)
-        .toList();
+    List<Right> rights = new ArrayList<>(RightsTable.of(run.topics(), party));
+    rights.removeIf(right -> right.resource().resourceType() == ResourceType.CLUSTER);
+    if (party == Party.JOB
+        && "false".equals(run.definition().effective().get("kafka.keep-updates"))) {
+      rights.add(right(AclOperation.DELETE, run.topics().updates()));
+    }
+    return rights;
   }
 
   private void setRights(List<Right> possible, Map<String, List<Right>> byUser) {
