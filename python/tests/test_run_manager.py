@@ -4,8 +4,10 @@
 import contextlib
 import json
 import os
+import urllib.request
 
 import pytest
+from confluent_kafka import Consumer, TopicPartition
 from confluent_kafka.admin import (
     AdminClient,
     ScramCredentialInfo,
@@ -19,7 +21,9 @@ import anabranch
 from anabranch._apps.folder import AppFolder
 from anabranch.launcher import java_command
 
+pytestmark = pytest.mark.full
 SITES = "east", "west", "outside"
+MOMENTUM = {"aggregation.optimizer": "momentum"}
 JOB_MANAGER = "org.apache.flink.runtime.entrypoint.StandaloneSessionClusterEntrypoint"
 TASK_MANAGER = "org.apache.flink.runtime.taskexecutor.TaskManagerRunner"
 MEMORY = {"task.heap.size": "512m", "task.off-heap.size": "128m", "managed.size": "0m", "network.min": "64m",
@@ -32,9 +36,20 @@ def jaas(user):
             f'username="{user}" password="secret-{user}";')
 
 
+AS_ADMIN = f"--set=kafka.properties.sasl.jaas.config={jaas('operator')}"
+
+
+def serve_kafka(study):
+    # The consortium's web port is that of the Flink cluster.
+    study.start("kafka", "serve", f"--address=localhost:{study.public}", f"--bind=127.0.0.1:{study.public}",
+                f"--set=kafka.bootstrap-servers=localhost:{study.local}", "--port=0", "--web-port=0",
+                "--without-job", "--set=federation=other")
+    study.said("kafka", "not started")
+
+
 def start_kafka(study):
     """The broker of a `serve` without a job, with logins that an administrator has created."""
-    study.serve("--without-job", "--set=federation=other", name="kafka")
+    serve_kafka(study)
     root = anabranch.Invitation.read(study.home("kafka") / "runs/other/operator.invite")
     admin = AdminClient({**root.kafka, "bootstrap.servers": root.brokers[0]})
     scram = ScramCredentialInfo(ScramMechanism.SCRAM_SHA_512, 4096)
@@ -75,49 +90,147 @@ def start_flink(study):
     study.until(slots)
 
 
-def start_manager(study):
+def start_manager(study, *more):
     study.start("operator", "run-manager", f"--flink=http://localhost:{study.web}", "--port=0",
-                "--admin-properties=admin.properties", "--openers=notary", "--job-key=job.key")
+                "--admin-properties=admin.properties", "--openers=notary", "--job-key=job.key", *more)
     study.said("operator", "run submit")
 
 
-@pytest.mark.full
-def test_runs_survive_the_manager_and_the_whole_flink_cluster(tmp_path):
-    with Consortium(tmp_path) as study:
+@pytest.fixture(scope="module")
+def study(tmp_path_factory):
+    with Consortium(tmp_path_factory.mktemp("cluster")) as study:
         start_kafka(study)
         start_flink(study)
-        app = write_app(tmp_path / "app")
-        as_admin = f"--set=kafka.properties.sasl.jaas.config={jaas('operator')}"
-        study.command("operator", "topics", "create", "--acls", as_admin)
+        study.app = write_app(study.folder / "app")
+        study.command("operator", "topics", "create", "--acls", AS_ADMIN)
         study.command("operator", "keys", "new", "--out=job.key")
         for site in SITES:
-            study.invite(site, as_admin, f"--property=sasl.jaas.config={jaas(site)}")
+            study.invite(site, AS_ADMIN, f"--property=sasl.jaas.config={jaas(site)}")
             study.start_site(site)
-            study.command(site, "site", "approve", AppFolder(app).archive.sha256)
+            study.command(site, "site", "approve", AppFolder(study.app).archive.sha256)
         start_manager(study)
+        yield study
 
-        momentum = {"aggregation.optimizer": "momentum"}
-        run = hold(study, app, momentum, sites=SITES[:2])
-        with pytest.raises(anabranch.AnabranchError, match="denies access"):
-            read(study, "outside", f"{run.federation}.model")
-        study.kill("operator")
-        start_manager(study)
-        undisturbed = study.ended(study.runs.submit(app, momentum, sites=SITES[:2]))
-        assert study.running_jobs() == [f"anabranch: {run.federation}"]
-        assert len(get_json(f"http://localhost:{study.web}/jobs")["jobs"]) == 2
 
-        study.kill("jobmanager")
-        study.kill("taskmanager")
-        start_flink(study)
-        release(study)
-        assert (study.ended(run).state, study.ended(run).digest) == ("finished", undisturbed.digest)
+@pytest.fixture(scope="module")
+def undisturbed(study):
+    return study.ended(study.runs.submit(study.app, MOMENTUM, sites=SITES[:2]))
 
-        study.invite("notary", "--role=opener", as_admin, f"--property=sasl.jaas.config={jaas('notary')}")
-        study.start("notary", "opener", "--invitation=own.invite")
-        masked = study.runs.submit(app, {"protection.kind": "masked"})
-        for site in SITES:
-            study.said(site, "keys await confirmation")
-            study.command(site, "site", "confirm", study.said("notary", r"fingerprint.*: (\w{32})")[1])
-        assert (study.ended(masked).state, study.ended(masked).version) == ("finished", 4)
-        study.until(lambda: not any(study.home("checkpoints").iterdir()))
-        assert study.running_jobs() == []
+
+def flink(study, path, method="GET", **body):
+    request = urllib.request.Request(f"http://localhost:{study.web}{path}", method=method,
+                                     data=None if method == "GET" else json.dumps(body).encode())
+    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=60) as answer:
+        return json.load(answer)
+
+
+def working_job(study, run, other_than=None):
+    """Waits until all tasks of the run's job are running."""
+    def found():
+        assert not study.runs.show(run).ended_at, study.runs.show(run).reason
+        return [job["jid"] for job in flink(study, "/jobs/overview")["jobs"]
+                if job["jid"] != other_than
+                and 0 < job["tasks"]["running"] == job["tasks"]["total"] - job["tasks"]["finished"]]
+
+    return study.until(found)[0]
+
+
+def stop_with_savepoint(study, job):
+    started = flink(study, f"/jobs/{job}/stop", "POST", targetDirectory=f"file:{study.home('savepoints')}")
+    outcome = study.until(
+        lambda: flink(study, f"/jobs/{job}/savepoints/{started['request-id']}").get("operation"))
+    assert "location" in outcome, outcome
+    return outcome["location"]
+
+
+def restart_flink(study):
+    study.kill("jobmanager")
+    study.kill("taskmanager")
+    start_flink(study)
+
+
+def first_kept_update(study, run):
+    root = anabranch.Invitation.read(study.home("kafka") / "runs/other/operator.invite")
+    settings = {**root.kafka, "bootstrap.servers": root.brokers[0], "group.id": "test"}
+    with contextlib.closing(Consumer(settings)) as consumer:
+        topic = f"{run.federation}.updates"
+        return max(consumer.get_watermark_offsets(TopicPartition(topic, each), 60)[0]
+                   for each in consumer.list_topics(topic, 60).topics[topic].partitions)
+
+
+def test_runs_survive_the_manager_and_the_whole_flink_cluster(study):
+    app = study.app
+    run = hold(study, app, MOMENTUM, sites=SITES[:2])
+    with pytest.raises(anabranch.AnabranchError, match="denies access"):
+        read(study, "outside", f"{run.federation}.model")
+    study.kill("operator")
+    start_manager(study)
+    undisturbed = study.ended(study.runs.submit(app, MOMENTUM, sites=SITES[:2]))
+    assert study.running_jobs() == [f"anabranch: {run.federation}"]
+    assert len(get_json(f"http://localhost:{study.web}/jobs")["jobs"]) == 2
+
+    restart_flink(study)
+    release(study)
+    assert (study.ended(run).state, study.ended(run).digest) == ("finished", undisturbed.digest)
+
+    study.invite("notary", "--role=opener", AS_ADMIN, f"--property=sasl.jaas.config={jaas('notary')}")
+    study.start("notary", "opener", "--invitation=own.invite")
+    masked = study.runs.submit(app, {"protection.kind": "masked"})
+    for site in SITES:
+        study.said(site, "keys await confirmation")
+        study.command(site, "site", "confirm", study.said("notary", r"fingerprint.*: (\w{32})")[1])
+    assert (study.ended(masked).state, study.ended(masked).version) == ("finished", 4)
+    study.until(lambda: not any(study.home("checkpoints").iterdir()))
+    assert study.running_jobs() == []
+
+
+def test_maintenance_of_flink_and_kafka_changes_no_result(study, undisturbed):
+    run = hold(study, study.app, {**MOMENTUM, "training.extra.hold": 4}, sites=SITES[:2])
+    # The cancelled jobs leave checkpoints that are older than the savepoint.
+    job = working_job(study, run)
+    for _ in range(3):
+        flink(study, f"/jobs/{job}?mode=cancel", "PATCH")
+        job = working_job(study, run, other_than=job)
+    savepoint = stop_with_savepoint(study, job)
+    job = working_job(study, run, other_than=job)
+    assert flink(study, f"/jobs/{job}/checkpoints")["latest"]["restored"]["external_path"] == savepoint
+    assert first_kept_update(study, run) > 0
+
+    study.command("operator", "run", "drain")
+    assert study.running_jobs() == [] and study.runs.show(run).state == "queued"
+    study.kill("operator")
+    start_manager(study)
+    study.said("operator", r"run \d+ +queued: the server is drained")
+    assert study.running_jobs() == []
+    study.command("operator", "run", "drain", "--undo")
+    working_job(study, run)
+
+    study.kill("kafka")
+    study.until(lambda: study.runs.show(run).reason.endswith("retrying"))
+    serve_kafka(study)
+    release(study)
+    assert (study.ended(run).state, study.ended(run).digest) == ("finished", undisturbed.digest)
+
+
+def test_a_savepoint_that_the_manager_has_missed_can_be_named(study, undisturbed):
+    run = hold(study, study.app, MOMENTUM, sites=SITES[:2])
+    study.kill("operator")
+    savepoint = stop_with_savepoint(study, working_job(study, run))
+    restart_flink(study)
+    start_manager(study)
+    assert "checkpoint is missing" in study.ended(run).reason
+    release(study)
+    study.command("operator", "run", "resume", run.id, "--savepoint", savepoint, "--wait")
+    assert study.runs.show(run).digest == undisturbed.digest
+
+
+def test_a_job_that_restarts_forever_says_why(study):
+    study.kill("operator")
+    start_manager(study, "--set=kafka.properties.transaction.timeout.ms=2000000000")
+    run = study.runs.submit(study.app, sites=SITES[:1])
+    study.until(lambda: "Flink is restarting the job" in study.runs.show(run).reason)
+    shown = study.command("operator", "run", "show", run.id)
+    assert "transaction.max.timeout.ms" in study.runs.show(run).reason
+    assert "Flink job" in shown and "\n    at org.apache.kafka." in shown and "secret-job" not in shown
+    assert study.runs.show(run).state == "running"
+    assert study.runs.stop(run).flink["state"] == "CANCELED"

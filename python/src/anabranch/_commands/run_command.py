@@ -67,6 +67,8 @@ def _parser(name: str) -> argparse.ArgumentParser:
     resume = add(_resume, "continue a suspended run from its checkpoint")
     resume.add_argument("--without", metavar="NAME", nargs="+", action="extend",
                         help="sites that will not return, separated by commas or spaces")
+    resume.add_argument("--savepoint", metavar="PATH",
+                        help="under run-manager, the job's savepoint if the manager has missed it")
     for parser in submit, resume, add(_show, "show a run's settings, sites and rounds"):
         parser.add_argument("--wait", action="store_true",
                             help="follow the run to its end, and exit with 1 unless it finishes")
@@ -75,6 +77,9 @@ def _parser(name: str) -> argparse.ArgumentParser:
     compare.add_argument("--metric", metavar="NAME", action="append", default=[],
                          help="a metric to show instead of the scores; repeatable")
     add(_stop, "end a run at once, and keep its results")
+    drain = add(_drain, "return all running runs to the queue and start none, before maintenance",
+                takes_run=False, prints=False)
+    drain.add_argument("--undo", action="store_true", help="start runs again")
     export = add(_export, "copy a run's results", prints=False)
     export.add_argument("--output", metavar="PATH",
                         help="a .safetensors file for one model, or a new folder for everything")
@@ -219,7 +224,7 @@ def _show(runs: Runs, given: Given) -> None:
 def _describe(run: Run) -> None:
     facts = {"run": f"{run.id} ({run.federation})", "app": run.app, "code": run.code, "state": _state(run),
              "from": run.start_from, "final version": run.version, "best version": run.best_version,
-             "digest": run.digest, "folder": run.folder}
+             "digest": run.digest, "Flink job": run.flink and run.flink["state"], "folder": run.folder}
     print_table([fact for fact in facts.items() if fact[1] is not None])
     columns = "round", "outcome", "version", *comparison.SCORES, "epsilon"
     for rows in ([{"setting": key, "value": value} for key, value in run.settings.items()],
@@ -228,6 +233,9 @@ def _describe(run: Run) -> None:
                   for row in comparison.rounds(run)[-LAST_ROUNDS:]]):
         print()
         print_rows(rows, "table")
+    if run.flink and run.flink["exception"]:
+        print(f"\nFlink's newest exception, at {run.flink['exception_at']}:")
+        print(*map(printable, run.flink["exception"].expandtabs(4).splitlines()), sep="\n")
 
 
 def _compare(runs: Runs, given: Given) -> None:
@@ -243,11 +251,16 @@ def _stop(runs: Runs, given: Given) -> None:
 
 
 def _resume(runs: Runs, given: Given) -> None:
-    run = runs.resume(given.run, without=_names(given.without or ()))
+    run = runs.resume(given.run, without=_names(given.without or ()), savepoint=given.savepoint)
     if given.wait:
         run = _follow(runs, run)
     _print_run(run, given.format)
     sys.exit(int(given.wait and run.state != "finished"))
+
+
+def _drain(runs: Runs, given: Given) -> None:
+    runs.drain(undo=given.undo)
+    print("runs start again" if given.undo else "no run has a job, and none starts until 'run drain --undo'")
 
 
 def _export(runs: Runs, given: Given) -> None:

@@ -220,13 +220,15 @@ class Runs:
         Manager(self._store).send(f"{self.show(run).id}/stop")
         return self.wait(run, COMMAND_SECONDS)
 
-    def resume(self, run: Run | int, *, without: Iterable[str] = ()) -> Run:
+    def resume(self, run: Run | int, *, without: Iterable[str] = (), savepoint: str | None = None) -> Run:
         """Queues a suspended run again. It continues its open round, with the server optimizer's state.
 
         Args:
             run: The run or its id.
             without: The names of sites that will not return. Later rounds wait only for the others. With
                 this, the run may also be one that is still waiting for these sites.
+            savepoint: Under `run-manager`, the path of the run's newest savepoint or checkpoint as Flink
+                names it. You need it only if the run says that its checkpoint is missing or too old.
 
         Returns:
             The `Run`, which `Runs.wait` takes.
@@ -234,8 +236,25 @@ class Runs:
         manager, found = Manager(self._store), self.show(run)
         if found.state == "ending":
             self.wait(found, COMMAND_SECONDS)
-        manager.send(f"{found.id}/resume", without=[without] if isinstance(without, str) else [*without])
+        manager.send(f"{found.id}/resume", savepoint=savepoint,
+                     without=[without] if isinstance(without, str) else [*without])
         return self.show(found)
+
+    def drain(self, *, undo: bool = False) -> None:
+        """Returns once no run has a job, so that Flink, Kafka or the server can be maintained.
+
+        Running runs return to the queue with their checkpoints. No run starts until the drain is undone, also
+        after a restart of the server.
+
+        Args:
+            undo: Ends the drain instead.
+        """
+        deadline = time.monotonic() + COMMAND_SECONDS
+        while (busy := Manager(self._store).send("undrain" if undo else "drain")["busy"]) and not undo:
+            if time.monotonic() > deadline:
+                raise TimeoutError(f"the server is still ending the job of run {busy[0]}: "
+                                   f"{self.show(busy[0]).reason}")
+            time.sleep(POLL_SECONDS)
 
     def delete(self, run: Run | int) -> None:
         """Deletes a run that has ended or never started, with its reports and models.

@@ -41,6 +41,8 @@ class Run:
         task: "training", "statistics" or "evaluation".
         resumable_until: Until when `Runs.resume` can continue a suspended run, in ISO 8601 format. It is None
             for any other run.
+        flink: A dict with the "state" of the run's job in Flink, and its newest "exception" with the stack
+            trace and the time, "exception_at". It is None if there is neither a job nor an exception.
     """
 
     id: int
@@ -62,6 +64,7 @@ class Run:
     folder: pathlib.Path = dataclasses.field(repr=False)
     task: str = "training"
     resumable_until: str | None = None
+    flink: dict[str, str | None] | None = dataclasses.field(default=None, repr=False)
 
     def reports(self) -> list[dict[str, Any]]:
         """The round reports so far; see docs/rounds.md."""
@@ -107,11 +110,13 @@ def read_run(folder: pathlib.Path) -> Run:
         until = status.get("resumableUntil") if status["state"] == "FAILED" else None
         if until:
             reason += f"; the run is suspended, and 'anabranch run resume {fixed['id']}' works until {until}"
+        if job := status.get("flink"):
+            job = {"state": job["state"], "exception": job["exception"], "exception_at": job["exceptionAt"]}
         return Run(
             fixed["id"], fixed["app"], fixed["code"], status["state"].lower(), reason,
             {site: status["sites"].get(site, unknown) for site in fixed["sites"]}, fixed["settings"],
             effective, fixed["from"], fixed["federation"], fixed["submittedAt"], status["startedAt"],
             status["endedAt"], result.get("version"), result.get("digest"), result.get("bestVersion"), folder,
-            fixed.get("task", "training"), until)
+            fixed.get("task", "training"), until, job)
     except (KeyError, TypeError, AttributeError) as problem:
         raise AnabranchError(f"{folder} is damaged ({problem!r}): restore it from a backup") from None

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.local;
 
+import anabranch.protocol.Internal;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
@@ -59,6 +60,13 @@ public final class RestartWatch {
   }
 
   private static Optional<Throwable> lastFailure(AccessExecutionGraph graph) {
+    return newestError(graph)
+        .map(info -> info.getException().deserializeError(RestartWatch.class.getClassLoader()));
+  }
+
+  /** The newest failure of a job or of one of its tasks. */
+  @Internal
+  public static Optional<ErrorInfo> newestError(AccessExecutionGraph graph) {
     List<ErrorInfo> failures = new ArrayList<>();
     Optional.ofNullable(graph.getFailureInfo()).ifPresent(failures::add);
     for (AccessExecutionVertex vertex : graph.getAllExecutionVertices()) {
@@ -67,8 +75,6 @@ public final class RestartWatch {
           .getHistoricalExecutions()
           .forEach(attempt -> attempt.getFailureInfo().ifPresent(failures::add));
     }
-    return failures.stream()
-        .max(Comparator.comparingLong(ErrorInfo::getTimestamp))
-        .map(info -> info.getException().deserializeError(RestartWatch.class.getClassLoader()));
+    return failures.stream().max(Comparator.comparingLong(ErrorInfo::getTimestamp));
   }
 }

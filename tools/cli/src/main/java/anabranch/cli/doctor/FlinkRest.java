@@ -35,6 +35,7 @@ public record FlinkRest(URI address) {
   /** An upload, and the answer to a submission, which waits for the job's main method. */
   private static final Duration LONG_PATIENCE = Duration.ofMinutes(3);
 
+  private static final String CAUSED_BY = "Caused by: ";
   private static final String BOUNDARY = "anabranch-job-jar";
   private static final ObjectMapper JSON = new ObjectMapper();
   private static final HttpClient HTTP =
@@ -53,10 +54,17 @@ public record FlinkRest(URI address) {
   public static final class RefusedException extends IOException {
     private static final long serialVersionUID = 1;
     private final int status;
+    private final String trace;
 
-    RefusedException(int status, String cause) {
-      super("Flink answers %d: %s".formatted(status, cause));
+    RefusedException(int status, String trace) {
+      super("Flink answers %d: %s".formatted(status, rootCause(trace)));
       this.status = status;
+      this.trace = trace;
+    }
+
+    /** Flink's whole answer, which is usually a stack trace. */
+    public String trace() {
+      return trace;
     }
 
     /** Whether the request was at fault, as opposed to the cluster. */
@@ -135,26 +143,30 @@ public record FlinkRest(URI address) {
       throw new IOException("the server at %s is not Flink".formatted(address), e);
     }
     if (answer.statusCode() / 100 != 2) {
-      throw new RefusedException(answer.statusCode(), cause(content));
+      throw new RefusedException(answer.statusCode(), trace(content));
     }
     return content;
   }
 
-  /** What is behind an error: Flink sends a whole stack trace, and the last cause says most. */
-  private static String cause(JsonNode content) {
+  private static String trace(JsonNode content) {
     StringBuilder all = new StringBuilder();
     content.path("errors").forEach(error -> all.append(error.asText()).append('\n'));
-    return rootCause(all.toString());
+    return all.toString();
   }
 
-  /** The message of the last cause in a stack trace, or the first line where there is none. */
+  /** The message of the last cause in a stack trace, with all its lines joined into one. */
   public static String rootCause(String trace) {
-    String first = trace.lines().filter(line -> !line.isBlank()).findFirst().orElse("no reason");
-    return trace
-        .lines()
-        .filter(line -> line.startsWith("Caused by: "))
-        .reduce((earlier, later) -> later)
-        .map(line -> line.substring("Caused by: ".length()))
-        .orElse(first);
+    List<String> lines = trace.lines().filter(line -> !line.isBlank()).toList();
+    int start = 0;
+    for (int i = 0; i < lines.size(); i++) {
+      start = lines.get(i).startsWith(CAUSED_BY) ? i : start;
+    }
+    return lines.stream()
+        .skip(start)
+        .takeWhile(line -> !line.matches("\\t+(at |\\.\\.\\. \\d+ |Suppressed: ).*"))
+        .map(String::strip)
+        .reduce((earlier, later) -> earlier + " " + later)
+        .map(message -> message.replaceFirst("^" + CAUSED_BY, ""))
+        .orElse("no reason");
   }
 }

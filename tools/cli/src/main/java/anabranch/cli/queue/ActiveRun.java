@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cli.queue;
 
+import anabranch.cli.doctor.FlinkRest;
 import anabranch.cli.queue.RunStatus.State;
 import anabranch.job.config.ConfigException;
 import anabranch.protocol.message.Announcement;
@@ -14,11 +15,14 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Future;
 import java.util.stream.Collectors;
+import org.apache.flink.util.ExceptionUtils;
 import org.apache.kafka.common.KafkaException;
+import org.apache.kafka.common.errors.RetriableException;
 
 /**
  * Moves a run that still has topics through its states. Each step can be repeated, and a state is
@@ -92,6 +96,7 @@ final class ActiveRun {
         case QUEUED -> status.problem = "";
         case RUNNING -> followJob();
         case ENDING -> archive();
+        case FAILED -> status.problem = status.isSuspended() ? "" : status.problem;
         default -> {}
       }
     } catch (ConfigException e) {
@@ -115,7 +120,8 @@ final class ActiveRun {
   }
 
   static String message(Throwable problem) {
-    return Objects.requireNonNullElse(problem.getMessage(), problem.toString());
+    return FlinkStatus.withoutSecrets(
+        Objects.requireNonNullElse(problem.getMessage(), problem.toString()));
   }
 
   private void expireSubmission() {
@@ -204,21 +210,30 @@ final class ActiveRun {
   /**
    * Queues a suspended run again. With sites to leave out, the run may also be waiting for them.
    *
+   * @param savepoint from which a suspended run's job starts instead of its checkpoint, or null
    * @throws IllegalArgumentException if it cannot continue so; nothing has changed then
    */
-  void resume(List<String> without) throws IOException, ConfigException {
+  void resume(List<String> without, String savepoint) throws IOException, ConfigException {
     RunAdmission.require(
         status.state != State.ENDING,
         "run %d is storing its results: try again in a moment",
         run.id());
     RunAdmission.require(
         status.isSuspended()
-            || !without.isEmpty() && List.of(State.QUEUED, State.RUNNING).contains(status.state),
+            || savepoint == null
+                && !without.isEmpty()
+                && List.of(State.QUEUED, State.RUNNING).contains(status.state),
         "run %d is %s, and only a suspended run can be resumed",
         run.id(),
         status.state.name().toLowerCase(Locale.ROOT));
     if (!without.isEmpty()) {
       RunAdmission.requireViableWithout(run, without, context.settings());
+    }
+    if (savepoint != null) {
+      context
+          .host()
+          .jobs()
+          .startNextFrom(savepoint, run.definition().federation(), run.checkpoints());
     }
     status.leftOut.addAll(without);
     if (status.isSuspended()) {
@@ -262,19 +277,23 @@ final class ActiveRun {
               text -> context.out().printf("warning  run %d: %s%n", run.id(), text));
       watching = context.threads().submit(watch);
     }
+    // Read first, so that the watch's last status is taken before its end.
+    boolean isDone = watching.isDone();
     if (watch != null) {
+      watch.flink().ifPresent(newest -> status.flink = newest.after(status.flink));
       watch.head().ifPresent(this::take);
       if (status.interruption != null) {
         watch.request(State.QUEUED, status.interruption);
       }
     }
-    if (!watching.isDone()) {
+    if (!isDone) {
       return;
     }
     try {
       JobWatch.End end = watching.get();
       if (end.state() == State.QUEUED) {
         status.interruption = null;
+        status.leaveJob();
         status.enqueue(end.reason());
       } else if (end.state() == State.FAILED) {
         status.suspend(end.reason());
@@ -282,17 +301,30 @@ final class ActiveRun {
         status.end(end.state(), end.reason());
       }
     } catch (ExecutionException e) {
-      boolean isOutage =
-          e.getCause() instanceof IOException || e.getCause() instanceof KafkaException;
-      failures += isOutage ? 0 : 1;
-      if (failures >= MAX_FAILURES) {
-        status.suspend(message(e.getCause()));
-      } else {
-        retryLater(e.getCause());
-      }
+      takeFailure(e.getCause());
     } finally {
       watch = null;
       watching = null;
+    }
+  }
+
+  private void takeFailure(Throwable failure) {
+    Optional<FlinkRest.RefusedException> refusal =
+        ExceptionUtils.findThrowable(failure, FlinkRest.RefusedException.class);
+    if (refusal.isPresent() && refusal.get().isBadRequest()) {
+      status.flink = FlinkStatus.of("FAILED", refusal.get().trace(), System.currentTimeMillis(), 0);
+    }
+    status.flink = status.flink == null ? null : status.flink.leftAs(FlinkStatus.UNKNOWN);
+    boolean isOutage =
+        failure instanceof IOException
+            || failure instanceof KafkaException
+            || ExceptionUtils.findThrowable(failure, RetriableException.class).isPresent();
+    failures += isOutage ? 0 : 1;
+    if (failures >= MAX_FAILURES) {
+      status.problem = "";
+      status.suspend(message(failure));
+    } else {
+      retryLater(failure);
     }
   }
 
@@ -303,6 +335,11 @@ final class ActiveRun {
     // The job waits briefly before most rounds, which is not worth a line.
     status.reason =
         awaited.isEmpty() && watch.idle().compareTo(RETRY) > 0 ? head.displayedReason() : awaited;
+    watch
+        .flink()
+        .map(FlinkStatus::trouble)
+        .filter(text -> !text.isEmpty())
+        .ifPresent(text -> status.reason = text);
   }
 
   private void archive() throws ExecutionException, InterruptedException {
@@ -332,6 +369,7 @@ final class ActiveRun {
       Future<RunArchive.Result> done = archiving;
       archiving = null;
       status.result = done.get();
+      status.leaveJob();
       status.state = status.outcome;
       status.problem = "";
       status.endedAt = Instant.now().toString();

@@ -3,9 +3,9 @@ package anabranch.cli.queue;
 
 import anabranch.cli.doctor.FlinkRest;
 import anabranch.job.FlinkPaths;
-import anabranch.local.LocalFlink;
 import anabranch.protocol.Internal;
 import com.fasterxml.jackson.databind.JsonNode;
+import com.fasterxml.jackson.databind.node.MissingNode;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -15,8 +15,9 @@ import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
-import java.util.Set;
+import java.util.regex.Pattern;
 import org.apache.flink.util.FileUtils;
 
 /**
@@ -29,15 +30,17 @@ import org.apache.flink.util.FileUtils;
 @Internal
 public record ClusterJobs(FlinkRest flink, Path jar, String checkpointRoot, List<String> arguments)
     implements RunJobs {
-  private static final Set<String> ENDED = Set.of("FINISHED", "FAILED", "CANCELED");
   private static final Duration CANCEL_PATIENCE = Duration.ofMinutes(1);
+  private static final Duration SLOT_PATIENCE = Duration.ofSeconds(10);
 
-  /** Flink forgets a job an hour after its end, and a suspended run may wait for longer. */
-  private record LastCheckpoint(String path) {}
+  /** A submission that fails with one of these may succeed later. */
+  private static final Pattern OUTAGE =
+      Pattern.compile(
+          "\\b(Timeout|SocketTimeout|Connect|Disconnect|UnknownHost|NoRouteToHost|NoResourceAvailable)Exception\\b");
 
   @Override
   public Job start(Map<String, String> settings, Path checkpoints, boolean hasBegun)
-      throws IOException {
+      throws IOException, InterruptedException {
     String federation = settings.get("federation");
     Optional<String> job = newestJob(federation);
     String id =
@@ -45,21 +48,73 @@ public record ClusterJobs(FlinkRest flink, Path jar, String checkpointRoot, List
             ? job.get()
             : submit(settings, newestCheckpoint(federation, checkpoints), hasBegun);
     return new Job() {
+      private FlinkStatus last = FlinkStatus.of("INITIALIZING");
+
+      @Override
+      public FlinkStatus status() throws IOException, InterruptedException {
+        last = statusOf(id, new ClusterCheckpoints(checkpoints));
+        return last;
+      }
+
       @Override
       public void requireHealth() throws IOException {
-        if (hasEnded(id)) {
-          String trace =
-              flink
-                  .get("/jobs/" + id + "/exceptions")
-                  .at("/exceptionHistory/entries/0/stacktrace")
-                  .asText();
-          throw new IllegalStateException("the job has ended: " + FlinkRest.rootCause(trace));
+        switch (last.state()) {
+          case "FINISHED" ->
+              throw new IOException("the job was stopped in Flink, and resumes from its savepoint");
+          case "CANCELED" ->
+              throw new IOException(
+                  "the job was cancelled in Flink, and resumes from its checkpoint");
+          case "FAILED" -> {
+            String trace = Objects.requireNonNullElse(last.exception(), "");
+            throwIfOutage(trace);
+            throw new IllegalStateException("the job has failed: " + FlinkRest.rootCause(trace));
+          }
+          default -> {}
         }
       }
 
       @Override
       public void close() {}
     };
+  }
+
+  private static void throwIfOutage(String trace) throws IOException {
+    if (OUTAGE.matcher(trace).find()) {
+      throw new IOException("the job cannot reach a service: " + FlinkRest.rootCause(trace));
+    }
+  }
+
+  private FlinkStatus statusOf(String job, ClusterCheckpoints notes)
+      throws IOException, InterruptedException {
+    String state = stateOf(job);
+    if (state.equals("INITIALIZING")) {
+      return FlinkStatus.of(state);
+    }
+    if (FlinkStatus.ENDED.contains(state)) {
+      awaitFinalDetails(job);
+    }
+    JsonNode details = flink.get("/jobs/" + job);
+    JsonNode statistics = statisticsOf(job, details);
+    notes.take(job, statistics);
+    JsonNode newest =
+        flink.get("/jobs/" + job + "/exceptions?maxExceptions=1").at("/exceptionHistory/entries/0");
+    FlinkStatus status =
+        FlinkStatus.of(
+            state,
+            newest.path("stacktrace").asText(),
+            newest.path("timestamp").asLong(),
+            statistics.at("/latest/completed/latest_ack_timestamp").asLong());
+    boolean lacksSlots =
+        details.at("/status-counts/SCHEDULED").asInt() > 0 || state.equals("CREATED");
+    return status.trouble().isEmpty()
+            && lacksSlots
+            && details.path("duration").asLong() > SLOT_PATIENCE.toMillis()
+        ? new FlinkStatus(
+            state,
+            status.exception(),
+            status.exceptionAt(),
+            "the job is waiting for free slots in Flink")
+        : status;
   }
 
   private String submit(Map<String, String> settings, Optional<String> checkpoint, boolean hasBegun)
@@ -74,7 +129,7 @@ public record ClusterJobs(FlinkRest flink, Path jar, String checkpointRoot, List
     try {
       return flink.run(uploaded, body);
     } catch (FlinkRest.RefusedException e) {
-      if (e.isBadRequest()) {
+      if (e.isBadRequest() && !OUTAGE.matcher(e.trace()).find()) {
         throw new IllegalStateException(e.getMessage(), e);
       }
       throw e;
@@ -92,40 +147,48 @@ public record ClusterJobs(FlinkRest flink, Path jar, String checkpointRoot, List
         .map(job -> job.path("jid").asText());
   }
 
+  private String stateOf(String job) throws IOException {
+    return flink.get("/jobs/" + job + "/status").path("status").asText();
+  }
+
   private boolean hasEnded(String job) throws IOException {
-    return ENDED.contains(flink.get("/jobs/" + job + "/status").path("status").asText());
+    return FlinkStatus.ENDED.contains(stateOf(job));
   }
 
   /** Call this while the federation has no running job. */
-  private Optional<String> newestCheckpoint(String federation, Path notes) throws IOException {
+  private Optional<String> newestCheckpoint(String federation, Path folder)
+      throws IOException, InterruptedException {
+    ClusterCheckpoints notes = new ClusterCheckpoints(folder);
     Optional<Path> mounted = mounted(federation);
-    if (mounted.isPresent()) {
-      return LocalFlink.newestCheckpoint(mounted.get());
-    }
-    Path file = Files.createDirectories(notes).resolve("last.json");
     Optional<String> job = newestJob(federation);
-    if (job.isPresent()) {
-      String path = lastCheckpointOf(job.get());
-      if (!path.isEmpty()) {
-        Documents.write(file, new LastCheckpoint(path));
-      }
+    if (job.isPresent() && (mounted.isEmpty() || stateOf(job.get()).equals("FINISHED"))) {
+      awaitFinalDetails(job.get());
+      notes.take(job.get(), statisticsOf(job.get(), flink.get("/jobs/" + job.get())));
     }
-    return Files.exists(file)
-        ? Optional.of(Documents.read(file, LastCheckpoint.class).path())
-        : Optional.empty();
+    return notes.newest(mounted);
   }
 
-  private String lastCheckpointOf(String job) throws IOException {
-    // Flink caches a job's details for some seconds, in which they may name a deleted checkpoint.
-    JsonNode details = flink.get("/jobs/" + job);
+  /** Flink caches a job's details for some seconds, in which they may name a deleted checkpoint. */
+  private void awaitFinalDetails(String job) throws IOException, InterruptedException {
     long cached = flink.get("/config").path("refresh-interval").asLong();
+    JsonNode details = flink.get("/jobs/" + job);
     if (details.path("end-time").asLong() < 0
         || details.path("now").asLong() < details.path("end-time").asLong() + cached) {
-      throw new IOException("waiting for Flink to report the job's last checkpoint");
+      Thread.sleep(cached);
     }
+  }
+
+  /** A job that has not been initialized has none, and asking for them is an error. */
+  private JsonNode statisticsOf(String job, JsonNode details) throws IOException {
     return details.path("vertices").isEmpty()
-        ? ""
-        : flink.get("/jobs/" + job + "/checkpoints").at("/latest/completed/external_path").asText();
+        ? MissingNode.getInstance()
+        : flink.get("/jobs/" + job + "/checkpoints");
+  }
+
+  @Override
+  public void startNextFrom(String savepoint, String federation, Path checkpoints)
+      throws IOException {
+    new ClusterCheckpoints(checkpoints).prefer(savepoint, newestJob(federation).orElse(""));
   }
 
   private String directory(String federation) {
@@ -151,9 +214,6 @@ public record ClusterJobs(FlinkRest flink, Path jar, String checkpointRoot, List
           throw new IOException("Flink has not cancelled job %s yet".formatted(job.get()));
         }
         Thread.sleep(200);
-      }
-      if (mounted(federation).isEmpty()) {
-        Thread.sleep(flink.get("/config").path("refresh-interval").asLong());
       }
     }
     newestCheckpoint(federation, checkpoints);

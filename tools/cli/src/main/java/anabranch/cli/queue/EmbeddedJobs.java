@@ -14,6 +14,7 @@ import java.net.URI;
 import java.nio.file.Path;
 import java.util.Map;
 import java.util.Optional;
+import org.apache.flink.api.common.JobStatus;
 
 /** Runs jobs on the Flink cluster of {@code serve}. */
 @Internal
@@ -45,9 +46,28 @@ public final class EmbeddedJobs implements RunJobs {
     RestartWatch restarts = new RestartWatch(run);
     return new Job() {
       @Override
+      public FlinkStatus status() throws Exception {
+        var graph = run.execution();
+        var statistics = graph.getCheckpointStatsSnapshot();
+        var last =
+            statistics == null ? null : statistics.getHistory().getLatestCompletedCheckpoint();
+        String state = graph.getState().name();
+        long checkpointAt = last == null ? 0 : last.getLatestAckTimestamp();
+        return RestartWatch.newestError(graph)
+            .map(
+                error ->
+                    FlinkStatus.of(
+                        state, error.getExceptionAsString(), error.getTimestamp(), checkpointAt))
+            .orElse(FlinkStatus.of(state));
+      }
+
+      @Override
       public void requireHealth() throws Exception {
         disk.reserveCheckpoint(run.checkpointBytes());
         requireSpace(disk);
+        if (run.execution().getState() == JobStatus.CANCELED) {
+          throw new IOException("the job was cancelled in Flink, and resumes from its checkpoint");
+        }
         run.requireHealth();
         restarts.requireProgress();
       }

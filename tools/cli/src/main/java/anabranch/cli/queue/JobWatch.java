@@ -32,6 +32,7 @@ final class JobWatch implements Callable<JobWatch.End> {
 
   private volatile End requested;
   private volatile Announcement head;
+  private volatile FlinkStatus flink;
   private volatile long activeAt = System.nanoTime();
   private int refusedInRow;
 
@@ -55,7 +56,11 @@ final class JobWatch implements Callable<JobWatch.End> {
     return Optional.ofNullable(head);
   }
 
-  /** For how long no round has been open. */
+  Optional<FlinkStatus> flink() {
+    return Optional.ofNullable(flink);
+  }
+
+  /** For how long no round has been open in a job that works. */
   Duration idle() {
     return head == null ? Duration.ZERO : Duration.ofNanos(System.nanoTime() - activeAt);
   }
@@ -82,6 +87,7 @@ final class JobWatch implements Callable<JobWatch.End> {
           archive.append(news);
           news.forEach(this::countRefusals);
           if (System.nanoTime() - checkedAt > HEALTH_PERIOD.toNanos()) {
+            flink = job.status();
             job.requireHealth();
             checkedAt = System.nanoTime();
           }
@@ -98,7 +104,7 @@ final class JobWatch implements Callable<JobWatch.End> {
 
   private void follow(List<Announcement> news) {
     head = news.stream().reduce(head, (older, newer) -> newer);
-    if (head.plan() != null) {
+    if (head.plan() != null && (flink == null || flink.trouble().isEmpty())) {
       activeAt = System.nanoTime();
     }
   }

@@ -15,6 +15,9 @@ import java.util.Optional;
 public interface RunJobs {
   /** A job that is being watched. */
   interface Job extends AutoCloseable {
+    FlinkStatus status() throws Exception;
+
+    /** Call this after {@link #status}. */
     void requireHealth() throws Exception;
 
     /** Stops watching. A job on another cluster continues. */
@@ -33,6 +36,13 @@ public interface RunJobs {
   /** Returns once the federation has no job. Its checkpoints are kept. */
   void cancel(String federation, Path checkpoints) throws Exception;
 
+  /** Has the federation's next job start from a savepoint or checkpoint that the operator names. */
+  default void startNextFrom(String savepoint, String federation, Path checkpoints)
+      throws IOException {
+    throw new IllegalArgumentException(
+        "--savepoint is for run-manager: serve keeps a run's checkpoint in " + checkpoints);
+  }
+
   /** Deletes the checkpoints that are not in the run's own folder. */
   default void deleteCheckpoints(String federation) throws IOException {}
 
@@ -40,7 +50,7 @@ public interface RunJobs {
   static void requireState(Optional<String> checkpoint, boolean hasBegun) {
     if (hasBegun && checkpoint.isEmpty()) {
       throw new IllegalStateException(
-          "the run's checkpoint is missing. To continue from its newest model, submit it again with --from");
+          "the run's checkpoint is missing. Restore it, or name its savepoint with 'run resume --savepoint', or continue from its newest model with 'run submit --from'");
     }
   }
 }

@@ -30,6 +30,8 @@ public final class RunManager implements AutoCloseable {
   private static final long IDLE_MILLIS = 500;
   private static final Duration BUSY_AFTER_CHANGE = Duration.ofSeconds(5);
   private static final long STOP_SECONDS = 45;
+  private static final String DRAINED =
+      "the server is drained, and starts no run until 'anabranch run drain --undo'";
 
   private final RunStore store;
   private final RunHost host;
@@ -84,6 +86,9 @@ public final class RunManager implements AutoCloseable {
     out.printf(
         "runs     %s (%d at a time). Start one with 'anabranch run submit APP'%n",
         page.address().replace("#", "runs#"), host.maxRuns());
+    if (manager.store.isDrained()) {
+      manager.warn(DRAINED);
+    }
     return manager;
   }
 
@@ -117,6 +122,9 @@ public final class RunManager implements AutoCloseable {
       throw e;
     }
     admitted.warnings().addAll(Suspensions.warnings(runs()));
+    if (store.isDrained()) {
+      admitted.warnings().add(DRAINED);
+    }
     wake();
     return admitted;
   }
@@ -158,13 +166,24 @@ public final class RunManager implements AutoCloseable {
     }
   }
 
-  synchronized void resume(int id, List<String> without) throws IOException, ConfigException {
+  synchronized void resume(int id, List<String> without, String savepoint)
+      throws IOException, ConfigException {
     RunAdmission.require(
         !statusOf(id).released,
         "run %d has ended for good. To continue from its model, submit it again with --from %1$d",
         id);
-    active.get(id).resume(without);
+    active.get(id).resume(without, savepoint);
     saveAndWake(id);
+  }
+
+  /** Starts or ends a drain. Returns the runs that still use the clusters. */
+  synchronized List<Integer> drain(boolean wanted) throws IOException {
+    store.setDrained(wanted);
+    wake();
+    return active.values().stream()
+        .filter(each -> each.hasSlot() || each.run().status().state == State.ENDING)
+        .map(each -> each.run().id())
+        .toList();
   }
 
   private List<Run> runs() {
@@ -219,6 +238,7 @@ public final class RunManager implements AutoCloseable {
             warn("runs are held up; retrying: " + ActiveRun.message(e));
           }
           warned = ActiveRun.message(e);
+          showOutage(warned);
         }
         // One change usually leads to the next, whereas a run may wait or train for days.
         wait(
@@ -232,6 +252,21 @@ public final class RunManager implements AutoCloseable {
       active.values().forEach(ActiveRun::detach);
       if (topics != null) {
         topics.close();
+      }
+    }
+  }
+
+  /** Otherwise the stored runs would look healthy for as long as Kafka is away. */
+  private void showOutage(String problem) {
+    for (ActiveRun each : active.values()) {
+      if (!closed && !each.run().status().hasEnded()) {
+        each.run().status().problem = "the server is held up: " + problem;
+        try {
+          each.save();
+        } catch (IOException e) {
+          // The disk may be what has failed, and the warning has said so.
+          return;
+        }
       }
     }
   }
@@ -275,6 +310,15 @@ public final class RunManager implements AutoCloseable {
   }
 
   private void schedule() {
+    if (store.isDrained()) {
+      for (ActiveRun each : active.values()) {
+        each.interrupt(DRAINED);
+        if (each.isReady()) {
+          each.run().status().reason = DRAINED;
+        }
+      }
+      return;
+    }
     List<ActiveRun> ready =
         active.values().stream()
             .filter(ActiveRun::isReady)

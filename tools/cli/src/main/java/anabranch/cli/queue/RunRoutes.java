@@ -34,7 +34,7 @@ final class RunRoutes implements FederationPage.RunSource {
   private static final Pattern CURVE = Pattern.compile("(\\d{1,9})/(metrics|result)");
   private static final int MAX_REQUEST_BYTES = 3 * RunAdmission.MAX_ARCHIVE_BYTES;
 
-  private record Resumption(List<String> without) {
+  private record Resumption(List<String> without, String savepoint) {
     Resumption {
       without = without == null ? List.of() : List.copyOf(without);
     }
@@ -109,14 +109,19 @@ final class RunRoutes implements FederationPage.RunSource {
       return Map.of(
           "sites", manager.features(Documents.decode("the request", body, Submission.class)));
     }
+    if (route.equals("drain") || route.equals("undrain")) {
+      return Map.of("busy", manager.drain(route.equals("drain")));
+    }
     Matcher command = COMMAND.matcher(route);
     RunAdmission.require(command.matches(), "unknown command");
     int id = Integer.parseInt(command.group(1));
     switch (command.group(2)) {
       case "enqueue" -> manager.enqueue(id);
       case "stop" -> manager.stop(id);
-      case "resume" ->
-          manager.resume(id, Documents.decode("the request", body, Resumption.class).without());
+      case "resume" -> {
+        Resumption how = Documents.decode("the request", body, Resumption.class);
+        manager.resume(id, how.without(), how.savepoint());
+      }
       default -> manager.delete(id);
     }
     return Map.of("id", id);

@@ -84,6 +84,15 @@ final class RunStatus {
   @JsonInclude(JsonInclude.Include.NON_NULL)
   String interruption;
 
+  /** Null unless the run has a job, or one of its jobs has had an exception. */
+  @JsonInclude(JsonInclude.Include.NON_NULL)
+  FlinkStatus flink;
+
+  /** Call this once the job has been cancelled. */
+  void leaveJob() {
+    flink = flink == null || flink.exception() == null ? null : flink.leftAs("CANCELED");
+  }
+
   boolean hasEnded() {
     return state == outcome;
   }

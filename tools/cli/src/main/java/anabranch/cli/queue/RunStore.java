@@ -22,6 +22,8 @@ public record RunStore(Path folder) {
   /** The name of the folder inside the server's state. */
   public static final String NAME = "run-store";
 
+  private static final String DRAINED = "drained";
+
   private record Counter(int last) {}
 
   /** Creates a folder for its owner only, and locks it until the channel is closed. */
@@ -64,6 +66,20 @@ public record RunStore(Path folder) {
           "there is no run %d: see 'anabranch run list'".formatted(id));
     }
     return Run.read(folderOf(id));
+  }
+
+  /** Whether no run may have a job. Maintenance may restart the server, so this is stored. */
+  boolean isDrained() {
+    return Files.exists(folder.resolve(DRAINED));
+  }
+
+  void setDrained(boolean drained) throws IOException {
+    if (drained) {
+      Files.write(folder.resolve(DRAINED), new byte[0]);
+    } else {
+      Files.deleteIfExists(folder.resolve(DRAINED));
+    }
+    Directories.sync(folder);
   }
 
   /** The id of a deleted run is not used again. */
