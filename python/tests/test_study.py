@@ -25,7 +25,9 @@ pd = pytest.importorskip("pandas")
 roc_auc_score = pytest.importorskip("sklearn.metrics").roc_auc_score
 SITES = "north", "st.mary", "st_mary"
 OPENERS = "law", "maths", "notary"
-TABLE = "  rows: rows.csv\nstatistics: {rows: [dose, ward, absent]}"
+# The tests compare pooled scores with those of single rows. test_limits_in_runs.py has sites that group them.
+UNGROUPED = "\nprivacy: {min_cell: 1}"
+TABLE = "  rows: rows.csv\nstatistics: {rows: [dose, ward, absent]}" + UNGROUPED
 RATE, MASKED = "training.learning-rate", {"protection.kind": "masked"}
 LOGISTIC = """
 import numpy as np
@@ -198,7 +200,7 @@ def test_an_excluded_site_reads_nothing_and_a_stopped_run_keeps_its_model(study)
 def test_statistics_scale_a_run_that_an_evaluator_then_validates(study):
     runs, pooled = study.runs, pd.concat(map(frame_of, SITES))
     study.invite("external", "--role=evaluator")
-    study.start_site("external", "privacy: {min_rows: 10, metrics: [heldOutAuc, scoreHistogram]}")
+    study.start_site("external", "privacy: {min_rows: 10, min_cell: 1, metrics: [heldOutAuc, scoreHistogram]}")
     private, missing = (runs.submit_statistics("rows", [column]) for column in ("id", "absent"))
     summed = runs.submit_statistics("rows", ["dose"], {"ward": ["Nord", "Süd"]})
     assert re.search(r"(north|mary) \(failed, the column 'absent' is missing\)", study.ended(missing).reason)
@@ -328,7 +330,7 @@ def test_sites_with_two_ranks_or_a_memory_budget_train_and_evaluate(study):
     app = write_app(study.folder / "distributed", DISTRIBUTED, "round.limit: 2\ntraining.batch-size: 20")
     for site, config in sites.items():
         study.invite(site)
-        study.start_site(site, config)
+        study.start_site(site, config + UNGROUPED)
         study.command(site, "site", "approve", AppFolder(app).archive.sha256)
     first = study.ended(study.runs.submit(app, sites=list(sites)))
     assert first.state == "finished", first.reason
