@@ -159,6 +159,7 @@ def test_statistics_withhold_and_group_instead_of_failing(study, protection):
         "rows", {"crp": None, "age": (0, 120, 1000), "troponin": None, "dialysis": None},
         {"ward": ["A", "B", "C"], "died": [0, 1]}, settings={"protection.kind": protection})
     result, logs = finished(study, run)
+    assert study.runs.show(run).reason == "the totals are complete"
     query = Query.read(json.loads((run.folder / "input.json").read_text()))
     assert len(totals_as_logged(run, layout_of(query), logs)) == 3
     for site, (rounds, _) in logs.items():

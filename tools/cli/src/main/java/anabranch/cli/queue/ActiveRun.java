@@ -298,7 +298,12 @@ final class ActiveRun {
       } else if (end.state() == State.FAILED) {
         status.suspend(end.reason());
       } else {
-        status.end(end.state(), end.reason());
+        // The sites end a statistics run through a stop rule that the operator has not set.
+        boolean hasTotals =
+            end.state() == State.FINISHED
+                && !run.definition().task().equals(RunDefinition.TRAINING)
+                && end.reason().endsWith("stop.target");
+        status.end(end.state(), hasTotals ? "the totals are complete" : end.reason());
       }
     } catch (ExecutionException e) {
       takeFailure(e.getCause());
