@@ -24,7 +24,8 @@ def test_they_decode_as_they_did(state):
     stored = [json.loads((FIXTURE / f"run-store/{run}/result.json").read_text()) for run in (1, 3)]
     assert statistics["columns"] == stored[1]["columns"]
     assert dict(evaluation["row"][1:]) == pytest.approx(dict(stored[0]["row"][1:]), rel=1e-12)
-    assert evaluation["withheld"] == ["west"]
+    with pytest.warns(anabranch.AnabranchWarning, match="in run 1, west sent no totals"):
+        assert anabranch.Runs(state).evaluation(1).attrs["withheld"] == [["west"]]
 
 
 def test_the_command_names_the_sites_with_limits(state, capsys):

@@ -142,6 +142,7 @@ class Runs:
         """Waits for evaluation runs, and returns a pandas DataFrame of models by sites.
 
         Its `attrs` have the points of the "roc" and "calibration" curves, in a list with one for each row.
+        "grouped", "withheld" and "max_error" describe the effect of the sites' limits in the same way.
 
         Args:
             runs: One or more runs, or their ids.
@@ -150,6 +151,8 @@ class Runs:
         results = [self._result(run, "evaluation") for run in chosen]
         frame = optional("pandas", "tables").DataFrame([dict(each["row"]) for each in results])
         frame.attrs.update({curve: [each[curve] for each in results] for curve in ("roc", "calibration")})
+        frame.attrs.update({name: [each.get(name) for each in results]  # results of release 0.3 lack these
+                            for name in ("grouped", "withheld", "max_error")})
         return frame.set_index("model") if results else frame
 
     def _result(self, run: Run | int, task: str) -> Document:
