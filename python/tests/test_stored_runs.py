@@ -136,3 +136,9 @@ def test_a_sites_approvals_and_confirmed_keys_stay_valid(state):
     assert [objection(offers[run], config, folder) for run in (7, 9, 10)] == [UNAPPROVED, None, None]
     assert offers[10].group.fingerprint == "2e9f51671dc7cf02194b71cdf7d81fb8"
     assert folder.last_approved("plain").sha256 == offers[10].code
+
+
+def test_a_stored_suspended_run_says_until_when_it_can_be_resumed():
+    run, = anabranch.Runs(FIXTURE.with_name("suspended-1")).list()
+    assert (run.state, run.resumable_until) == ("failed", "2027-01-29T13:55:02Z")
+    assert "'anabranch run resume 7' works until" in run.reason
