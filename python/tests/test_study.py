@@ -200,7 +200,8 @@ def test_an_excluded_site_reads_nothing_and_a_stopped_run_keeps_its_model(study)
 def test_statistics_scale_a_run_that_an_evaluator_then_validates(study):
     runs, pooled = study.runs, pd.concat(map(frame_of, SITES))
     study.invite("external", "--role=evaluator")
-    study.start_site("external", "privacy: {min_rows: 10, min_cell: 1, metrics: [heldOutAuc, scoreHistogram]}")
+    study.start_site("external",
+                     "privacy: {min_rows: 10, min_cell: 1, metrics: [heldOutAuc, scoreHistogram]}")
     private, missing = (runs.submit_statistics("rows", [column]) for column in ("id", "absent"))
     summed = runs.submit_statistics("rows", ["dose"], {"ward": ["Nord", "Süd"]})
     assert re.search(r"(north|mary) \(failed, the column 'absent' is missing\)", study.ended(missing).reason)
