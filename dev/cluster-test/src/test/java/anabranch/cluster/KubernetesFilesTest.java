@@ -124,7 +124,7 @@ class KubernetesFilesTest {
   @Test
   void imagesAreTaggedWithTheRelease() throws IOException {
     Matcher release =
-        Pattern.compile("<anabranch.release>(.*)<")
+        Pattern.compile("<anabranch.release>([0-9.]*[0-9])")
             .matcher(Files.readString(Repository.ROOT.resolve("pom.xml")));
     assertThat(release.find()).isTrue();
     JsonNode compose =
