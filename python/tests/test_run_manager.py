@@ -2,6 +2,7 @@
 """Runs on a Flink session cluster and a Kafka broker with ACLs, which are not the manager's own."""
 
 import contextlib
+import glob
 import json
 import os
 import urllib.request
@@ -186,6 +187,8 @@ def test_runs_survive_the_manager_and_the_whole_flink_cluster(study):
 
 def test_maintenance_of_flink_and_kafka_changes_no_result(study, undisturbed):
     run = hold(study, study.app, {**MOMENTUM, "training.extra.hold": 4}, sites=SITES[:2])
+    # A job deletes in the background, and one that is cancelled leaves that to a later round.
+    study.until(lambda: first_kept_update(study, run) > 0)
     # The cancelled jobs leave checkpoints that are older than the savepoint.
     job = working_job(study, run)
     for _ in range(3):
@@ -194,7 +197,6 @@ def test_maintenance_of_flink_and_kafka_changes_no_result(study, undisturbed):
     savepoint = stop_with_savepoint(study, job)
     job = working_job(study, run, other_than=job)
     assert flink(study, f"/jobs/{job}/checkpoints")["latest"]["restored"]["external_path"] == savepoint
-    assert first_kept_update(study, run) > 0
 
     study.command("operator", "run", "drain")
     assert study.running_jobs() == [] and study.runs.show(run).state == "queued"
@@ -216,6 +218,8 @@ def test_a_savepoint_that_the_manager_has_missed_can_be_named(study, undisturbed
     run = hold(study, study.app, MOMENTUM, sites=SITES[:2])
     study.kill("operator")
     savepoint = stop_with_savepoint(study, working_job(study, run))
+    # Flink deletes the job's checkpoints only after it has answered, and the manager would use one.
+    study.until(lambda: not glob.glob("*/checkpoints/*/chk-*", root_dir=study.home("checkpoints")))
     restart_flink(study)
     start_manager(study)
     assert "checkpoint is missing" in study.ended(run).reason
