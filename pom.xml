@@ -18,8 +18,8 @@
     <module>udf</module>
     <module>job</module>
     <module>client</module>
-    <module>tools/local</module>
-    <module>tools/dashboard</module>
+    <module>server/local</module>
+    <module>server/dashboard</module>
     <module>tools/cli</module>
     <module>tools/training</module>
     <module>tools/quickstart</module>

@@ -27,7 +27,7 @@ def entries(tier: str) -> list[str]:
 
 def list_problems() -> Iterator[str]:
     sources = collections.defaultdict(list)
-    for modules in "*", "tools/*", "dev/*":
+    for modules in "*", "server/*", "tools/*", "dev/*":
         for file in ROOT.glob(f"{modules}/src/test/java/**/*.java"):
             sources[file.stem].append(file)
     for tier, suffix in ("verify", "ITCase"), ("slow", "Test"), ("full", ""):

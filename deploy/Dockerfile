@@ -16,6 +16,7 @@ COPY kafka-setup kafka-setup
 COPY udf udf
 COPY client client
 COPY job job
+COPY server server
 COPY tools tools
 COPY dev dev
 RUN --mount=type=cache,target=/root/.m2 \

@@ -13,7 +13,7 @@ from typing import Any
 from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 
 JOB_MODULES = "protocol", "udf", "job"
-MODULES = *JOB_MODULES, "client", "kafka-setup", "tools/local", "tools/dashboard", "tools/cli"
+MODULES = *JOB_MODULES, "client", "kafka-setup", "server/local", "server/dashboard", "tools/cli"
 REQUIREMENTS = ("a JDK 17, 21 or 25 (set JAVA_HOME if it is not the default) and Maven 3.8 or newer. "
                 "environment.yml installs both, and on Windows the server needs WSL; see docs/installation.md")
 COMPILE_TIME_ONLY = "scala-reflect-"  # for the logging macros, which were expanded when Kafka was compiled
@@ -33,7 +33,7 @@ class Jars(BuildHookInterface):  # type: ignore[type-arg]
         launcher = root / "tools/cli/target/launcher"
         job, cli = output(root, "job", "-cluster"), output(root, "tools/cli")
         assert job and cli
-        files = {root / "tools/local/target/launcher/jvm.options": "jvm.options",
+        files = {root / "server/local/target/launcher/jvm.options": "jvm.options",
                  launcher / "jvm.options": "cli.options", launcher / "jvm-serve.options": "jvm-serve.options",
                  job: "job/anabranch-job.jar"}
         self._scratch = tempfile.TemporaryDirectory()

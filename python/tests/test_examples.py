@@ -124,6 +124,7 @@ def test_sites_with_other_class_folders_agree_on_the_indices(tmp_path):
 @pytest.mark.parametrize("name", NAMES)
 def test_one_command_simulates_it(name, tmp_path):
     shutil.copytree(EXAMPLES, tmp_path / "python/examples", ignore=shutil.ignore_patterns("sites"))
+    (tmp_path / "server").symlink_to(ROOT / "server")
     (tmp_path / "tools").symlink_to(ROOT / "tools")
     done = subprocess.run([sys.executable, "python/examples/run.py", name], cwd=tmp_path, capture_output=True,
                           encoding="utf-8", timeout=2 * PATIENCE)

@@ -190,11 +190,11 @@ def of_wheel(folder: pathlib.Path) -> Build:
 
 def clones(path: pathlib.Path) -> Iterator[pathlib.Path]:
     """Folders around a path that are clones in which Maven has built."""
-    return (each for each in path.parents if (each / "tools/local/target/launcher/classpath").is_file())
+    return (each for each in path.parents if (each / "server/local/target/launcher/classpath").is_file())
 
 
 def of_clone(folder: pathlib.Path) -> Build:
-    return of_module(folder / "tools/local")
+    return of_module(folder / "server/local")
 
 
 def of_module(module: pathlib.Path) -> Build:

@@ -122,8 +122,8 @@ class LauncherBuildTest {
   @ValueSource(
       strings = {
         "udf/src/main/resources/META-INF/services/a",
-        "tools/dashboard/src/main/java/A.java",
-        "tools/local/pom.xml",
+        "server/dashboard/src/main/java/A.java",
+        "server/local/pom.xml",
         "dev/bench/src/main/java/A.java"
       })
   void changeInAnyModuleTriggersABuild(String path) throws Exception {
