@@ -20,6 +20,7 @@
     <module>client</module>
     <module>server/local</module>
     <module>server/dashboard</module>
+    <module>server/runs</module>
     <module>tools/cli</module>
     <module>tools/training</module>
     <module>tools/quickstart</module>
@@ -170,6 +171,11 @@
       <dependency>
         <groupId>anabranch</groupId>
         <artifactId>dashboard</artifactId>
+        <version>${project.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>anabranch</groupId>
+        <artifactId>runs</artifactId>
         <version>${project.version}</version>
       </dependency>
       <dependency>

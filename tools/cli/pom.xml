@@ -22,6 +22,10 @@
       <artifactId>dashboard</artifactId>
     </dependency>
     <dependency>
+      <groupId>anabranch</groupId>
+      <artifactId>runs</artifactId>
+    </dependency>
+    <dependency>
       <groupId>info.picocli</groupId>
       <artifactId>picocli</artifactId>
     </dependency>

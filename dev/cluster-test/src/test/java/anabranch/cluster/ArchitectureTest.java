@@ -52,6 +52,17 @@ class ArchitectureTest {
   }
 
   @Test
+  void serverDoesNotDependOnCommands() {
+    noClasses()
+        .that()
+        .resideInAnyPackage("anabranch.server..", "anabranch.local..")
+        .should()
+        .dependOnClassesThat()
+        .resideInAnyPackage("anabranch..cli..", "picocli..")
+        .check(PRODUCT);
+  }
+
+  @Test
   void noClassAssignsAFieldOfAnotherRoundClass() {
     noClasses()
         .should()

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cli;
 
-import anabranch.cli.queue.StandingOpener;
+import anabranch.server.runs.StandingOpener;
 import anabranch.client.invitation.Invitation;
 import anabranch.client.protection.Opener;
 import anabranch.client.protection.OpenerService;

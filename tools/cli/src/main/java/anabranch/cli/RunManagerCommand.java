@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cli;
 
-import anabranch.cli.doctor.FlinkRest;
-import anabranch.cli.queue.ClusterJobs;
-import anabranch.cli.queue.RunHost;
-import anabranch.cli.queue.RunJobs;
-import anabranch.cli.queue.RunManager;
+import anabranch.server.flink.FlinkRest;
+import anabranch.server.runs.ClusterJobs;
+import anabranch.server.runs.RunHost;
+import anabranch.server.runs.RunJobs;
+import anabranch.server.runs.RunManager;
 import anabranch.client.invitation.TokenEndpoints;
 import anabranch.client.topic.KafkaConnection;
 import anabranch.client.topic.RosterTopic;

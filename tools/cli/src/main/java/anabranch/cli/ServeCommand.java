@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cli;
 
-import anabranch.cli.queue.EmbeddedJobs;
-import anabranch.cli.queue.RunHost;
-import anabranch.cli.queue.RunManager;
-import anabranch.cli.queue.RunStore;
+import anabranch.server.runs.EmbeddedJobs;
+import anabranch.server.runs.RunHost;
+import anabranch.server.runs.RunManager;
+import anabranch.server.runs.RunStore;
 import anabranch.client.invitation.LocalLogin;
 import anabranch.client.topic.AnnouncementReader;
 import anabranch.client.topic.RoundReportReader;

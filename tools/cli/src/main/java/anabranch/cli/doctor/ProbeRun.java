@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cli.doctor;
 
+import anabranch.server.flink.FlinkRest;
 import anabranch.job.doctor.NodeReport;
 import anabranch.job.doctor.ProbeJob;
 import com.fasterxml.jackson.databind.JsonNode;

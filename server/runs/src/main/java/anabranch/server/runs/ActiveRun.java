@@ -1,0 +1,427 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.server.runs;
+
+import anabranch.server.flink.FlinkRest;
+import anabranch.server.runs.RunStatus.State;
+import anabranch.job.config.ConfigException;
+import anabranch.protocol.message.Announcement;
+import java.io.IOException;
+import java.io.PrintWriter;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Future;
+import java.util.stream.Collectors;
+import org.apache.flink.util.ExceptionUtils;
+import org.apache.kafka.common.KafkaException;
+import org.apache.kafka.common.errors.RetriableException;
+
+/**
+ * Moves a run that still has topics through its states. Each step can be repeated, and a state is
+ * stored before anything rests on it, so a restarted manager continues where the last one stopped.
+ */
+final class ActiveRun {
+  private static final Duration RETRY = Duration.ofSeconds(5);
+  private static final Duration STALLED = Duration.ofMinutes(1);
+
+  /** For a site to report a decision that it has changed just before a run was resumed. */
+  private static final Duration REPORTING = Duration.ofSeconds(10);
+
+  /** For the initial model to be published, and for an offline site to fetch the final one. */
+  private static final Duration PATIENCE = Duration.ofDays(1);
+
+  /** Of the job, without a new version in between. */
+  private static final int MAX_FAILURES = 3;
+
+  private static final int MAX_NAMES = 5;
+
+  /** What all runs share. */
+  record Context(
+      RunHost host,
+      RunSettings settings,
+      KeyGroups keys,
+      ExecutorService threads,
+      PrintWriter out) {}
+
+  private final Run run;
+  private final RunStatus status;
+  private final Context context;
+
+  private JobWatch watch;
+  private Future<JobWatch.End> watching;
+  private Future<RunArchive.Result> archiving;
+  private String stored;
+  private String printed = "";
+  private String awaited = "";
+  private long retryAt = System.nanoTime();
+  private long completeAt = System.nanoTime();
+  private long settledAt = System.nanoTime();
+  private long version = -1;
+  private int failures;
+
+  ActiveRun(Run run, Context context) {
+    this.run = run;
+    this.status = run.status();
+    this.context = context;
+    this.stored = Documents.encode(status);
+  }
+
+  Run run() {
+    return run;
+  }
+
+  /** An error delays only this run. */
+  void advance(RunTopics topics) {
+    if (isDelayed()) {
+      return;
+    }
+    try {
+      topics.admit(run);
+      if (status.outcome == null || status.outcome == State.FINISHED) {
+        run.current().sites().forEach(site -> status.sites.put(site, topics.stateOf(site, run)));
+      }
+      if (status.outcome == null) {
+        checkMembers(topics);
+      }
+      switch (status.state) {
+        case SUBMITTING -> expireSubmission();
+        case QUEUED -> status.problem = "";
+        case RUNNING -> followJob();
+        case ENDING -> archive();
+        case FAILED -> status.problem = status.isSuspended() ? "" : status.problem;
+        default -> {}
+      }
+    } catch (ConfigException e) {
+      // A plug-in may be missing after a restart. The run keeps its state but not its slot.
+      status.enqueue("");
+      retryLater(e);
+    } catch (IOException | ExecutionException | RuntimeException e) {
+      retryLater(e instanceof ExecutionException ? e.getCause() : e);
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    }
+  }
+
+  private boolean isDelayed() {
+    return System.nanoTime() - retryAt < 0;
+  }
+
+  void retryLater(Throwable problem) {
+    status.problem = message(problem);
+    retryAt = System.nanoTime() + RETRY.toNanos();
+  }
+
+  static String message(Throwable problem) {
+    return FlinkStatus.withoutSecrets(
+        Objects.requireNonNullElse(problem.getMessage(), problem.toString()));
+  }
+
+  private void expireSubmission() {
+    if (isOld(run.definition().submittedAt())) {
+      status.end(State.FAILED, "the initial model was never published: submit the run again");
+    }
+  }
+
+  private static boolean isOld(String time) {
+    return Instant.parse(time).plus(PATIENCE).isBefore(Instant.now());
+  }
+
+  private void checkMembers(RunTopics topics) throws IOException {
+    List<String> absent = new ArrayList<>(run.current().sites());
+    int spare = absent.size() - run.current().neededSites();
+    List<String> lost =
+        run.sitesIn(Outbox.Entry.FAILED, Outbox.Entry.REFUSED, Outbox.Entry.REVOKED);
+    boolean isOver =
+        watch != null
+            && watch.head().filter(head -> head.state() == Announcement.State.FINISHED).isPresent();
+    boolean isSettled = status.state != State.SUBMITTING && System.nanoTime() - settledAt > 0;
+    if (lost.size() > spare && !isOver && isSettled) {
+      boolean isRefused = lost.equals(run.sitesIn(Outbox.Entry.REFUSED));
+      status.suspend(
+          (isRefused ? "too many sites have refused: " : "too few sites are left: ")
+              + describe(lost));
+      return;
+    }
+    absent.removeAll(run.sitesIn(Outbox.Entry.READY, Outbox.Entry.RUNNING, Outbox.Entry.FINISHED));
+    awaited =
+        context
+            .keys()
+            .advance(run, topics)
+            .orElse(absent.size() > spare ? "waiting for " + describe(absent) : "");
+    if (awaited.isEmpty()) {
+      completeAt = System.nanoTime();
+    } else if (status.state == State.QUEUED) {
+      status.reason = awaited;
+    }
+  }
+
+  private String describe(List<String> sites) {
+    Map<Outbox.Entry, List<String>> alike =
+        sites.stream()
+            .limit(MAX_NAMES)
+            .collect(
+                Collectors.groupingBy(status.sites::get, LinkedHashMap::new, Collectors.toList()));
+    return alike.entrySet().stream()
+            .map(each -> "%s (%s)".formatted(String.join(", ", each.getValue()), each.getKey()))
+            .collect(Collectors.joining(", "))
+        + (sites.size() > MAX_NAMES ? " and %d more".formatted(sites.size() - MAX_NAMES) : "");
+  }
+
+  /** Whether it lacks only a slot. */
+  boolean isReady() {
+    return status.state == State.QUEUED && awaited.isEmpty() && !isDelayed();
+  }
+
+  boolean hasSlot() {
+    return status.state == State.RUNNING || watching != null;
+  }
+
+  void start() {
+    status.state = State.RUNNING;
+    status.reason = "";
+    status.startedAt = Objects.requireNonNullElse(status.startedAt, Instant.now().toString());
+  }
+
+  /** Gives up the slot if the run cannot use it. It resumes from its checkpoint later. */
+  void yieldIfStalled() {
+    if (watch != null
+        && status.state == State.RUNNING
+        && (watch.idle().compareTo(STALLED) > 0
+            || System.nanoTime() - completeAt > STALLED.toNanos())) {
+      watch.request(State.QUEUED, "it gives way while it makes no progress");
+    }
+  }
+
+  /** Has its job cancelled, if it has one. It returns to the queue with its checkpoint. */
+  void interrupt(String why) {
+    if (status.state == State.RUNNING) {
+      status.interruption = why;
+    }
+  }
+
+  /**
+   * Queues a suspended run again. With sites to leave out, the run may also be waiting for them.
+   *
+   * @param savepoint from which a suspended run's job starts instead of its checkpoint, or null
+   * @throws IllegalArgumentException if it cannot continue so; nothing has changed then
+   */
+  void resume(List<String> without, String savepoint) throws IOException, ConfigException {
+    RunAdmission.require(
+        status.state != State.ENDING,
+        "run %d is storing its results: try again in a moment",
+        run.id());
+    RunAdmission.require(
+        status.isSuspended()
+            || savepoint == null
+                && !without.isEmpty()
+                && List.of(State.QUEUED, State.RUNNING).contains(status.state),
+        "run %d is %s, and only a suspended run can be resumed",
+        run.id(),
+        status.state.name().toLowerCase(Locale.ROOT));
+    if (!without.isEmpty()) {
+      RunAdmission.requireViableWithout(run, without, context.settings());
+    }
+    if (savepoint != null) {
+      context
+          .host()
+          .jobs()
+          .startNextFrom(savepoint, run.definition().federation(), run.checkpoints());
+    }
+    status.leftOut.addAll(without);
+    if (status.isSuspended()) {
+      status.resume();
+      settledAt = System.nanoTime() + REPORTING.toNanos();
+      failures = 0;
+      retryAt = System.nanoTime();
+    } else {
+      interrupt("it restarts without " + String.join(", ", without));
+    }
+    status.outdated.removeAll(status.leftOut);
+    status.leftOut.forEach(site -> status.sites.put(site, new Outbox.Entry("left out", "")));
+    // It is not ready until its sites have been checked again.
+    awaited = "waiting for the sites";
+  }
+
+  private void cancelJob() throws Exception {
+    context.host().jobs().cancel(run.definition().federation(), run.checkpoints());
+  }
+
+  private void followJob() throws IOException, ConfigException, InterruptedException {
+    if (watching == null && status.interruption != null) {
+      // A job on another cluster may have outlived the last watch.
+      JobWatch.End end = new JobWatch.End(State.QUEUED, status.interruption);
+      watching =
+          context
+              .threads()
+              .submit(
+                  () -> {
+                    cancelJob();
+                    return end;
+                  });
+    } else if (watching == null) {
+      Map<String, String> settings =
+          context.settings().ofJob(run.current(), context.keys().openers(run));
+      watch =
+          new JobWatch(
+              run,
+              context.host(),
+              settings,
+              text -> context.out().printf("warning  run %d: %s%n", run.id(), text));
+      watching = context.threads().submit(watch);
+    }
+    // Read first, so that the watch's last status is taken before its end.
+    boolean isDone = watching.isDone();
+    if (watch != null) {
+      watch.flink().ifPresent(newest -> status.flink = newest.after(status.flink));
+      watch.head().ifPresent(this::take);
+      if (status.interruption != null) {
+        watch.request(State.QUEUED, status.interruption);
+      }
+    }
+    if (!isDone) {
+      return;
+    }
+    try {
+      JobWatch.End end = watching.get();
+      if (end.state() == State.QUEUED) {
+        status.interruption = null;
+        status.leaveJob();
+        status.enqueue(end.reason());
+      } else if (end.state() == State.FAILED) {
+        status.suspend(end.reason());
+      } else {
+        // The sites end a statistics run through a stop rule that the operator has not set.
+        boolean hasTotals =
+            end.state() == State.FINISHED
+                && !run.definition().task().equals(RunDefinition.TRAINING)
+                && end.reason().endsWith("stop.target");
+        status.end(end.state(), hasTotals ? "the totals are complete" : end.reason());
+      }
+    } catch (ExecutionException e) {
+      takeFailure(e.getCause());
+    } finally {
+      watch = null;
+      watching = null;
+    }
+  }
+
+  private void takeFailure(Throwable failure) {
+    Optional<FlinkRest.RefusedException> refusal =
+        ExceptionUtils.findThrowable(failure, FlinkRest.RefusedException.class);
+    if (refusal.isPresent() && refusal.get().isBadRequest()) {
+      status.flink = FlinkStatus.of("FAILED", refusal.get().trace(), System.currentTimeMillis(), 0);
+    }
+    status.flink = status.flink == null ? null : status.flink.leftAs(FlinkStatus.UNKNOWN);
+    boolean isOutage =
+        failure instanceof IOException
+            || failure instanceof KafkaException
+            || ExceptionUtils.findThrowable(failure, RetriableException.class).isPresent();
+    failures += isOutage ? 0 : 1;
+    if (failures >= MAX_FAILURES) {
+      status.problem = "";
+      status.suspend(message(failure));
+    } else {
+      retryLater(failure);
+    }
+  }
+
+  private void take(Announcement head) {
+    failures = head.modelVersion() > version ? 0 : failures;
+    version = head.modelVersion();
+    status.problem = "";
+    // The job waits briefly before most rounds, which is not worth a line.
+    status.reason =
+        awaited.isEmpty() && watch.idle().compareTo(RETRY) > 0 ? head.displayedReason() : awaited;
+    watch
+        .flink()
+        .map(FlinkStatus::trouble)
+        .filter(text -> !text.isEmpty())
+        .ifPresent(text -> status.reason = text);
+  }
+
+  private void archive() throws ExecutionException, InterruptedException {
+    if (watching != null && !watching.isDone()) {
+      if (watch != null) {
+        watch.request(status.outcome, status.reason);
+      }
+      return;
+    }
+    watch = null;
+    watching = null;
+    if (archiving == null) {
+      boolean started = status.startedAt != null;
+      boolean wanted = started && !status.deleted;
+      archiving =
+          context
+              .threads()
+              .submit(
+                  () -> {
+                    if (started) {
+                      cancelJob();
+                    }
+                    return wanted ? new RunArchive(run, context.host().admin()).store() : null;
+                  });
+    }
+    if (archiving.isDone()) {
+      Future<RunArchive.Result> done = archiving;
+      archiving = null;
+      status.result = done.get();
+      status.leaveJob();
+      status.state = status.outcome;
+      status.problem = "";
+      status.endedAt = Instant.now().toString();
+      if (status.state != State.FINISHED) {
+        run.sitesIn(Outbox.Entry.READY, Outbox.Entry.RUNNING)
+            .forEach(site -> status.sites.put(site, new Outbox.Entry("stopped", "")));
+      }
+    }
+  }
+
+  /** Whether nobody needs its topics any more. */
+  boolean canBeReleased() {
+    return status.hasEnded()
+        && !status.isSuspended()
+        && !isDelayed()
+        && (status.deleted
+            || status.state != State.FINISHED
+            || isOld(status.endedAt)
+            || run.sitesIn(Outbox.Entry.READY, Outbox.Entry.RUNNING, Outbox.Entry.OFFLINE)
+                .isEmpty());
+  }
+
+  /** Stores and prints the status if it has changed. */
+  void save() throws IOException {
+    String current = Documents.encode(status);
+    if (!current.equals(stored)) {
+      run.save();
+      stored = current;
+    }
+    String detail = status.problem.isEmpty() ? status.reason : status.problem + "; retrying";
+    String line =
+        status.isSuspended()
+            ? "suspended: %s; 'anabranch run resume %d' continues it until %s"
+                .formatted(detail, run.id(), status.resumableUntil)
+            : status.state.name().toLowerCase(Locale.ROOT)
+                + (detail.isEmpty() ? "" : ": " + detail);
+    boolean isBrief = status.state == State.SUBMITTING || status.state == State.ENDING;
+    if (!line.equals(printed) && !(isBrief && status.problem.isEmpty())) {
+      context.out().printf("run %-4d %s%n", run.id(), line.replaceAll("\\p{C}", " "));
+      printed = line;
+    }
+  }
+
+  /** Stops watching without changing the stored state. */
+  void detach() {
+    if (watch != null) {
+      watch.request(State.RUNNING, "");
+    }
+  }
+}

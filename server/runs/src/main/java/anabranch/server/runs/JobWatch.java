@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.server.runs;
+
+import anabranch.client.topic.AnnouncementReader;
+import anabranch.client.topic.RoundReportReader;
+import anabranch.job.config.ConfigException;
+import anabranch.job.config.FederationConfig;
+import anabranch.local.versions.VersionKeeper;
+import anabranch.protocol.message.Announcement;
+import anabranch.protocol.message.RoundReport;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.Callable;
+import java.util.function.Consumer;
+
+/** Starts a run's job and follows it, in a thread of its own. */
+final class JobWatch implements Callable<JobWatch.End> {
+  private static final Duration POLL = Duration.ofMillis(250);
+  private static final Duration HEALTH_PERIOD = Duration.ofSeconds(1);
+
+  /** Why watching has ended, and the state that the run takes. */
+  record End(RunStatus.State state, String reason) {}
+
+  private final Run run;
+  private final RunHost host;
+  private final Map<String, String> settings;
+  private final FederationConfig config;
+  private final Consumer<String> warnings;
+  private final int sites;
+
+  private volatile End requested;
+  private volatile Announcement head;
+  private volatile FlinkStatus flink;
+  private volatile long activeAt = System.nanoTime();
+  private int refusedInRow;
+
+  JobWatch(Run run, RunHost host, Map<String, String> settings, Consumer<String> warnings)
+      throws ConfigException {
+    this.run = run;
+    this.host = host;
+    this.settings = settings;
+    this.config = RunSettings.load(settings);
+    this.warnings = warnings;
+    this.sites = run.current().sites().size();
+  }
+
+  /** Ends watching. With {@code QUEUED}, the job is cancelled so that another can take its slot. */
+  void request(RunStatus.State state, String reason) {
+    requested = new End(state, reason);
+  }
+
+  /** Empty until the job has been submitted. */
+  Optional<Announcement> head() {
+    return Optional.ofNullable(head);
+  }
+
+  Optional<FlinkStatus> flink() {
+    return Optional.ofNullable(flink);
+  }
+
+  /** For how long no round has been open in a job that works. */
+  Duration idle() {
+    return head == null ? Duration.ZERO : Duration.ofNanos(System.nanoTime() - activeAt);
+  }
+
+  @Override
+  public End call() throws Exception {
+    RunArchive archive = new RunArchive(run, host.admin());
+    End end;
+    try (AnnouncementReader plans = new AnnouncementReader(host.admin(), run.topics());
+        RoundReportReader reports = new RoundReportReader(host.admin(), run.topics())) {
+      Announcement first =
+          plans.poll(Duration.ZERO).stream()
+              .reduce((older, newer) -> newer)
+              .orElseThrow(() -> new IllegalStateException("the run has no initial model"));
+      try (RunJobs.Job job = host.jobs().start(settings, run.checkpoints(), first.sequence() > 0);
+          VersionKeeper keeper = VersionKeeper.startForBest(host.admin(), config, warnings)) {
+        activeAt = System.nanoTime();
+        head = first;
+        archive.copyReports(reports);
+        long checkedAt = System.nanoTime();
+        do {
+          follow(plans.poll(POLL));
+          List<RoundReport> news = reports.poll(Duration.ZERO);
+          archive.append(news);
+          news.forEach(this::countRefusals);
+          if (System.nanoTime() - checkedAt > HEALTH_PERIOD.toNanos()) {
+            flink = job.status();
+            job.requireHealth();
+            checkedAt = System.nanoTime();
+          }
+          boolean isDone = head.state() == Announcement.State.FINISHED && keeper.hasJudged(head);
+          end = isDone ? new End(RunStatus.State.FINISHED, head.stateReason()) : requested;
+        } while (end == null);
+      }
+    }
+    if (end.state() == RunStatus.State.QUEUED) {
+      host.jobs().cancel(config.federation(), run.checkpoints());
+    }
+    return end;
+  }
+
+  private void follow(List<Announcement> news) {
+    head = news.stream().reduce(head, (older, newer) -> newer);
+    if (head.plan() != null && (flink == null || flink.trouble().isEmpty())) {
+      activeAt = System.nanoTime();
+    }
+  }
+
+  /** A run waits for absent sites, but not for those that keep skipping or being rejected. */
+  private void countRefusals(RoundReport report) {
+    boolean refused =
+        !report.failure().isEmpty()
+            && report.deliveries() != null
+            && report.deliveries().refused().count() > sites - report.cohort().quorum();
+    refusedInRow = refused ? refusedInRow + 1 : 0;
+    if (refusedInRow >= config.round().retry().pauseAfter()) {
+      request(
+          RunStatus.State.FAILED,
+          "%d rounds failed in a row: %s".formatted(refusedInRow, report.failure()));
+    }
+  }
+}

@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.server.runs;
+
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+
+/**
+ * The newest report of a site or unmasking server. Its content is untrusted.
+ *
+ * @param key a site's own public key, signed with its enrolled key; or a server's identity
+ * @param maxRuns how many runs the site takes at a time
+ * @param runs by the run's uid
+ * @param deals an unmasking server's contributions, by key group
+ * @param features what a site can do beyond release 0.3
+ */
+record Outbox(
+    String key,
+    int maxRuns,
+    Map<String, Entry> runs,
+    Map<String, String> deals,
+    List<String> features) {
+  static final Outbox EMPTY = new Outbox(null, 0, null, null, null);
+
+  /** A member repeats its report at this interval while it has runs. */
+  static final Duration HEARTBEAT = Duration.ofSeconds(20);
+
+  Outbox {
+    key = Objects.requireNonNullElse(key, "");
+    runs = runs == null ? Map.of() : Map.copyOf(runs);
+    deals = deals == null ? Map.of() : Map.copyOf(deals);
+    features = features == null ? List.of() : List.copyOf(features);
+  }
+
+  /** Every release that reports features keeps the state of the runs listed as suspended. */
+  boolean keepsSuspended() {
+    return !features.isEmpty();
+  }
+
+  /** A member's state in one run. */
+  record Entry(String state, String detail) {
+    static final String READY = "ready";
+    static final String RUNNING = "running";
+    static final String FINISHED = "finished";
+    static final String FAILED = "failed";
+    static final String REFUSED = "refused";
+    static final String OFFLINE = "offline";
+    static final String REVOKED = "revoked";
+
+    private static final int MAX_LENGTH = 500;
+
+    Entry {
+      state = printable(state);
+      detail = printable(detail);
+    }
+
+    private static String printable(String text) {
+      return text == null
+          ? ""
+          : text.substring(0, Math.min(text.length(), MAX_LENGTH)).replaceAll("\\p{C}", " ");
+    }
+
+    @Override
+    public String toString() {
+      return detail.isEmpty() ? state : state + ", " + detail;
+    }
+  }
+}

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.server.runs;
+
+import anabranch.protocol.Topics;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.List;
+
+/** A stored run. */
+record Run(Path folder, RunDefinition definition, RunStatus status) {
+  static final String DEFINITION = "run.json";
+  static final String STATUS = "status.json";
+
+  static Run read(Path folder) throws IOException {
+    return new Run(
+        folder,
+        Documents.read(folder.resolve(DEFINITION), RunDefinition.class),
+        Documents.read(folder.resolve(STATUS), RunStatus.class));
+  }
+
+  int id() {
+    return definition.id();
+  }
+
+  /** The definition without the sites that the operator has left out since. */
+  RunDefinition current() {
+    return definition.without(status.leftOut);
+  }
+
+  Topics topics() {
+    return new Topics(definition.federation());
+  }
+
+  Path reports() {
+    return folder.resolve("reports.jsonl");
+  }
+
+  Path checkpoints() {
+    return folder.resolve("checkpoints");
+  }
+
+  /** The sites that are in one of these states. */
+  List<String> sitesIn(String... states) {
+    return status.sites.keySet().stream()
+        .filter(site -> List.of(states).contains(status.sites.get(site).state()))
+        .toList();
+  }
+
+  void save() throws IOException {
+    Documents.write(folder.resolve(STATUS), status);
+  }
+}

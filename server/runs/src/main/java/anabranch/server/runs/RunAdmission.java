@@ -1,0 +1,190 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.server.runs;
+
+import anabranch.job.config.ConfigException;
+import anabranch.job.config.ConfigWarnings;
+import anabranch.job.config.FederationConfig;
+import anabranch.kafka.security.Role;
+import anabranch.protocol.Bytes;
+import anabranch.protocol.message.Openers;
+import anabranch.protocol.message.Protection;
+import anabranch.protocol.model.Digest;
+import anabranch.protocol.privacy.KeyStream;
+import anabranch.protocol.privacy.Masks;
+import java.io.IOException;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.TreeSet;
+
+/** Checks a submission, and turns it into a stored run with topics. */
+record RunAdmission(RunStore store, RunSettings settings, RunTopics topics) {
+  // With the limit on unfinished runs, these keep a member's inbox within one Kafka record.
+  static final int MAX_ARCHIVE_BYTES = 800 << 10;
+  private static final int MAX_OFFER_BYTES = 3_000;
+  private static final int MAX_SITES = 500;
+
+  record Admitted(Run run, FederationConfig config, List<String> warnings) {}
+
+  /**
+   * @throws IllegalArgumentException if the submission is refused; nothing is stored then
+   */
+  Admitted admit(Submission request) throws ConfigException, IOException {
+    require(
+        settings.server().signed(),
+        "runs need enrolled sites: set 'auth: signed' in the server's configuration, and restart it");
+    require(
+        request.archive().length <= MAX_ARCHIVE_BYTES,
+        "the app is larger than %d KiB",
+        MAX_ARCHIVE_BYTES >> 10);
+    require(
+        request.input() == null || request.input().length <= MAX_ARCHIVE_BYTES,
+        "the run's columns or statistics take more than %d KiB: use fewer columns or bins",
+        MAX_ARCHIVE_BYTES >> 10);
+    Membership membership = topics.membership();
+    membership.refresh();
+    List<String> sites = sites(request);
+    boolean trains = request.task().equals(RunDefinition.TRAINING);
+    Map<String, String> resolved = settings.resolve(request.settings(), sites.size(), trains);
+    List<String> openers =
+        RunSettings.protection(resolved) == Protection.Kind.MASKED ? openers(sites) : List.of();
+    FederationConfig config = settings.validate(resolved, sites.size());
+    int offered =
+        Documents.JSON.writeValueAsBytes(
+                List.of(request.app(), request.signatures(), RunDefinition.extraOf(resolved)))
+            .length;
+    require(
+        offered <= MAX_OFFER_BYTES,
+        "training.extra and the reviewers' signatures take %d bytes, and the limit is %d: move long values into the app",
+        offered,
+        MAX_OFFER_BYTES);
+
+    int id;
+    do {
+      id = store.nextId();
+      // Topics with this name would belong to somebody else, and the run would delete them.
+    } while (topics.exist(id));
+    Map<String, String> effective = new TreeMap<>(config.publicSettings());
+    effective.remove("federation");
+    RunDefinition definition =
+        new RunDefinition(
+            id,
+            Bytes.of(KeyStream.freshKey()).toHex().substring(0, 16),
+            new RunNames(settings.server().federation()).of(id).federation(),
+            request.task(),
+            sha256(request.input()),
+            request.app(),
+            sha256(request.archive()),
+            request.signatures(),
+            sites,
+            openers,
+            resolved,
+            effective,
+            request.from(),
+            Instant.now().toString());
+
+    List<String> warnings = new ArrayList<>(ConfigWarnings.atStartup(config));
+    ConfigWarnings.ofStopMetric(config).ifPresent(warnings::add);
+    if (!membership.hasAcls() && sites.size() < membership.sites().size()) {
+      warnings.add(
+          "the broker has no ACLs, so the sites that this run leaves out can still read it");
+    }
+    return new Admitted(store.create(definition, request), config, warnings);
+  }
+
+  private static String sha256(byte[] content) {
+    return content == null ? null : Digest.ofContent(content, 0, content.length).toHex();
+  }
+
+  List<String> sites(Submission request) {
+    List<String> requested = request.sites();
+    List<String> enrolled = topics.membership().sites();
+    require(!enrolled.isEmpty(), "no site is enrolled: add one with 'anabranch invite NAME'");
+    // Even statistics of an evaluator's data would leak into the training that it is to validate.
+    List<String> all =
+        enrolled.stream()
+            .filter(
+                site ->
+                    request.task().equals(RunDefinition.EVALUATION)
+                        || !topics.membership().isEvaluator(site))
+            .toList();
+    List<String> sites = requested.isEmpty() ? all : List.copyOf(new TreeSet<>(requested));
+    require(
+        sites.size() <= MAX_SITES,
+        "a run has at most %d sites: choose some with --sites",
+        MAX_SITES);
+    require(!sites.isEmpty(), "all sites are evaluators: invite one that trains");
+    for (String site : sites) {
+      require(
+          enrolled.contains(site),
+          "'%s' is not an enrolled site. The sites are %s",
+          site,
+          String.join(", ", enrolled));
+      require(
+          !request.task().equals(RunDefinition.TRAINING) || !topics.membership().isEvaluator(site),
+          "%s is an evaluator, so it cannot train: choose other sites",
+          site);
+      requireLogin(site, Role.SITE);
+    }
+    return sites;
+  }
+
+  private List<String> openers(List<String> sites) {
+    require(
+        sites.size() >= Masks.FEWEST_CONTRIBUTORS,
+        "a masked run needs at least %d sites, and this one has %d",
+        Masks.FEWEST_CONTRIBUTORS,
+        sites.size());
+    List<String> openers = topics.membership().openers();
+    require(
+        !openers.isEmpty() && openers.size() <= Openers.MOST,
+        "a masked run needs 1 to %d unmasking servers, and there are %d. Under 'serve --address', add each with 'anabranch invite NAME --role opener'. On a cluster, name them with 'run-manager --openers'",
+        Openers.MOST,
+        openers.size());
+    for (String opener : openers) {
+      require(
+          !topics.membership().isSite(opener),
+          "%s is a site: give the unmasking server another name",
+          opener);
+      requireLogin(opener, Role.OPENER);
+    }
+    return openers;
+  }
+
+  /** Refuses to leave out sites that the run does not have, or that it cannot do without. */
+  static void requireViableWithout(Run run, List<String> absent, RunSettings settings)
+      throws ConfigException, IOException {
+    for (String site : absent) {
+      require(
+          run.definition().sites().contains(site),
+          "'%s' is not a site of run %d. Its sites are %s",
+          site,
+          run.id(),
+          String.join(", ", run.definition().sites()));
+    }
+    RunDefinition rest = run.current().without(absent);
+    int fewest = rest.openers().isEmpty() ? 1 : Masks.FEWEST_CONTRIBUTORS;
+    require(
+        rest.sites().size() >= fewest,
+        "run %d needs at least %d of its sites, and %d would be left",
+        run.id(),
+        fewest,
+        rest.sites().size());
+    settings.validate(rest.settings(), rest.sites().size());
+  }
+
+  private void requireLogin(String name, Role role) {
+    require(
+        !topics.membership().hasAcls() || !topics.membership().principals(name, role).isEmpty(),
+        "%s has no login. Under serve, run 'anabranch invite %1$s --force'. On a cluster, its principal must be User:%1$s and be listed in kafka.users.clients",
+        name);
+  }
+
+  static void require(boolean condition, String message, Object... values) {
+    if (!condition) {
+      throw new IllegalArgumentException(message.formatted(values));
+    }
+  }
+}

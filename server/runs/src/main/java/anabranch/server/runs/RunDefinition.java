@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.server.runs;
+
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+
+/**
+ * What is fixed when a run is submitted: the content of {@code run.json}.
+ *
+ * @param uid random; it tells runs apart if a restored backup repeats an id
+ * @param input the SHA-256 of the data that the sites get with the run, or null
+ * @param code the SHA-256 of the app's archive
+ * @param openers the unmasking servers of a masked run
+ * @param settings the keys that the run sets or has inherited
+ * @param effective every key with its value, without secrets
+ */
+record RunDefinition(
+    int id,
+    String uid,
+    String federation,
+    String task,
+    String input,
+    String app,
+    String code,
+    List<String> signatures,
+    List<String> sites,
+    List<String> openers,
+    Map<String, String> settings,
+    Map<String, String> effective,
+    String from,
+    String submittedAt) {
+
+  static final String TRAINING = "training";
+  static final String EVALUATION = "evaluation";
+
+  private static final String EXTRA = "training.extra.";
+
+  RunDefinition {
+    task = Objects.requireNonNullElse(task, TRAINING);
+    signatures = List.copyOf(signatures);
+    sites = List.copyOf(sites);
+    openers = List.copyOf(openers);
+    settings = Map.copyOf(settings);
+    effective = Map.copyOf(effective);
+  }
+
+  List<String> members() {
+    return Stream.concat(sites.stream(), openers.stream()).toList();
+  }
+
+  /** The sites without which no round opens. */
+  int neededSites() {
+    return Integer.parseInt(effective.get("cohort.min-available"));
+  }
+
+  /** Rounds then wait for no more sites than are left. */
+  RunDefinition without(Collection<String> absent) {
+    if (absent.isEmpty()) {
+      return this;
+    }
+    List<String> left = sites.stream().filter(site -> !absent.contains(site)).toList();
+    Map<String, String> own = new HashMap<>(settings);
+    Map<String, String> all = new HashMap<>(effective);
+    for (String key : RunSettings.SITE_COUNTS) {
+      all.put(key, Integer.toString(Math.min(left.size(), Integer.parseInt(all.get(key)))));
+      own.put(key, all.get(key));
+    }
+    return new RunDefinition(
+        id,
+        uid,
+        federation,
+        task,
+        input,
+        app,
+        code,
+        signatures,
+        left,
+        openers,
+        own,
+        all,
+        from,
+        submittedAt);
+  }
+
+  /** The app's own settings. */
+  Map<String, String> extra() {
+    return extraOf(settings);
+  }
+
+  static Map<String, String> extraOf(Map<String, String> settings) {
+    return settings.keySet().stream()
+        .filter(key -> key.startsWith(EXTRA))
+        .collect(Collectors.toMap(key -> key.substring(EXTRA.length()), settings::get));
+  }
+}

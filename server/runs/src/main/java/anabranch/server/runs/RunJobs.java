@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.server.runs;
+
+import anabranch.protocol.Internal;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.Map;
+import java.util.Optional;
+
+/**
+ * The Flink cluster that runs the jobs. An {@link IOException} means an outage, which a run waits
+ * out. Any other exception is a failure of the job.
+ */
+@Internal
+public interface RunJobs {
+  /** A job that is being watched. */
+  interface Job extends AutoCloseable {
+    FlinkStatus status() throws Exception;
+
+    /** Call this after {@link #status}. */
+    void requireHealth() throws Exception;
+
+    /** Stops watching. A job on another cluster continues. */
+    @Override
+    void close();
+  }
+
+  /**
+   * Starts a job, from its newest checkpoint if it has one, or finds it running.
+   *
+   * @param checkpoints a local folder for the run's checkpoints, or for notes about them
+   * @param hasBegun whether a job of this run has published anything, so that it needs its state
+   */
+  Job start(Map<String, String> settings, Path checkpoints, boolean hasBegun) throws Exception;
+
+  /** Returns once the federation has no job. Its checkpoints are kept. */
+  void cancel(String federation, Path checkpoints) throws Exception;
+
+  /** Has the federation's next job start from a savepoint or checkpoint that the operator names. */
+  default void startNextFrom(String savepoint, String federation, Path checkpoints)
+      throws IOException {
+    throw new IllegalArgumentException(
+        "--savepoint is for run-manager: serve keeps a run's checkpoint in " + checkpoints);
+  }
+
+  /** Deletes the checkpoints that are not in the run's own folder. */
+  default void deleteCheckpoints(String federation) throws IOException {}
+
+  /** A start without state would silently change the result. */
+  static void requireState(Optional<String> checkpoint, boolean hasBegun) {
+    if (hasBegun && checkpoint.isEmpty()) {
+      throw new IllegalStateException(
+          "the run's checkpoint is missing. Restore it, or name its savepoint with 'run resume --savepoint', or continue from its newest model with 'run submit --from'");
+    }
+  }
+}

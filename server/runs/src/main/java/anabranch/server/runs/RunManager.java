@@ -1,0 +1,418 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.server.runs;
+
+import anabranch.server.runs.RunStatus.State;
+import anabranch.job.config.ConfigException;
+import anabranch.kafka.security.Role;
+import anabranch.protocol.Internal;
+import anabranch.quickstart.page.FederationPage;
+import java.io.IOException;
+import java.io.PrintWriter;
+import java.nio.channels.FileChannel;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.Comparator;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.concurrent.Executors;
+import java.util.concurrent.TimeUnit;
+import org.apache.flink.util.FileUtils;
+
+/** The durable queue of runs. It starts those whose sites are ready, in the order of submission. */
+@Internal
+public final class RunManager implements AutoCloseable {
+  private static final int MAX_UNFINISHED = 200;
+  private static final long BUSY_MILLIS = 50;
+  private static final long IDLE_MILLIS = 500;
+  private static final Duration BUSY_AFTER_CHANGE = Duration.ofSeconds(5);
+  private static final long STOP_SECONDS = 45;
+  private static final String DRAINED =
+      "the server is drained, and starts no run until 'anabranch run drain --undo'";
+
+  private final RunStore store;
+  private final RunHost host;
+  private final ActiveRun.Context context;
+  private final Map<Integer, ActiveRun> active = new TreeMap<>();
+  private final Thread thread = new Thread(this::loop, "run-manager");
+  private final FileChannel lock;
+
+  /** Null until the first run, so that a server without runs opens no connection. */
+  private RunTopics topics;
+
+  private List<String> crowding = List.of();
+  private volatile boolean closed;
+  private long changedAt = System.nanoTime();
+
+  private RunManager(RunStore store, RunHost host, PrintWriter out)
+      throws IOException, ConfigException {
+    this.store = store;
+    this.host = host;
+    RunSettings settings = new RunSettings(host.settings(), host.jobKey());
+    KeyGroups keys = new KeyGroups(store.folder().resolve("key-groups.json"), settings);
+    this.context =
+        new ActiveRun.Context(host, settings, keys, Executors.newCachedThreadPool(), out);
+    this.lock = RunStore.lock(store.folder());
+    for (Run run : store.all(this::warn)) {
+      if (run.status().released) {
+        continue;
+      }
+      if (run.topics().equals(new RunNames(settings.server().federation()).of(run.id()))) {
+        active.put(run.id(), new ActiveRun(run, context));
+      } else {
+        warn(
+            "run %d is ignored, because %s belongs to another federation"
+                .formatted(run.id(), run.definition().federation()));
+      }
+    }
+  }
+
+  /**
+   * Resumes the stored runs, and takes commands through the dashboard's port.
+   *
+   * @param state the server's folder
+   */
+  public static RunManager start(Path state, RunHost host, FederationPage page, PrintWriter out)
+      throws IOException, ConfigException {
+    RunManager manager = new RunManager(new RunStore(state.resolve(RunStore.NAME)), host, out);
+    RunRoutes routes = new RunRoutes(manager, manager.store);
+    page.showRuns(routes);
+    routes.publish(page.localAddress(), host.admin());
+    manager.thread.setDaemon(true);
+    manager.thread.start();
+    out.printf(
+        "runs     %s (%d at a time). Start one with 'anabranch run submit APP'%n",
+        page.address().replace("#", "runs#"), host.maxRuns());
+    if (manager.store.isDrained()) {
+      manager.warn(DRAINED);
+    }
+    return manager;
+  }
+
+  private RunTopics topics() {
+    if (closed) {
+      throw new IllegalStateException("the server is stopping");
+    }
+    if (topics == null) {
+      topics = new RunTopics(context.settings().server(), host);
+    }
+    return topics;
+  }
+
+  /**
+   * Creates a run and its topics. The caller publishes the model, and then calls {@link #enqueue}.
+   */
+  synchronized RunAdmission.Admitted submit(Submission request)
+      throws ConfigException, IOException {
+    RunAdmission.require(
+        active.size() < MAX_UNFINISHED,
+        "%d runs are unfinished or suspended, which is the limit: wait for some, or stop or delete them",
+        MAX_UNFINISHED);
+    RunAdmission.Admitted admitted =
+        new RunAdmission(store, context.settings(), topics()).admit(request);
+    Run run = admitted.run();
+    active.put(run.id(), new ActiveRun(run, context));
+    try {
+      topics.create(run, admitted.config(), request);
+    } catch (IOException | RuntimeException e) {
+      delete(run.id());
+      throw e;
+    }
+    admitted.warnings().addAll(Suspensions.warnings(runs()));
+    if (store.isDrained()) {
+      admitted.warnings().add(DRAINED);
+    }
+    wake();
+    return admitted;
+  }
+
+  /**
+   * Returns the features of the sites that a submission would select, or null for a site that has
+   * never reported. Such a site gets its mailbox now, so a later call may have its answer.
+   */
+  synchronized Map<String, List<String>> features(Submission request) throws IOException {
+    topics().membership().refresh();
+    List<String> sites = new RunAdmission(store, context.settings(), topics).sites(request);
+    topics.mailboxes().open(sites);
+    for (String site : sites) {
+      topics.admitToMailbox(site, Role.SITE);
+    }
+    tick();
+    Map<String, List<String>> features = new TreeMap<>();
+    for (String site : sites) {
+      Outbox report = topics.mailboxes().report(site);
+      features.put(site, report == Outbox.EMPTY ? null : report.features());
+    }
+    return features;
+  }
+
+  synchronized void enqueue(int id) throws IOException {
+    RunStatus status = statusOf(id);
+    RunAdmission.require(status.outcome == null, "run %d has already ended: %s", id, status.reason);
+    if (status.state == State.SUBMITTING) {
+      status.enqueue("");
+      saveAndWake(id);
+    }
+  }
+
+  synchronized void stop(int id) throws IOException {
+    RunStatus status = statusOf(id);
+    if (!status.released) {
+      status.stop("stopped by the operator");
+      saveAndWake(id);
+    }
+  }
+
+  synchronized void resume(int id, List<String> without, String savepoint)
+      throws IOException, ConfigException {
+    RunAdmission.require(
+        !statusOf(id).released,
+        "run %d has ended for good. To continue from its model, submit it again with --from %1$d",
+        id);
+    active.get(id).resume(without, savepoint);
+    saveAndWake(id);
+  }
+
+  /** Starts or ends a drain. Returns the runs that still use the clusters. */
+  synchronized List<Integer> drain(boolean wanted) throws IOException {
+    store.setDrained(wanted);
+    wake();
+    return active.values().stream()
+        .filter(each -> each.hasSlot() || each.run().status().state == State.ENDING)
+        .map(each -> each.run().id())
+        .toList();
+  }
+
+  private List<Run> runs() {
+    return active.values().stream().map(ActiveRun::run).toList();
+  }
+
+  synchronized void delete(int id) throws IOException {
+    RunStatus status = statusOf(id);
+    RunAdmission.require(
+        status.outcome != null || status.startedAt == null,
+        "run %d is in progress: stop it first with 'anabranch run stop %1$d'",
+        id);
+    if (status.released) {
+      store.delete(store.get(id));
+      return;
+    }
+    status.stop("deleted by the operator");
+    status.deleted = true;
+    saveAndWake(id);
+  }
+
+  private RunStatus statusOf(int id) throws IOException {
+    RunStatus status = (active.containsKey(id) ? active.get(id).run() : store.get(id)).status();
+    RunAdmission.require(
+        status.released || active.containsKey(id),
+        "the server has ignored run %d since its start: see its output",
+        id);
+    return status;
+  }
+
+  private void saveAndWake(int id) throws IOException {
+    active.get(id).save();
+    wake();
+  }
+
+  private void wake() {
+    changedAt = System.nanoTime();
+    notifyAll();
+  }
+
+  private synchronized void loop() {
+    String warned = "";
+    try {
+      while (!closed) {
+        try {
+          if (!active.isEmpty()) {
+            tick();
+          }
+          warned = "";
+        } catch (IOException | RuntimeException e) {
+          if (!closed && !warned.equals(ActiveRun.message(e))) {
+            warn("runs are held up; retrying: " + ActiveRun.message(e));
+          }
+          warned = ActiveRun.message(e);
+          showOutage(warned);
+        }
+        // One change usually leads to the next, whereas a run may wait or train for days.
+        wait(
+            System.nanoTime() - changedAt < BUSY_AFTER_CHANGE.toNanos()
+                ? BUSY_MILLIS
+                : IDLE_MILLIS);
+      }
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    } finally {
+      active.values().forEach(ActiveRun::detach);
+      if (topics != null) {
+        topics.close();
+      }
+    }
+  }
+
+  /** Otherwise the stored runs would look healthy for as long as Kafka is away. */
+  private void showOutage(String problem) {
+    for (ActiveRun each : active.values()) {
+      if (!closed && !each.run().status().hasEnded()) {
+        each.run().status().problem = "the server is held up: " + problem;
+        try {
+          each.save();
+        } catch (IOException e) {
+          // The disk may be what has failed, and the warning has said so.
+          return;
+        }
+      }
+    }
+  }
+
+  private void tick() throws IOException {
+    topics().membership().refreshIfOld();
+    topics
+        .mailboxes()
+        .open(
+            active.values().stream()
+                .flatMap(each -> each.run().definition().members().stream())
+                .distinct()
+                .toList());
+    topics.mailboxes().poll(Duration.ZERO);
+    active.values().forEach(each -> each.advance(topics));
+    boundSuspensions();
+    schedule();
+    for (ActiveRun each : active.values()) {
+      each.save();
+    }
+    List<ActiveRun> done = active.values().stream().filter(ActiveRun::canBeReleased).toList();
+    // Sites drop a run before its topics go, also if the server crashes in between.
+    offer(
+        active.values().stream().filter(each -> !done.contains(each)).map(ActiveRun::run).toList());
+    for (ActiveRun each : done) {
+      try {
+        release(each.run());
+      } catch (IOException | RuntimeException e) {
+        each.retryLater(e);
+      }
+    }
+  }
+
+  private void boundSuspensions() {
+    Suspensions.enforce(runs(), Instant.now(), this::warn);
+    List<String> current = Suspensions.crowding(runs());
+    if (!current.equals(crowding)) {
+      current.forEach(this::warn);
+    }
+    crowding = current;
+  }
+
+  private void schedule() {
+    if (store.isDrained()) {
+      for (ActiveRun each : active.values()) {
+        each.interrupt(DRAINED);
+        if (each.isReady()) {
+          each.run().status().reason = DRAINED;
+        }
+      }
+      return;
+    }
+    List<ActiveRun> ready =
+        active.values().stream()
+            .filter(ActiveRun::isReady)
+            .sorted(Comparator.comparingLong(each -> each.run().status().queuedAt))
+            .toList();
+    for (ActiveRun next : ready) {
+      List<ActiveRun> running = active.values().stream().filter(ActiveRun::hasSlot).toList();
+      List<String> willing =
+          next.run().sitesIn(Outbox.Entry.READY, Outbox.Entry.RUNNING, Outbox.Entry.FINISHED);
+      List<String> busy =
+          running.size() >= host.maxRuns()
+              ? List.of()
+              : willing.stream().filter(site -> isBusy(site, running)).toList();
+      if (running.size() < host.maxRuns()
+          && willing.size() - busy.size() >= next.run().current().neededSites()) {
+        next.start();
+        wake();
+        continue;
+      }
+      next.run().status().reason =
+          busy.isEmpty()
+              ? "waiting for another run to end (--max-runs %d)".formatted(host.maxRuns())
+              : "waiting for another run to end at %s (max_runs in site.yaml)"
+                  .formatted(String.join(", ", busy));
+      running.forEach(ActiveRun::yieldIfStalled);
+    }
+  }
+
+  private boolean isBusy(String site, List<ActiveRun> running) {
+    return running.stream()
+            .map(each -> each.run().status().sites.get(site))
+            .filter(
+                entry ->
+                    entry != null
+                        && List.of(Outbox.Entry.READY, Outbox.Entry.RUNNING)
+                            .contains(entry.state()))
+            .count()
+        >= topics.mailboxes().report(site).maxRuns();
+  }
+
+  private void offer(List<Run> runs) throws IOException {
+    Map<String, Inbox> inboxes = new HashMap<>();
+    topics.mailboxes().members().forEach(member -> inboxes.put(member, Inbox.empty()));
+    for (Run run : runs) {
+      for (String member : run.current().members()) {
+        inboxes
+            .get(member)
+            .add(
+                run,
+                member,
+                topics.mailboxes().report(member),
+                context.keys().find(run.status().group));
+      }
+    }
+    for (Map.Entry<String, Inbox> each : inboxes.entrySet()) {
+      if (topics.mailboxes().send(each.getKey(), each.getValue())) {
+        wake();
+      }
+    }
+  }
+
+  private void release(Run run) throws IOException {
+    topics.delete(run);
+    host.jobs().deleteCheckpoints(run.definition().federation());
+    FileUtils.deleteDirectory(run.checkpoints().toFile());
+    if (run.status().deleted) {
+      store.delete(run);
+    } else {
+      run.status().released = true;
+      run.status().problem = "";
+      run.save();
+    }
+    active.remove(run.id());
+  }
+
+  private void warn(String text) {
+    context.out().printf("warning  %s%n", text);
+  }
+
+  /** Unfinished runs stay as they are stored, and resume with the next manager. */
+  @Override
+  public void close() throws IOException {
+    closed = true;
+    boolean interrupted = Thread.interrupted();
+    try (lock) {
+      Files.deleteIfExists(store.folder().resolve(RunRoutes.ENDPOINT));
+      thread.join(TimeUnit.SECONDS.toMillis(STOP_SECONDS));
+      context.threads().shutdown();
+      context.threads().awaitTermination(STOP_SECONDS, TimeUnit.SECONDS);
+    } catch (InterruptedException e) {
+      interrupted = true;
+    }
+    if (interrupted) {
+      Thread.currentThread().interrupt();
+    }
+  }
+}

@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.server.runs;
+
+import anabranch.protocol.Topic;
+import anabranch.protocol.Topics;
+import anabranch.protocol.model.Digest;
+import java.nio.charset.StandardCharsets;
+import java.util.List;
+import java.util.stream.Stream;
+
+/**
+ * The names of a server's runs and of the topics through which it reaches its members. None begins
+ * with {@code <f>.}, so the single-run commands and their ACLs do not touch them.
+ */
+record RunNames(String federation) {
+  private static final int HASH_DIGITS = 24;
+
+  Topics of(int run) {
+    return new Topics(federation + "-run-" + run);
+  }
+
+  /** Holds the archive of a run's app. */
+  String app(int run) {
+    return of(run).federation() + ".app";
+  }
+
+  List<String> all(int run) {
+    return Stream.concat(Stream.of(Topic.values()).map(of(run)::of), Stream.of(app(run))).toList();
+  }
+
+  String inbox(String member) {
+    return federation + "-runs.inbox-" + hash(member);
+  }
+
+  String outbox(String member) {
+    return federation + "-runs.outbox-" + hash(member);
+  }
+
+  /** Kafka refuses topics that differ only in dots and underscores, as names of members may. */
+  private static String hash(String member) {
+    byte[] name = member.getBytes(StandardCharsets.UTF_8);
+    return Digest.ofContent(name, 0, name.length).toHex().substring(0, HASH_DIGITS);
+  }
+}

@@ -1,0 +1,153 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.server.runs;
+
+import com.fasterxml.jackson.annotation.JsonAutoDetect;
+import com.fasterxml.jackson.annotation.JsonInclude;
+import java.time.Instant;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.TreeSet;
+
+/** What changes during a run: the content of {@code status.json}. The manager's lock guards it. */
+@JsonAutoDetect(fieldVisibility = JsonAutoDetect.Visibility.ANY)
+final class RunStatus {
+  /** The steps of a run. */
+  enum State {
+    /** Its topics exist, and the operator is publishing its model. */
+    SUBMITTING,
+    QUEUED,
+    RUNNING,
+    /** Its results are being stored. */
+    ENDING,
+    FINISHED,
+    STOPPED,
+    FAILED
+  }
+
+  State state = State.SUBMITTING;
+
+  /** The final state, from {@code ENDING} on. */
+  State outcome;
+
+  /** What the run waits for, or why it has ended. */
+  String reason = "the initial model is being published";
+
+  /** An error after which the manager is trying again. */
+  String problem = "";
+
+  /** Orders the queue, in milliseconds since 1970. */
+  long queuedAt;
+
+  String startedAt;
+  String endedAt;
+  Map<String, Outbox.Entry> sites = new TreeMap<>();
+
+  /** The id of a masked run's key group. */
+  String group;
+
+  RunArchive.Result result;
+
+  /** Whether its topics, ACLs and checkpoints have been deleted. */
+  boolean released;
+
+  /** Whether its folder is to be deleted too. */
+  boolean deleted;
+
+  /**
+   * Set while the run is suspended. Its state is then {@code FAILED} and its results are stored,
+   * which is what programs that know no suspension expect of a run that cannot continue.
+   */
+  @JsonInclude(JsonInclude.Include.NON_NULL)
+  String resumableUntil;
+
+  /** Whether the operator has been told that the suspension is about to expire. */
+  @JsonInclude(JsonInclude.Include.NON_DEFAULT)
+  boolean warned;
+
+  /** How often the run has been resumed. */
+  @JsonInclude(JsonInclude.Include.NON_DEFAULT)
+  int attempt;
+
+  /** The sites without which the operator has resumed the run. */
+  @JsonInclude(JsonInclude.Include.NON_EMPTY)
+  Set<String> leftOut = new TreeSet<>();
+
+  /**
+   * The sites that still report their failure from before the run was resumed. They are offered the
+   * run once they have dropped it, so that an old failure is never taken for a new one.
+   */
+  @JsonInclude(JsonInclude.Include.NON_EMPTY)
+  Set<String> outdated = new TreeSet<>();
+
+  /** Why the running job must be cancelled and the run queued again, or null. */
+  @JsonInclude(JsonInclude.Include.NON_NULL)
+  String interruption;
+
+  /** Null unless the run has a job, or one of its jobs has had an exception. */
+  @JsonInclude(JsonInclude.Include.NON_NULL)
+  FlinkStatus flink;
+
+  /** Call this once the job has been cancelled. */
+  void leaveJob() {
+    flink = flink == null || flink.exception() == null ? null : flink.leftAs("CANCELED");
+  }
+
+  boolean hasEnded() {
+    return state == outcome;
+  }
+
+  void enqueue(String why) {
+    state = State.QUEUED;
+    reason = why;
+    queuedAt = System.currentTimeMillis();
+  }
+
+  boolean isSuspended() {
+    return hasEnded() && resumableUntil != null;
+  }
+
+  /** Ends the run as failed, but keeps its topics and checkpoint. */
+  void suspend(String why) {
+    if (outcome == null) {
+      end(State.FAILED, why);
+      resumableUntil = Suspensions.deadline(Instant.now(), Suspensions.KEPT);
+    }
+  }
+
+  void endSuspension() {
+    resumableUntil = null;
+    warned = false;
+  }
+
+  void resume() {
+    endSuspension();
+    outcome = null;
+    endedAt = null;
+    result = null;
+    interruption = null;
+    attempt++;
+    outdated.addAll(sites.keySet());
+    enqueue("");
+  }
+
+  /** A suspended run ends for good too. */
+  void stop(String why) {
+    if (resumableUntil != null) {
+      endSuspension();
+      state = hasEnded() ? State.STOPPED : state;
+      outcome = State.STOPPED;
+      reason = "%s while it was suspended: %s".formatted(why, reason);
+    }
+    end(State.STOPPED, why);
+  }
+
+  /** The first outcome holds. */
+  void end(State how, String why) {
+    if (outcome == null) {
+      state = State.ENDING;
+      outcome = how;
+      reason = why;
+    }
+  }
+}

@@ -1,6 +1,0 @@
-// SPDX-License-Identifier: Apache-2.0
-/**
- * Many runs on one set of enrolled sites. Each run is an ordinary federation with its own topics
- * and job; {@link anabranch.cli.queue.RunManager} queues them and stores their results.
- */
-package anabranch.cli.queue;
