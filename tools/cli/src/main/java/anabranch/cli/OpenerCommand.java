@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cli;
 
-import anabranch.server.runs.StandingOpener;
 import anabranch.client.invitation.Invitation;
 import anabranch.client.protection.Opener;
 import anabranch.client.protection.OpenerService;
@@ -11,6 +10,7 @@ import anabranch.job.config.FederationConfig;
 import anabranch.protocol.privacy.Masks;
 import anabranch.protocol.privacy.OpenerKey;
 import anabranch.protocol.text.TextFile;
+import anabranch.server.runs.StandingOpener;
 import java.io.IOException;
 import java.io.PrintWriter;
 import java.nio.channels.FileChannel;

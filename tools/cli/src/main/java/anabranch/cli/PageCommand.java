@@ -2,7 +2,7 @@
 package anabranch.cli;
 
 import anabranch.job.config.ConfigException;
-import anabranch.quickstart.page.FederationPage;
+import anabranch.server.dashboard.Dashboard;
 import java.io.IOException;
 import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
@@ -24,7 +24,7 @@ final class PageCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws ConfigException, IOException, InterruptedException {
-    FederationPage page = where.open(options.load(), spec.commandLine().getOut());
+    Dashboard page = where.open(options.load(), spec.commandLine().getOut());
     try (page) {
       Thread.currentThread().join();
     }

@@ -4,7 +4,7 @@ package anabranch.cli;
 import anabranch.client.topic.KafkaConnection;
 import anabranch.job.config.FederationConfig;
 import anabranch.protocol.Topics;
-import anabranch.quickstart.page.FederationPage;
+import anabranch.server.dashboard.Dashboard;
 import java.io.IOException;
 import java.io.PrintWriter;
 import java.net.InetSocketAddress;
@@ -32,14 +32,13 @@ final class PageOptions {
           "Let anyone who reaches the dashboard read reports, settings and results without its token.")
   private boolean anonymousRead;
 
-  FederationPage open(FederationConfig config, PrintWriter out) throws IOException {
+  Dashboard open(FederationConfig config, PrintWriter out) throws IOException {
     return open(FederationOptions.reach(config), config.topics(), out);
   }
 
-  FederationPage open(KafkaConnection connection, Topics topics, PrintWriter out)
-      throws IOException {
-    FederationPage page =
-        new FederationPage(connection, topics, new InetSocketAddress(host, port), anonymousRead);
+  Dashboard open(KafkaConnection connection, Topics topics, PrintWriter out) throws IOException {
+    Dashboard page =
+        new Dashboard(connection, topics, new InetSocketAddress(host, port), anonymousRead);
     out.println("page     " + page.address());
     return page;
   }

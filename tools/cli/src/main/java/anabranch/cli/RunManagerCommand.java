@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cli;
 
-import anabranch.server.flink.FlinkRest;
-import anabranch.server.runs.ClusterJobs;
-import anabranch.server.runs.RunHost;
-import anabranch.server.runs.RunJobs;
-import anabranch.server.runs.RunManager;
 import anabranch.client.invitation.TokenEndpoints;
 import anabranch.client.topic.KafkaConnection;
 import anabranch.client.topic.RosterTopic;
 import anabranch.job.config.ConfigException;
 import anabranch.job.config.FederationConfig;
 import anabranch.protocol.text.TextFile;
-import anabranch.quickstart.page.FederationPage;
+import anabranch.server.dashboard.Dashboard;
+import anabranch.server.flink.FlinkRest;
+import anabranch.server.runs.ClusterJobs;
+import anabranch.server.runs.RunHost;
+import anabranch.server.runs.RunJobs;
+import anabranch.server.runs.RunManager;
 import anabranch.udf.choice.Plugins;
 import java.io.IOException;
 import java.io.PrintWriter;
@@ -102,7 +102,7 @@ final class RunManagerCommand implements Callable<Integer> {
     PrintWriter out = spec.commandLine().getOut();
     out.printf("state    %s%n", folder);
     StopSignal stop = StopSignal.interruptCurrentThread();
-    try (FederationPage page = where.open(host.admin(), config.topics(), out)) {
+    try (Dashboard page = where.open(host.admin(), config.topics(), out)) {
       RunManager manager = RunManager.start(folder, host, page, out);
       try (manager) {
         Thread.currentThread().join();

@@ -1,10 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cli;
 
-import anabranch.server.runs.EmbeddedJobs;
-import anabranch.server.runs.RunHost;
-import anabranch.server.runs.RunManager;
-import anabranch.server.runs.RunStore;
 import anabranch.client.invitation.LocalLogin;
 import anabranch.client.topic.AnnouncementReader;
 import anabranch.client.topic.RoundReportReader;
@@ -17,8 +13,12 @@ import anabranch.local.LocalFederation;
 import anabranch.local.LocalFlinkSettings;
 import anabranch.local.versions.VersionKeeper;
 import anabranch.protocol.message.Announcement;
-import anabranch.quickstart.page.FederationPage;
-import anabranch.quickstart.report.ProgressReader;
+import anabranch.server.dashboard.Dashboard;
+import anabranch.server.dashboard.ProgressReader;
+import anabranch.server.runs.EmbeddedJobs;
+import anabranch.server.runs.RunHost;
+import anabranch.server.runs.RunManager;
+import anabranch.server.runs.RunStore;
 import anabranch.udf.similarity.Nd4jCheck;
 import java.io.IOException;
 import java.io.PrintWriter;
@@ -130,7 +130,7 @@ final class ServeCommand implements Callable<Integer> {
                       "warning  serve does not resume from checkpoint.dir (%s) by itself:"
                           + " remove the key, or pass --from-checkpoint%n",
                       directory));
-      FederationPage page = where.open(config, out);
+      Dashboard page = where.open(config, out);
       try (page) {
         page.checkpointsIn(folder.flink());
         if (how.withoutJob()) {

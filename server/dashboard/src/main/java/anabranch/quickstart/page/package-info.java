@@ -1,6 +1,3 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * The page of a federation, alive or frozen. Start with {@link
- * anabranch.quickstart.page.FederationPage}.
- */
+/** The dashboard under its released name. The implementation is {@code server.dashboard}. */
 package anabranch.quickstart.page;

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.server.runs;
 
-import anabranch.server.flink.FlinkRest;
-import anabranch.server.runs.RunStatus.State;
 import anabranch.job.config.ConfigException;
 import anabranch.protocol.message.Announcement;
+import anabranch.server.flink.FlinkRest;
+import anabranch.server.runs.RunStatus.State;
 import java.io.IOException;
 import java.io.PrintWriter;
 import java.time.Duration;

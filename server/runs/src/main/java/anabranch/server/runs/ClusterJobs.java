@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.server.runs;
 
-import anabranch.server.flink.FlinkRest;
 import anabranch.job.FlinkPaths;
 import anabranch.protocol.Internal;
+import anabranch.server.flink.FlinkRest;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.MissingNode;
 import java.io.IOException;

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.server.runs;
 
-import anabranch.server.flink.FlinkRest;
 import anabranch.protocol.Internal;
+import anabranch.server.flink.FlinkRest;
 import java.time.Instant;
 import java.util.List;
 import java.util.regex.Pattern;

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.server.runs;
 
-import anabranch.server.runs.RunStatus.State;
 import anabranch.job.config.ConfigException;
 import anabranch.kafka.security.Role;
 import anabranch.protocol.Internal;
-import anabranch.quickstart.page.FederationPage;
+import anabranch.server.dashboard.Dashboard;
+import anabranch.server.runs.RunStatus.State;
 import java.io.IOException;
 import java.io.PrintWriter;
 import java.nio.channels.FileChannel;
@@ -75,7 +75,7 @@ public final class RunManager implements AutoCloseable {
    *
    * @param state the server's folder
    */
-  public static RunManager start(Path state, RunHost host, FederationPage page, PrintWriter out)
+  public static RunManager start(Path state, RunHost host, Dashboard page, PrintWriter out)
       throws IOException, ConfigException {
     RunManager manager = new RunManager(new RunStore(state.resolve(RunStore.NAME)), host, out);
     RunRoutes routes = new RunRoutes(manager, manager.store);

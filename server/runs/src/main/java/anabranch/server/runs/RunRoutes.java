@@ -5,7 +5,7 @@ import anabranch.client.invitation.KafkaAccess;
 import anabranch.client.topic.KafkaConnection;
 import anabranch.job.config.ConfigException;
 import anabranch.kafka.security.Logins;
-import anabranch.quickstart.page.FederationPage;
+import anabranch.server.dashboard.Dashboard;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import com.sun.net.httpserver.HttpExchange;
@@ -27,7 +27,7 @@ import java.util.regex.Pattern;
  * The routes below {@code /runs/} on the dashboard's port. The dashboard authorizes reading.
  * Commands need a token that is only in the server's folder, and not in the dashboard's URL.
  */
-final class RunRoutes implements FederationPage.RunSource {
+final class RunRoutes implements Dashboard.RunSource {
   static final String ENDPOINT = "manager.json";
 
   private static final Pattern COMMAND = Pattern.compile("(\\d{1,9})/(enqueue|stop|resume|delete)");

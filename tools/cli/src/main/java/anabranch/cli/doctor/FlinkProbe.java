@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cli.doctor;
 
-import anabranch.server.flink.FlinkRest;
 import anabranch.job.config.FederationConfig;
+import anabranch.server.flink.FlinkRest;
 import com.fasterxml.jackson.databind.JsonNode;
 import java.io.IOException;
 import java.net.URI;

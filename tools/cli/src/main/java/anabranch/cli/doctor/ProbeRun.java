@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cli.doctor;
 
-import anabranch.server.flink.FlinkRest;
 import anabranch.job.doctor.NodeReport;
 import anabranch.job.doctor.ProbeJob;
+import anabranch.server.flink.FlinkRest;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import java.io.IOException;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.quickstart.page;
+package anabranch.server.dashboard;
 
 import java.time.Duration;
 import java.util.function.Consumer;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.quickstart.page;
+package anabranch.server.dashboard;
 
 import anabranch.client.file.SafetensorsStream;
 import anabranch.client.topic.AnnouncementReader;

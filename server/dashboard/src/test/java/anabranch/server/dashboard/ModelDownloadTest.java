@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.quickstart.page;
+package anabranch.server.dashboard;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
@@ -84,8 +84,8 @@ class ModelDownloadTest {
 
   private static HttpResponse<byte[]> download(LocalFederation federation, boolean withToken)
       throws Exception {
-    try (FederationPage page =
-        new FederationPage(
+    try (Dashboard page =
+        new Dashboard(
             federation.connection(),
             federation.config().topics(),
             new InetSocketAddress("localhost", 0))) {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.quickstart.page;
+package anabranch.server.dashboard;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -12,8 +12,8 @@ import anabranch.protocol.message.RoundOutcome;
 import anabranch.protocol.message.RoundReport;
 import anabranch.protocol.message.SiteNotice;
 import anabranch.protocol.signature.RecordSignature;
-import anabranch.quickstart.page.SiteDirectory.Row;
-import anabranch.quickstart.page.SiteDirectory.Status;
+import anabranch.server.dashboard.SiteDirectory.Row;
+import anabranch.server.dashboard.SiteDirectory.Status;
 import java.nio.charset.StandardCharsets;
 import java.time.Instant;
 import java.util.Arrays;

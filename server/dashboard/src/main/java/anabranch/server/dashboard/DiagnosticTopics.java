@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.quickstart.page;
+package anabranch.server.dashboard;
 
 import anabranch.client.topic.CompactedTopic;
 import anabranch.client.topic.KafkaConnection;
@@ -8,7 +8,6 @@ import anabranch.protocol.avro.UnreadableRecordException;
 import anabranch.protocol.json.JsonRecords;
 import anabranch.protocol.message.RejectedRecord;
 import anabranch.protocol.message.RoundProgress;
-import anabranch.quickstart.report.ProgressReader;
 import com.fasterxml.jackson.databind.util.RawValue;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.quickstart.page;
+package anabranch.server.dashboard;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -20,14 +20,14 @@ class FederationPageTest {
     ClassLoader original = Thread.currentThread().getContextClassLoader();
     Thread.currentThread().setContextClassLoader(new ClassLoader("plug-ins", original) {});
     try (ServerSocket silentBroker = new ServerSocket(0, 50, InetAddress.getLoopbackAddress());
-        FederationPage page =
-            new FederationPage(
+        Dashboard page =
+            new Dashboard(
                 new KafkaConnection("localhost:" + silentBroker.getLocalPort()),
                 new Topics("plugins"),
                 new InetSocketAddress(InetAddress.getLoopbackAddress(), 0))) {
       page.showRuns(
           (route, request) ->
-              new FederationPage.RunSource.Answer(
+              new Dashboard.RunSource.Answer(
                   200, Thread.currentThread().getContextClassLoader().getName()));
 
       try (InputStream body =

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.quickstart.report;
+package anabranch.server.dashboard;
 
 import anabranch.client.topic.CompactedTopic;
 import anabranch.client.topic.KafkaConnection;
+import anabranch.protocol.Internal;
 import anabranch.protocol.Topics;
 import anabranch.protocol.avro.UnreadableRecordException;
 import anabranch.protocol.json.JsonRecords;
@@ -25,6 +26,7 @@ import org.apache.kafka.common.utils.Utils;
  * Follows the open round's progress on the receipts topic. It reads uncommitted records, because
  * the job commits only at a checkpoint.
  */
+@Internal
 public final class ProgressReader implements AutoCloseable {
 
   private static final byte[] KEY = RoundProgress.KEY.getBytes(StandardCharsets.UTF_8);
