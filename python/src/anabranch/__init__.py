@@ -8,6 +8,7 @@
 `Runs` submits apps to sites that stay connected, and compares the results.
 """
 from anabranch import _moved
+from anabranch._base.version import installed_version as _installed_version
 from anabranch._loop.ask import Ask
 from anabranch._runs.client import Runs
 from anabranch._runs.run import Run
@@ -26,5 +27,6 @@ from anabranch.simulate import simulate
 __all__ = ["AnabranchError", "AnabranchWarning", "Ask", "ClientMethod", "Invitation", "MethodRound",
            "ModelVersion", "PrivacyFloor", "Result", "Run", "Runs", "dp_sgd", "export_adapter", "follow",
            "join", "publish", "read_table", "simulate", "simulate_statistics"]
+__version__ = _installed_version()
 
 _moved.keep_attributes(__name__)
