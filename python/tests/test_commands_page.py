@@ -10,7 +10,7 @@ from unittest import mock
 from manual import ROOT, needs_manual
 
 from anabranch import audit
-from anabranch._commands.dispatch import COMMANDS
+from anabranch._commands.dispatch import COMMANDS, load
 
 PAGE = ROOT / "docs/commands.md"
 BEGIN, END = "<!-- python: begin; written by test_commands_page.py, do not edit -->", "<!-- python: end -->"
@@ -69,7 +69,7 @@ def section(name, parser):
 
 
 def reference():
-    parsers = {name: parser_of(command, "anabranch", []) for name, command in COMMANDS.items()}
+    parsers = {name: parser_of(load(name), "anabranch", []) for name in COMMANDS}
     parsers["anabranch.audit"] = parser_of(audit.main)
     commands = [leaf for name, parser in parsers.items() for leaf in leaves(name, parser)]
     index = ", ".join(f"[`{name}`](#{name.replace(' ', '-').replace('.', '')})" for name, _ in commands)

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The `anabranch` command: starts the Java command line from the installed jars."""
+"""The `anabranch` command: runs the Python commands, and starts a JVM for the others."""
 from __future__ import annotations
 
-import importlib.metadata
+import difflib
 import os
 import pathlib
 import shutil
@@ -11,7 +11,9 @@ import subprocess
 import sys
 from typing import NoReturn
 
+from anabranch._base.version import installed_version
 from anabranch._commands import dispatch
+from anabranch._commands.command_line import HELP, CommandLine, command_names, overview
 from anabranch._server import jvm
 from anabranch._server._java_locale import with_unicode_paths
 from anabranch._server.platforms import refuse_windows
@@ -20,32 +22,28 @@ from anabranch.errors import AnabranchError
 
 MAIN = "anabranch.cli.Anabranch"
 _SERVER_COMMANDS = "serve", "run-manager", "run", "simulate", "quickstart"
+_WRONG_USAGE = 2  # as argparse and picocli exit
 
 
 def main() -> NoReturn:
     """Runs the command in `sys.argv` and exits with its status."""
     name = typed_name(pathlib.Path(sys.argv[0]))
-    first, *rest = sys.argv[1:] or [""]
-    if first in _SERVER_COMMANDS:
+    line = CommandLine.parse(sys.argv[1:])
+    if line.command is None and not line.wants_version:
+        _print_overview(line)
+    if line.command in _SERVER_COMMANDS and not line.wants_version:
         try:
-            refuse_windows(f"'{first}'")
+            refuse_windows(f"'{line.command}'")
         except AnabranchError as problem:
             sys.exit(f"anabranch: {problem}")
-    if first in dispatch.COMMANDS:
-        dispatch.execute(name, first, rest)
-    if first == "help" and rest and rest[0] in dispatch.COMMANDS:
-        dispatch.execute(name, rest[0], [*rest[1:], "--help"])
+    is_python = line.command in dispatch.COMMANDS
+    if line.command and is_python and not line.wants_version:
+        dispatch.execute(name, line.command, line.arguments, line.verbose)
     try:
-        command = [*java_command(name, first in ("serve", "run-manager", "opener")), *sys.argv[1:]]
+        command = [*java_command(name, line.command in ("serve", "run-manager", "opener")),
+                   *(["--version"] if is_python else sys.argv[1:])]
     except AnabranchError as problem:
-        if sys.argv[1:] in (["--version"], ["-V"]):  # a site has no jars to ask
-            for installed in importlib.metadata.distributions(name="anabranch"):
-                print(f"anabranch {installed.version}")
-                sys.exit(0)
-        if sys.argv[1:3] != signing_key.COMMAND:
-            sys.exit(f"anabranch: {problem}")
-        signing_key.run_command(name, sys.argv[3:])
-        sys.exit(0)
+        _run_without_java(name, line, problem)
     if os.name == "posix":
         # Same process id, so signals and the exit status need no forwarding.
         os.execve(command[0], command, with_unicode_paths(os.environ))
@@ -53,6 +51,31 @@ def main() -> NoReturn:
     process = subprocess.Popen(command)
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     sys.exit(process.wait())
+
+
+def _print_overview(line: CommandLine) -> NoReturn:
+    if set(HELP) & set(line.arguments):
+        print(overview(), end="")
+        sys.exit(0)
+    print(f"anabranch: name a command\n{overview()}", end="", file=sys.stderr)
+    sys.exit(_WRONG_USAGE)
+
+
+def _run_without_java(name: str, line: CommandLine, problem: AnabranchError) -> NoReturn:
+    """What a site can do, which has no jars."""
+    if line.wants_version:
+        print(f"anabranch {installed_version()}")
+    elif [line.command, *line.arguments[:1]] == signing_key.COMMAND:
+        signing_key.run_command("anabranch", line.arguments[1:])
+    elif line.command and line.command not in command_names() and not line.command.startswith("@"):
+        similar = difflib.get_close_matches(line.command, command_names(), 1)
+        print(f"anabranch: unknown command {line.command!r}. "
+              + (f"Did you mean '{name} {similar[0]}'?" if similar else f"See '{name} --help'."),
+              file=sys.stderr)
+        sys.exit(_WRONG_USAGE)
+    else:
+        sys.exit(f"anabranch: {problem}")
+    sys.exit(0)
 
 
 def typed_name(program: pathlib.Path) -> str:

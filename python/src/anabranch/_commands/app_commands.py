@@ -26,7 +26,7 @@ def _setting(text: str) -> tuple[str, str]:
 
 
 def new(program: str, arguments: Sequence[str]) -> None:
-    parser = argparse.ArgumentParser(f"{program} new", description="Write a working app to start from.")
+    parser = argparse.ArgumentParser("anabranch new", description="Write a working app to start from.")
     parser.add_argument("name", metavar="NAME", help="the new folder")
     name = parser.parse_args(arguments).name
     write_app(pathlib.Path(name))
@@ -37,7 +37,7 @@ def new(program: str, arguments: Sequence[str]) -> None:
 
 def simulate(program: str, arguments: Sequence[str]) -> None:
     parser = argparse.ArgumentParser(
-        f"{program} simulate", description="Run an app on this machine, with simulated sites.")
+        "anabranch simulate", description="Run an app on this machine, with simulated sites.")
     parser.add_argument("app", metavar="APP", help="the app's folder")
     parser.add_argument("sites", metavar="SITE", nargs="*", default=[],
                         help="a folder with a site.yaml (default: those in APP/sites)")
@@ -53,8 +53,8 @@ def simulate(program: str, arguments: Sequence[str]) -> None:
 
 def sign(program: str, arguments: Sequence[str]) -> None:
     parser = argparse.ArgumentParser(
-        f"{program} sign", description="Sign an app as a reviewer. Sites that have pinned your key then run "
-                                       "its code without a review of their own.")
+        "anabranch sign", description="Sign an app as a reviewer. Sites that have pinned your key then run "
+                                      "its code without a review of their own.")
     parser.add_argument("app", metavar="APP", help="the app's folder")
     parser.add_argument("--key", metavar="FILE", required=True, help="your key from 'clients key'")
     given = parser.parse_args(arguments)

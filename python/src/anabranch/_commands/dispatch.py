@@ -3,35 +3,45 @@
 
 from __future__ import annotations
 
+import importlib
 import io
 import signal
 import sys
+import traceback
 import warnings
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any, NoReturn
 
 from anabranch._base.printable import printable
-from anabranch._commands.app_commands import new, sign, simulate
-from anabranch._commands.run_command import run
-from anabranch._commands.site_command import site
 from anabranch.errors import AnabranchError, AnabranchWarning
 
-COMMANDS = {command.__name__: command for command in (new, simulate, run, site, sign)}
+# Each is a function in this module of the package, which is imported only when it is needed.
+COMMANDS = {"new": "app_commands", "simulate": "app_commands", "run": "run_command", "site": "site_command",
+            "sign": "app_commands"}
 _format_warning = warnings.formatwarning
 
 
-def execute(program: str, command: str, arguments: Sequence[str]) -> NoReturn:
+def load(command: str) -> Callable[[str, Sequence[str]], None]:
+    """The function takes the program's name, for commands that it tells the user to type, and arguments."""
+    function: Callable[[str, Sequence[str]], None] = getattr(
+        importlib.import_module(f"{__package__}.{COMMANDS[command]}"), command)
+    return function
+
+
+def execute(program: str, command: str, arguments: Sequence[str], verbose: bool = False) -> NoReturn:
     """An exception in the app's own code keeps its traceback."""
     if isinstance(sys.stdout, io.TextIOWrapper):  # a redirected stream may not be UTF-8
         sys.stdout.reconfigure(errors="backslashreplace")
     warnings.formatwarning = _brief_warning
     try:
-        COMMANDS[command](program, arguments)
+        load(command)(program, arguments)
     except KeyboardInterrupt:
         sys.exit(128 + signal.SIGINT)
     except BrokenPipeError:
         sys.exit(1)
     except (AnabranchError, OSError) as problem:
+        if verbose:
+            print(printable(traceback.format_exc(), keep="\n"), end="", file=sys.stderr)
         sys.exit("anabranch: " + printable(problem, keep="\n"))
     sys.exit(0)
 

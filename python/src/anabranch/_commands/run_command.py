@@ -28,12 +28,13 @@ Given = argparse.Namespace
 
 
 def run(program: str, arguments: Sequence[str]) -> None:
-    given = _parser(f"{program} run").parse_args(arguments)
+    given = _parser().parse_args(arguments)
     given.action(Runs(given.state), given)
 
 
-def _parser(name: str) -> argparse.ArgumentParser:
-    root = argparse.ArgumentParser(name, description="Manage the runs of a server. See docs/runs.md.")
+def _parser() -> argparse.ArgumentParser:
+    root = argparse.ArgumentParser(
+        "anabranch run", description="Manage the runs of a server. See docs/runs.md.")
     commands = root.add_subparsers(metavar="COMMAND", required=True)
 
     def add(action: Callable[[Runs, Given], None], text: str, takes_run: bool = True, prints: bool = True

@@ -28,7 +28,7 @@ DECISIONS = "approve", "reject", "confirm"
 
 
 def site(program: str, arguments: Sequence[str]) -> None:
-    parser = argparse.ArgumentParser(f"{program} site", USAGE, "See docs/sites.md.")
+    parser = argparse.ArgumentParser("anabranch site", USAGE, "See docs/sites.md.")
     parser.add_argument("action", metavar="INVITE", help=argparse.SUPPRESS)
     parser.add_argument("value", nargs="?", type=lambda text: text.strip().lower(), help=argparse.SUPPRESS)
     parser.add_argument("-c", "--config", metavar="FILE", default=FILE,
@@ -52,7 +52,7 @@ def site(program: str, arguments: Sequence[str]) -> None:
     folder = SiteFolder(config.state)
     if given.action == "review":
         option = "" if given.config == FILE else f" --config {shell_words.quote(given.config)}"
-        print(_review(config, folder, given.value, parser.prog + option))
+        print(_review(config, folder, given.value, f"{program} site{option}"))
     elif given.action == "confirm":
         review.confirm(folder, given.value)
         print(f"confirmed the keys {given.value}")
