@@ -47,7 +47,9 @@ class Manager:
 
     def invitation(self, federation: str) -> Invitation:
         """The operator's access to a run's topics."""
-        return Invitation(federation, self._endpoint["brokers"], kafka=self._endpoint["kafka"])
+        # The manager keeps a login from its configuration out of the run store.
+        kafka = (self._endpoint if "kafka" in self._endpoint else self.send("login"))["kafka"]
+        return Invitation(federation, self._endpoint["brokers"], kafka=kafka)
 
     def send(self, route: str, **fields: Any) -> documents.Document:
         """Raises AnabranchError with the server's reason if it refuses."""
