@@ -99,7 +99,7 @@ def java_command(name: str, serves: bool = False) -> list[str]:
     of_serve = build.options.with_name("jvm-serve.options")  # the jars of earlier releases have none
     files = [build.options, of_serve] if serves and of_serve.is_file() else [build.options]
     return [jvm.find_java(), *(f"@{file}" for file in files), location, f"-Danabranch.command={name}",
-            *jvm.java_arguments(build), MAIN]
+            f"-Danabranch.python={sys.executable}", *jvm.java_arguments(build), MAIN]
 
 
 def _find_jars() -> tuple[jvm.Build, str]:
