@@ -18,10 +18,10 @@ from anabranch.errors import AnabranchError
 
 def pending(config: SiteConfig, folder: SiteFolder, command: str) -> Iterator[str]:
     """Yields the lines about all runs, unapproved code and unconfirmed keys."""
-    offers, groups = folder.offers(), _unconfirmed_groups(folder)
+    offers, groups = folder.offers(), unconfirmed_groups(folder)
     for offer in offers:
         yield from (*summary(offer, config, folder), "")
-    waiting = [offer for offer in offers if objection(offer, config, folder) == UNAPPROVED]
+    waiting = unapproved(config, folder)
     for code in dict.fromkeys(offer.code for offer in waiting):
         yield from _code([offer for offer in waiting if offer.code == code], config, folder, command)
     if offers and not waiting and not groups:
@@ -32,6 +32,16 @@ def pending(config: SiteConfig, folder: SiteFolder, command: str) -> Iterator[st
                     f"  sites: {', '.join(group.keys('site'))}",
                     "Ask these parties for their fingerprint, not through the operator. If all are equal:",
                     f"  {command} confirm {group.fingerprint}", "")
+
+
+def unapproved(config: SiteConfig, folder: SiteFolder) -> list[Offer]:
+    return [offer for offer in folder.offers() if objection(offer, config, folder) == UNAPPROVED]
+
+
+def signed_code(config: SiteConfig, folder: SiteFolder) -> list[str]:
+    """The newest code of each app, if the site trusts it only because of a reviewer."""
+    return [code for code in folder.app_names()
+            if folder.decision(code) is None and decision_on(code, folder.signatures(code), config, folder)]
 
 
 def _code(offers: list[Offer], config: SiteConfig, folder: SiteFolder, command: str) -> Iterator[str]:
@@ -84,14 +94,15 @@ def _lines(text: str) -> list[str]:
     return printable(text, keep="\n\t").removesuffix("\n").split("\n")
 
 
-def _unconfirmed_groups(folder: SiteFolder) -> list[KeyGroup]:
+def unconfirmed_groups(folder: SiteFolder) -> list[KeyGroup]:
     return list(dict.fromkeys(offer.group for offer in folder.offers()
-                              if offer.group and unconfirmed(offer, folder) == UNCONFIRMED))
+                              if offer.group and unconfirmed(offer, folder) == UNCONFIRMED
+                              and folder.declined(folder.run(offer).name) is None))
 
 
 def confirm(folder: SiteFolder, fingerprint: str) -> None:
     """Raises AnabranchError unless the site has been offered keys with this fingerprint."""
-    offered = [group.fingerprint for group in _unconfirmed_groups(folder)]
+    offered = [group.fingerprint for group in unconfirmed_groups(folder)]
     if fingerprint in offered:
         folder.confirm(fingerprint)
     elif not (fingerprint.isalnum() and folder.is_confirmed(fingerprint)):

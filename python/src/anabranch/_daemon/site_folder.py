@@ -12,8 +12,8 @@ from collections.abc import Iterable
 
 from anabranch._apps.archive import Archive
 from anabranch._base import documents, held_files
-from anabranch._base._durable import append, make_private_folder, rename, replacing
-from anabranch._daemon.offers import Offer, offers_of
+from anabranch._base._durable import append, delete, make_private_folder, rename, replacing
+from anabranch._daemon.offers import Offer, offers_of, suspended_in
 from anabranch._site.state import default_folder
 from anabranch._wire.signature import Signer
 from anabranch._wire.signing_key import generate_signing_key, read_signing_key
@@ -32,7 +32,7 @@ class SiteFolder:
     def enter(self, invitation: Invitation) -> None:
         """Binds a new folder to an invitation's site, and refuses any other site."""
         who = {"federation": invitation.federation, "client": invitation.client}
-        if not (self.path / "site.json").exists():
+        if not self.is_entered:
             # `join` keeps its journal there by default, so both draw on one budget.
             journal = default_folder(**who).absolute() / "releases"
             make_private_folder(journal.parent)
@@ -48,6 +48,11 @@ class SiteFolder:
             generate_signing_key(draft)
             rename(draft, self.key_file)
 
+    @property
+    def is_entered(self) -> bool:
+        """Whether a site has ever started with this folder. It has no name or journal before that."""
+        return (self.path / "site.json").exists()
+
     @functools.cached_property
     def _identity(self) -> documents.Document:
         return documents.read(self.path / "site.json")
@@ -55,6 +60,10 @@ class SiteFolder:
     @property
     def name(self) -> str:
         return str(self._identity["client"])
+
+    @property
+    def federation(self) -> str:
+        return str(self._identity["federation"])
 
     @property
     def journal(self) -> pathlib.Path:
@@ -67,10 +76,17 @@ class SiteFolder:
     def keep_inbox(self, inbox: documents.Document) -> None:
         documents.write(self.path / "inbox.json", inbox)
 
+    @property
+    def has_inbox(self) -> bool:
+        return (self.path / "inbox.json").exists()
+
     def offers(self) -> list[Offer]:
         """The runs that the service has last heard of."""
-        file = self.path / "inbox.json"
-        return offers_of(documents.read(file)) if file.exists() else []
+        return offers_of(documents.read(self.path / "inbox.json")) if self.has_inbox else []
+
+    def suspended(self) -> list[str]:
+        """The uids of the runs that are not offered now, but may be resumed."""
+        return suspended_in(documents.read(self.path / "inbox.json")) if self.has_inbox else []
 
     def run(self, offer: Offer) -> pathlib.Path:
         return self.path / "runs" / f"{offer.id}-{offer.uid[:8]}"
@@ -114,12 +130,38 @@ class SiteFolder:
             stream.write(content)
 
     def decide(self, code: str, approved: bool) -> None:
-        documents.write(self.archive_file(code).with_suffix(".json"), {"approved": approved, "at": _now()})
+        documents.write(self.archive_file(code).with_suffix(".json"), {"approved": approved, "at": now()})
 
     def decision(self, code: str) -> bool | None:
         """Whether the site has approved or rejected this code; None if neither."""
         file = self.archive_file(code).with_suffix(".json")
         return documents.read(file).get("approved") is True if file.exists() else None
+
+    def decisions(self) -> dict[str, documents.Document]:
+        """Whether each code was "approved", and "at" what time, by its SHA-256. The oldest comes first."""
+        return _by_time(self.path / "apps")
+
+    def decline(self, run: str, reason: str) -> None:
+        """run: the name of its folder, which a restored server does not repeat as it does the id"""
+        make_private_folder(self.path / "declined")
+        documents.write(self._refusal(run), {"reason": reason, "at": now()})
+
+    def undo_decline(self, run: str) -> None:
+        delete(self._refusal(run))
+
+    def declined(self, run: str) -> str | None:
+        """The site's reason, which may be empty; None unless it has declined the run."""
+        try:
+            return str(documents.read(self._refusal(run)).get("reason", ""))
+        except FileNotFoundError:
+            return None
+
+    def _refusal(self, run: str) -> pathlib.Path:
+        return self.path / "declined" / f"{run}.json"
+
+    def app_names(self) -> dict[str, str]:
+        """By the SHA-256 of the code that was last trusted."""
+        return {code: app for app, code in self._newest_approved()["apps"].items()}
 
     def _newest_approved(self) -> documents.Document:
         """Release 0.3 did not record signatures."""
@@ -145,11 +187,20 @@ class SiteFolder:
         return self.archive(code) if code and self.decision(code) is not False else None
 
     def confirm(self, fingerprint: str) -> None:
-        documents.write(self.path / "keys" / f"{fingerprint}.json", {"at": _now()})
+        documents.write(self.path / "keys" / f"{fingerprint}.json", {"at": now()})
 
     def is_confirmed(self, fingerprint: str) -> bool:
         return (self.path / "keys" / f"{fingerprint}.json").exists()
 
+    def confirmed(self) -> dict[str, documents.Document]:
+        """At what time the keys were confirmed, by their fingerprint."""
+        return _by_time(self.path / "keys")
 
-def _now() -> str:
+
+def _by_time(folder: pathlib.Path) -> dict[str, documents.Document]:
+    entries = [(file.stem, documents.read(file)) for file in sorted(folder.glob("*.json"))]
+    return dict(sorted(entries, key=lambda entry: str(entry[1].get("at"))))
+
+
+def now() -> str:
     return datetime.datetime.now(datetime.timezone.utc).isoformat(timespec="seconds")

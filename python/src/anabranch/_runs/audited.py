@@ -1,0 +1,25 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Finds the topics of a submitted run, for the auditor."""
+
+from __future__ import annotations
+
+from anabranch._runs.client import Runs
+from anabranch._runs.manager import Manager
+from anabranch._runs.run import ENDED
+from anabranch.errors import AnabranchError
+from anabranch.invitation import Invitation
+
+
+def invitation_to(name: str, state: str | None) -> Invitation:
+    """Raises AnabranchError unless the run has had a job, and still has its topics with its updates."""
+    run = Runs(state).show(name)
+    if run.state in ENDED and not run.resumable_until:
+        raise AnabranchError(f"run {run.id} has ended ({run.state}), and the server does not keep its "
+                             "topics: audit a run while it is running or paused")
+    if not run.started_at:
+        raise AnabranchError(f"run {run.id} has not started ({run.state}): "
+                             f"'anabranch run show {run.id}' says what it waits for")
+    if run.effective_settings.get("kafka.keep-updates") == "false":
+        raise AnabranchError(f"run {run.id} deletes its updates after each round: to audit a run, submit it "
+                             "with --set kafka.keep-updates=true")
+    return Manager(run.folder.parent).invitation(run.federation)
