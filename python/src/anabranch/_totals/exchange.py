@@ -32,7 +32,7 @@ TENSOR = "anabranch.totals"
 IS_LAST = "anabranch.last-round"  # a metric that ends the run
 # The settings that cannot change a sum.
 ALLOWED = ("protection.kind", "protection.opening-deadline", "round.deadline", "round.max-deadline",
-           "round.quorum", "cohort.min-available", "kafka.keep-updates")
+           "round.quorum", "round.wait-for-quorum", "cohort.min-available", "kafka.keep-updates")
 
 
 def settings_for(layout: Layout, given: Mapping[str, object]) -> dict[str, str]:

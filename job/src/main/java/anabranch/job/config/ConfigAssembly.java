@@ -161,7 +161,8 @@ final class ConfigAssembly {
             whole(RoundKeys.EVALUATION_SIZE),
             values.get(RoundKeys.EVALUATION_DEADLINE),
             RoundKeys.maxEvaluationDeadline(values)),
-        RoundKeys.maxDeadline(values));
+        RoundKeys.maxDeadline(values),
+        values.get(RoundKeys.ROUND_WAIT_FOR_QUORUM));
   }
 
   private TrainingSettings training() {

@@ -37,6 +37,7 @@ import anabranch.udf.round.method.Custom;
 import anabranch.udf.round.trigger.RoundTrigger;
 import anabranch.udf.stage.StageSchedule;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
 import java.util.function.Predicate;
 import java.util.regex.Pattern;
@@ -212,6 +213,8 @@ final class ConfigValidation {
   }
 
   private void durations() {
+    requireUnused(
+        List.of(RoundKeys.ROUND_WAIT_FOR_QUORUM), RoundKeys.ROUND_MAX_DEADLINE, Optional::isEmpty);
     checks.refuse(
         RoundKeys.ROUND_MAX_DEADLINE,
         () ->

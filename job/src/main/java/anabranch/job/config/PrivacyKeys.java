@@ -161,12 +161,18 @@ final class PrivacyKeys {
             clip,
             0),
         values.get(KEY_FILE).orElse(null),
-        values.get(OPENING_DEADLINE),
+        openingDeadline(values),
         values.get(ADAPTIVE),
         kind.hides() ? bufferMaxExponent(values) : null,
         kind == Protection.Kind.MASKED && !values.isGiven(OPENING_DEADLINE)
             ? values.get(RoundKeys.ROUND_MAX_DEADLINE).orElse(null)
             : null);
+  }
+
+  private static Duration openingDeadline(ConfigValues values) {
+    return values.get(RoundKeys.ROUND_WAIT_FOR_QUORUM) && !values.isGiven(OPENING_DEADLINE)
+        ? RoundKeys.maxDeadline(values)
+        : values.get(OPENING_DEADLINE);
   }
 
   /** Returns null unless the operator has bounded the buffers. */

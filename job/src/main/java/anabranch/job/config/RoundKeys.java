@@ -90,6 +90,14 @@ final class RoundKeys {
           "updates",
           "Updates needed by the deadline, or the round fails. At most `cohort.size`."
               + " Defaults to 1 with `fedbuff` and `fedasync`.");
+  static final ConfigKey<Boolean> ROUND_WAIT_FOR_QUORUM =
+      TABLE.key(
+          "round.wait-for-quorum",
+          new Toggle(),
+          "false",
+          "A round [stays open](triggers.md#deadline) for absent clients and unmasking servers that"
+              + " it needs, up to `round.max-deadline`. `true` in a submitted run that needs all its"
+              + " sites.");
   static final ConfigKey<Long> ROUND_LIMIT =
       TABLE.key(
           "round.limit",

@@ -4,6 +4,7 @@ package anabranch.job.config;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import anabranch.udf.privacy.PrivacyPolicy;
 import anabranch.udf.round.RoundPolicy;
 import java.time.Duration;
 import java.util.stream.Stream;
@@ -34,7 +35,24 @@ class MaxDeadlineTest {
         .isNull();
   }
 
+  @Test
+  void waitForTheQuorumNeedsAMaximumAndCoversUnmasking() throws ConfigException {
+    String waits = "round.wait-for-quorum=true";
+    String max = "round.max-deadline=3h";
+
+    assertThat(load(waits, max).waitsForQuorum()).isTrue();
+    assertThat(privacy(waits, max).openingDeadline()).hasHours(3);
+    assertThat(privacy(waits, max, "protection.opening-deadline=1min").openingDeadline())
+        .hasMinutes(1);
+    assertThatThrownBy(() -> load(waits))
+        .hasMessageContainingAll("round.wait-for-quorum", "round.max-deadline is 'none'");
+  }
+
   private static Duration maxOpeningDeadline(String... settings) throws ConfigException {
+    return privacy(settings).maxOpeningDeadline();
+  }
+
+  private static PrivacyPolicy privacy(String... settings) throws ConfigException {
     Stream<String> masked =
         Stream.of(
             "federation=f",
@@ -44,8 +62,7 @@ class MaxDeadlineTest {
             "protection.job-key=" + "ab".repeat(32),
             "protection.openers=1/%1$s/%1$s".formatted("ab".repeat(32)));
     return FederationConfigLoader.load(null, Stream.concat(masked, Stream.of(settings)).toList())
-        .privacy()
-        .maxOpeningDeadline();
+        .privacy();
   }
 
   @Test

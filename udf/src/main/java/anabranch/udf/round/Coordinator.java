@@ -105,6 +105,10 @@ public final class Coordinator {
             state.modelVersion(),
             state.rounds.open() == null);
     state.features.connect(policy.forFeatures());
+    state
+        .features
+        .deadline()
+        .awaitQuorum(policy.round().waitsForQuorum() ? policy.round().quorum() : 0);
     eligibility = new Eligibility(policy, cohort, state);
     admission = new Admission(manifest, policy, state, output);
     opening = new RoundOpening(manifest, policy, spans, state);
@@ -286,7 +290,7 @@ public final class Coordinator {
               eligibility.awaitsFirstClients() ? "" : eligibility.whyNone());
           announcer.announce(null);
         }
-        if (isWaitOver(now) && eligibility.awaitsFirstClients()) {
+        if (isWaitOver(now) && eligibility.awaitsClients()) {
           backoff.begin(now);
         } else if (isWaitOver(now)) {
           failWithoutClients(now);

@@ -70,6 +70,12 @@ final class Eligibility {
     return state.rounds.number() == 0 && state.registry.trainers() < policy.leastClients();
   }
 
+  /** Whether too few clients are here, and no round is to fail because of that. */
+  boolean awaitsClients() {
+    return awaitsFirstClients()
+        || policy.round().waitsForQuorum() && state.registry.trainers() < policy.leastClients();
+  }
+
   /**
    * The stage whose turn it is, or a later one where unfit stages are skipped; null while too few
    * clients are there.

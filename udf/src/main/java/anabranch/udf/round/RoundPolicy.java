@@ -24,6 +24,7 @@ import java.time.Duration;
  * @param stop what else ends the run
  * @param evaluation when a round measures the model instead
  * @param maxDeadline up to which transfers extend the deadline; the same if that is fixed
+ * @param waitsForQuorum whether a round without its quorum stays open until the maximum
  */
 public record RoundPolicy(
     RoundTrigger trigger,
@@ -40,12 +41,49 @@ public record RoundPolicy(
     RetryPolicy retry,
     StopPolicy stop,
     EvaluationPolicy evaluation,
-    Duration maxDeadline)
+    Duration maxDeadline,
+    boolean waitsForQuorum)
     implements Serializable {
 
   /** A job graph of an earlier release has no maximum. */
   public RoundPolicy {
     maxDeadline = maxDeadline == null ? deadline : maxDeadline;
+  }
+
+  /** With rounds that fail at the deadline if they lack their quorum. */
+  public RoundPolicy(
+      RoundTrigger trigger,
+      StalenessPolicy staleness,
+      LocalWork work,
+      Duration deadline,
+      int quorum,
+      long limit,
+      long maxSamples,
+      double maxWeightRatio,
+      DiscardReporting late,
+      DiscardReporting surplus,
+      DiscardReporting duplicate,
+      RetryPolicy retry,
+      StopPolicy stop,
+      EvaluationPolicy evaluation,
+      Duration maxDeadline) {
+    this(
+        trigger,
+        staleness,
+        work,
+        deadline,
+        quorum,
+        limit,
+        maxSamples,
+        maxWeightRatio,
+        late,
+        surplus,
+        duplicate,
+        retry,
+        stop,
+        evaluation,
+        maxDeadline,
+        false);
   }
 
   /** With a fixed deadline. */

@@ -89,6 +89,7 @@ public final class PolicyBuilder {
   private EncodingSettings encoding = EncodingSettings.DENSE_F32;
   private DownlinkPolicy downlink;
   private Duration maxDeadline = DEADLINE;
+  private boolean waitsForQuorum;
   private MemoryUse memory = MemoryUse.AUTO;
   private AveragePolicy average = new AveragePolicy(0, 10);
 
@@ -103,6 +104,11 @@ public final class PolicyBuilder {
 
   public PolicyBuilder maxDeadline(Duration value) {
     maxDeadline = value;
+    return this;
+  }
+
+  public PolicyBuilder waitForQuorum() {
+    waitsForQuorum = true;
     return this;
   }
 
@@ -329,7 +335,8 @@ public final class PolicyBuilder {
             retry,
             stop,
             evaluation,
-            maxDeadline),
+            maxDeadline,
+            waitsForQuorum),
         schedule,
         curriculum,
         new AggregationPolicy(

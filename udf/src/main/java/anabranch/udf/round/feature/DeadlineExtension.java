@@ -39,8 +39,16 @@ public final class DeadlineExtension implements RoundFeature, StateSection {
   private final TreeSet<String> byTime =
       new TreeSet<>(Comparator.<String>comparingLong(signs::get).thenComparing(client -> client));
 
+  private int awaitedQuorum;
+
   public DeadlineExtension(ClientRegistry registry) {
     this.registry = registry;
+  }
+
+  /** A training round with fewer complete updates stays open until the plan's maximum. */
+  @Internal
+  public void awaitQuorum(int updates) {
+    awaitedQuorum = updates;
   }
 
   @Override
@@ -103,6 +111,9 @@ public final class DeadlineExtension implements RoundFeature, StateSection {
   /** How long a round stays open after its plan became visible, as far as is known now. */
   public long durationMillis(OpenRound round) {
     long duration = round.plan().durationMillis();
+    if (round.completed() < awaitedQuorum && !round.plan().evaluates()) {
+      return Math.max(duration, PlanExtras.maxDeadlineMillis(round.plan()));
+    }
     if (round.plan().planId() != planId) {
       return duration;
     }
