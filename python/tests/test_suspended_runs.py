@@ -6,6 +6,7 @@ import json
 
 import numpy as np
 import pytest
+from confluent_kafka.admin import AdminClient, ConfigResource
 from consortium import REGRESSION, Consortium, table_of, write_app
 from safetensors.numpy import load_file
 from test_study import MASKED, hold, read, release, topics
@@ -129,6 +130,20 @@ def test_a_running_run_continues_without_a_site_that_is_gone(study):
     study.start_site("west")
     assert (ended.state, ended.version) == ("finished", 4), ended.reason
     assert [each["clientId"] for each in ended.reports()[-1]["contributions"]] == ["east", "north"]
+
+
+def test_a_run_keeps_its_open_round_for_a_site_that_is_away_beyond_the_longest_deadline(study):
+    run = hold(study, study.app, {**MOMENTUM, "round.deadline": "5s", "round.max-deadline": "4min"})
+    operator = anabranch.Invitation.read(study.home("operator") / "runs/default/operator.invite")
+    admin = AdminClient({**operator.kafka, "bootstrap.servers": operator.brokers[0]})
+    updates, = admin.describe_configs([ConfigResource("topic", f"{run.federation}.updates")]).values()
+    assert int(updates.result()["retention.ms"].value) > 37 * 86_400_000  # the longest suspension
+    study.kill("west")
+    release(study)
+    study.until(lambda: study.runs.show(run).state == "queued" or len(study.runs.show(run).reports()) > 1)
+    assert "waiting for west (offline)" in study.runs.show(run).reason and study.running_jobs() == []
+    study.start_site("west")
+    assert study.ended(run).digest == study.undisturbed
 
 
 def test_stop_ends_a_suspended_run_with_its_results(study):

@@ -160,6 +160,11 @@ final class ActiveRun {
       completeAt = System.nanoTime();
     } else if (status.state == State.QUEUED) {
       status.reason = awaited;
+    } else if (watch != null
+        && !isOver
+        && watch.endangersRound(Duration.ofNanos(System.nanoTime() - completeAt))) {
+      // The time without a job does not count toward the deadline.
+      interrupt(awaited);
     }
   }
 

@@ -65,6 +65,12 @@ final class JobWatch implements Callable<JobWatch.End> {
     return head == null ? Duration.ZERO : Duration.ofNanos(System.nanoTime() - activeAt);
   }
 
+  /** Whether a wait for absent sites has used up half the time for which the round stays open. */
+  boolean endangersRound(Duration waited) {
+    return config.round().waitsForQuorum()
+        && waited.compareTo(config.round().maxDeadline().dividedBy(2)) > 0;
+  }
+
   @Override
   public End call() throws Exception {
     RunArchive archive = new RunArchive(run, host.admin());

@@ -47,9 +47,11 @@ record RunAdmission(RunStore store, RunSettings settings, RunTopics topics) {
     membership.refresh();
     List<String> sites = sites(request);
     boolean trains = request.task().equals(RunDefinition.TRAINING);
-    Map<String, String> resolved = settings.resolve(request.settings(), sites.size(), trains);
+    Map<String, String> given = settings.resolve(request.settings(), sites.size(), trains);
     List<String> openers =
-        RunSettings.protection(resolved) == Protection.Kind.MASKED ? openers(sites) : List.of();
+        RunSettings.protection(given) == Protection.Kind.MASKED ? openers(sites) : List.of();
+    Map<String, String> resolved =
+        RunPatience.ofRounds(given, settings.validate(given, sites.size()), sites.size());
     FederationConfig config = settings.validate(resolved, sites.size());
     int offered =
         Documents.JSON.writeValueAsBytes(
@@ -91,7 +93,9 @@ record RunAdmission(RunStore store, RunSettings settings, RunTopics topics) {
       warnings.add(
           "the broker has no ACLs, so the sites that this run leaves out can still read it");
     }
-    return new Admitted(store.create(definition, request), config, warnings);
+    FederationConfig ofTopics =
+        settings.validate(RunPatience.ofTopics(resolved, config), sites.size());
+    return new Admitted(store.create(definition, request), ofTopics, warnings);
   }
 
   private static String sha256(byte[] content) {
