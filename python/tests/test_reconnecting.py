@@ -124,6 +124,20 @@ def test_after_a_restore_a_site_reads_only_the_newest_inbox_and_reports_again(li
         assert retried(lambda: not received() and backup.reports())[-1]["maxRuns"] == 7
 
 
+def test_an_idle_site_repeats_its_report_without_growing_its_log(link, tmp_path, monkeypatch):
+    monkeypatch.setattr(mailbox, "HEARTBEAT_SECONDS", 0.05)
+    link.broker.offer(1)
+    with contextlib.closing(mailbox.Mailbox(link.invitation, SentLog(tmp_path))) as box:
+        retried(lambda: box.poll(0.1))
+        for _ in range(100):
+            box.poll(0.05)
+            box.report({"runs": {}})
+            if len(link.broker.reports()) > 2:
+                break
+    assert len(link.broker.reports()) > 2
+    assert len((tmp_path / "sent.jsonl").read_text().splitlines()) == 1
+
+
 def test_a_site_that_cannot_log_sends_only_a_fixed_text_and_logs_that_later(link, tmp_path, monkeypatch):
     def reported(runs):
         count = len(link.broker.reports())

@@ -103,7 +103,7 @@ class Mailbox:
         return {"runs": [], "groups": {}, "suspended": uids}
 
     def _open(self) -> bool:
-        """The server creates the topics with the site's first run. Asking for them earlier is refused."""
+        """The server may create the topics only with the site's first run. Asking earlier is refused."""
         known = f"{self._invitation.federation}.plans"
         if not self._has_logged_in:
             # Unlike a listing, this reports a refused or revoked login.
@@ -126,11 +126,9 @@ class Mailbox:
         reader.begin_at({0: self._offset})
 
     def report(self, fields: documents.Document) -> None:
-        """Sends the report if it has changed, and repeats it as a heartbeat while the site has runs."""
+        """Sends the report if it has changed, and repeats it as a heartbeat."""
         self._producer.poll(0)
-        may_be_lost = self._cluster.failed_at > self._sent_at  # a restored server has an older report
-        is_due = (fields["runs"] or may_be_lost or self._log.is_behind) and (
-            time.monotonic() > self._sent_at + HEARTBEAT_SECONDS)
+        is_due = time.monotonic() > self._sent_at + HEARTBEAT_SECONDS
         if self._reader and not len(self._producer) and (fields != self._fields or is_due):
             value = documents.encode(self._log.permitted(fields))
             with contextlib.suppress(KafkaException):  # `poll` reports what is wrong

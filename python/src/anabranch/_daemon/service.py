@@ -17,11 +17,13 @@ from anabranch._base.documents import Document
 from anabranch._base.file_lock import locked
 from anabranch._base.printable import printable
 from anabranch._base.schedule import Backoff
-from anabranch._daemon import watchdog
+from anabranch._base.version import installed_version
+from anabranch._daemon import downloads, watchdog
 from anabranch._daemon.config_watch import ConfigWatch
-from anabranch._daemon.mailbox import Mailbox
+from anabranch._daemon.mailbox import HEARTBEAT_SECONDS, Mailbox
 from anabranch._daemon.offers import Offer, offers_of, suspended_in
 from anabranch._daemon.site_folder import SiteFolder
+from anabranch._daemon.status_file import StatusFile
 from anabranch._daemon.supervisor import Supervisor
 from anabranch._site.sent_log import SentLog
 from anabranch._totals.query import LAYOUT_FEATURE
@@ -46,25 +48,30 @@ def serve(invite: pathlib.Path, config: SiteConfig, key: pathlib.Path | None) ->
         if not locked(stack.enter_context(open(folder.path / "lock", "a", opener=held_files.opener))):
             raise AnabranchError(f"a site is already running with the state in {folder.path}")
         folder.enter(invitation)
+        status = stack.enter_context(StatusFile(folder))
         watchdog.kill_leased(os.path.join(folder.path, "runs", ""))  # the survivors of an earlier service
         mailbox = stack.enter_context(contextlib.closing(Mailbox(invitation, SentLog(folder.path))))
         supervisor = stack.enter_context(contextlib.closing(
             Supervisor(invite.absolute(), invitation.federation, folder, mailbox.download, _say)))
         _say(f"{invitation.client} waits for runs of '{invitation.federation}'; its state is {folder.path}")
         own_key = signatures.signed(Signer(invitation.key), signatures.SITE_KEY, folder.public_key)
-        _Loop(ConfigWatch(config, _say), folder, mailbox, supervisor, own_key).run()
+        _Loop(ConfigWatch(config, _say), folder, mailbox, supervisor, own_key, status).run()
 
 
 class _Loop:
     def __init__(self, settings: ConfigWatch, folder: SiteFolder, mailbox: Mailbox, supervisor: Supervisor,
-                 own_key: str) -> None:
+                 own_key: str, status: StatusFile) -> None:
         self._settings, self._folder, self._mailbox, self._supervisor = settings, folder, mailbox, supervisor
-        self._own_key, self._backoff = own_key, Backoff()
+        self._backoff = Backoff()
+        self._identity = {"key": own_key, "features": [LAYOUT_FEATURE], "release": installed_version(),
+                          "heartbeatSeconds": HEARTBEAT_SECONDS}
         self._offers: list[Offer] | None = None
         self._suspended: list[str] = []
         self._unsaved_inbox: Document | None = None
         self._is_connected = False
         self._runs: Document = {}
+        self._status, self._outage = status, ""
+        self._downloaded: dict[str, int] = {}
         self._checked_at = 0.0
         self._problems: dict[str, str] = {}
 
@@ -77,9 +84,10 @@ class _Loop:
                     self._unsaved_inbox = None
             with self._outliving("runs"):
                 self._supervise(has_news)
+            self._status.update(self._outage or None, self._offers or [], self._runs)
             if self._offers is not None:
-                self._mailbox.report({"key": self._own_key, "maxRuns": self._settings.config.max_runs,
-                                      "runs": self._runs, "features": [LAYOUT_FEATURE]})
+                self._mailbox.report({**self._identity, "maxRuns": self._settings.config.max_runs,
+                                      "runs": self._runs, "downloadedBytes": self._downloaded})
 
     @contextlib.contextmanager
     def _outliving(self, step: str) -> Iterator[None]:
@@ -102,15 +110,17 @@ class _Loop:
             statuses = self._supervisor.update(
                 self._offers or [], settings.config, may_start, settings.is_broken, self._suspended)
             self._runs = {uid: each._asdict() for uid, each in statuses.items()}
+            self._downloaded = downloads.totals(self._folder, self._offers or [])
 
     def _receive(self) -> bool:
         try:
             inbox = self._mailbox.poll(POLL_SECONDS)
         except Away as away:
-            self._is_connected = False
+            self._is_connected, self._outage = False, str(away)
             if self._backoff.failed():
                 _say(f"{away}; retrying")
             return False
+        self._outage = ""
         if self._backoff.succeeded():
             _say("the server is reachable again")
         if inbox is not None:

@@ -20,10 +20,6 @@ class StatusLog:
         self._logged: Document | None = None
         self._unlogged: list[tuple[str, Document]] = []
 
-    @property
-    def is_behind(self) -> bool:
-        return bool(self._unlogged)
-
     def permitted(self, report: Document) -> Document:
         """Returns what may be sent. On a full disk, that is a fixed text, which is logged later."""
         try:
@@ -31,7 +27,10 @@ class StatusLog:
                 sent_at, self._logged = self._unlogged[0]
                 self._log("status", sentAt=sent_at, **self._logged)
                 del self._unlogged[0]
-            self._log("status", **report if report != self._logged else {"repeated": True})
+            if report != self._logged:
+                self._log("status", **report)
+            elif report["runs"]:  # an idle site's heartbeats would grow the log for years
+                self._log("status", repeated=True)
         except AnabranchError as problem:
             detail = cannot_write(os_reason(problem))
             fixed = {**report, "runs": {uid: _fixed(each, detail) for uid, each in report["runs"].items()}}
