@@ -11,6 +11,10 @@
   <artifactId>job</artifactId>
   <description>The stream: the topology, its sources and its sink.</description>
 
+  <properties>
+    <relocated.jar>${project.build.directory}/relocated/job.jar</relocated.jar>
+  </properties>
+
   <dependencies>
     <dependency>
       <groupId>anabranch</groupId>
@@ -73,6 +77,64 @@
       <plugin>
         <artifactId>maven-shade-plugin</artifactId>
         <executions>
+          <!-- Flink prefers its lib/ for org.apache.flink.*, so any Kafka connector there would
+               replace the job's. Kafka's client keeps its package: Flink prefers the job's copy,
+               and kafka.properties and login libraries name its classes. -->
+          <execution>
+            <id>relocate-the-connector</id>
+            <phase>package</phase>
+            <goals>
+              <goal>shade</goal>
+            </goals>
+            <configuration>
+              <outputFile>${relocated.jar}</outputFile>
+              <createDependencyReducedPom>false</createDependencyReducedPom>
+              <artifactSet>
+                <includes>
+                  <include>org.apache.flink:flink-connector-kafka</include>
+                </includes>
+              </artifactSet>
+              <filters>
+                <filter>
+                  <artifact>anabranch:job</artifact>
+                  <excludes>
+                    <exclude>META-INF/MANIFEST.MF</exclude>
+                    <exclude>META-INF/maven/**</exclude>
+                  </excludes>
+                </filter>
+                <filter>
+                  <artifact>org.apache.flink:flink-connector-kafka</artifact>
+                  <includes>
+                    <include>org/apache/flink/connector/kafka/**</include>
+                    <include>org/apache/flink/streaming/connectors/kafka/**</include>
+                  </includes>
+                  <excludes>
+                    <exclude>**/dynamic/**</exclude>
+                    <exclude>**/table/**</exclude>
+                  </excludes>
+                </filter>
+              </filters>
+              <relocations>
+                <relocation>
+                  <pattern>org.apache.flink.connector.kafka</pattern>
+                  <shadedPattern>anabranch.shaded.flink.connector.kafka</shadedPattern>
+                </relocation>
+                <relocation>
+                  <pattern>org.apache.flink.streaming.connectors.kafka</pattern>
+                  <shadedPattern>anabranch.shaded.flink.streaming.connectors.kafka</shadedPattern>
+                </relocation>
+                <!-- The originals of these two stay in the jar; see the next execution. -->
+                <relocation>
+                  <pattern>anabranch.job.kafka.FederationSources</pattern>
+                  <shadedPattern>anabranch.job.kafka.ShadedFederationSources</shadedPattern>
+                </relocation>
+                <relocation>
+                  <pattern>anabranch.job.kafka.ConsumedRecordDeserializer</pattern>
+                  <shadedPattern>anabranch.job.kafka.ShadedConsumedRecordDeserializer</shadedPattern>
+                </relocation>
+              </relocations>
+            </configuration>
+          </execution>
           <execution>
             <id>jar-for-the-cluster</id>
             <phase>package</phase>
@@ -91,7 +153,20 @@
                   <exclude>org.apache.flink:flink-core*</exclude>
                 </excludes>
               </artifactSet>
+              <extraJars>
+                <extraJar>${relocated.jar}</extraJar>
+              </extraJars>
               <filters>
+                <!-- The job uses neither these nor the connector under its own name. They are for
+                     programs that compile against this jar: FederationSources is public and
+                     returns the connector's types. -->
+                <filter>
+                  <artifact>anabranch:job</artifact>
+                  <includes>
+                    <include>anabranch/job/kafka/FederationSources*</include>
+                    <include>anabranch/job/kafka/ConsumedRecordDeserializer*</include>
+                  </includes>
+                </filter>
                 <filter>
                   <artifact>*:*</artifact>
                   <excludes>
