@@ -12,6 +12,7 @@ import java.util.function.Function;
 import java.util.stream.Stream;
 import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.Config;
+import org.apache.kafka.clients.admin.ConfigEntry;
 import org.apache.kafka.clients.admin.LogDirDescription;
 import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.config.ConfigResource;
@@ -62,12 +63,14 @@ public final class RoomForRound {
       throws ExecutionException, InterruptedException {
     ConfigResource resource = new ConfigResource(ConfigResource.Type.TOPIC, topic);
     Config settings = admin.describeConfigs(List.of(resource)).all().get().get(resource);
-    long limit = settings.get(LIMIT) == null ? -1 : Long.parseLong(settings.get(LIMIT).value());
+    // A managed service may hide the value.
+    ConfigEntry entry = settings.get(LIMIT);
+    long limit = entry == null || entry.value() == null ? -1 : Long.parseLong(entry.value());
     if (limit < 0) {
       return;
     }
     int partitions = partitions(admin, topic);
-    if (limit * partitions < bytes) {
+    if ((double) limit * partitions < bytes) {
       throw new SubmissionException(
           "%s keeps %,.0f MB (%s is %d for each of %d partitions) and the updates of one round take up to %,.0f MB: raise it to %d or more, or lower cohort.size"
               .formatted(
@@ -89,6 +92,10 @@ public final class RoomForRound {
         admin.describeLogDirs(brokers).allDescriptions().get().values();
     long all = sum(disks, disk -> disk.totalBytes().orElse(Long.MAX_VALUE));
     long free = sum(disks, disk -> disk.usableBytes().orElse(Long.MAX_VALUE));
+    if (all == 0) {
+      // A serverless cluster reports no disks.
+      return;
+    }
     String needed = "the updates of one round take up to %,.0f MB".formatted(bytes / MEGABYTE);
     if (all < bytes) {
       throw new SubmissionException(
