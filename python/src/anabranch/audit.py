@@ -27,6 +27,7 @@ from anabranch._audit.audit_rules import Fold, combine, unit_exponent
 from anabranch._audit.audit_step import ARRAYS, Mixing, State, Step
 from anabranch._audit.bands import Doubles
 from anabranch._base.printable import encodable
+from anabranch._runs.audited import invitation_to
 from anabranch._transport.cluster import Record
 from anabranch.codec import Transform, UpdateEncoder, changed
 from anabranch.codec.indices import decode_index
@@ -529,6 +530,9 @@ def main() -> None:
     where = parser.add_mutually_exclusive_group(required=True)
     where.add_argument("--federation", help="name of the federation")
     where.add_argument("--invitation", metavar="FILE", help="invitation of a user who may read its topics")
+    where.add_argument("--run", metavar="ID", help="a submitted run of the server on this machine")
+    parser.add_argument("--state", metavar="DIR",
+                        help="for --run: the server's folder (default: runs/FEDERATION)")
     parser.add_argument("--brokers", default="localhost:9092", help="comma-separated host:port")
     parser.set_defaults(given={})
     parser.add_argument("--rule", default="weighted-mean", choices=_Rules(RULES), action=_Given,
@@ -546,8 +550,16 @@ def main() -> None:
         parse(optimizer or "sgd", OPTIMIZERS)
     except ValueError as problem:
         parser.error(str(problem))
-    invited = (Invitation.read(args.invitation) if args.invitation
-               else Invitation(args.federation, args.brokers.split(",")))
+    if args.state and args.run is None:
+        parser.error("--state needs --run")
+    try:
+        invited = (invitation_to(args.run, args.state) if args.run is not None
+                   else Invitation.read(args.invitation) if args.invitation
+                   else Invitation(args.federation, args.brokers.split(",")))
+    except AnabranchError as problem:
+        if args.run is None:
+            raise
+        parser.exit(2, f"anabranch: {problem}\n")
     key = args.key and ExchangeKey.read(args.key)
     try:
         auditor = Auditor(Topics(invited), key=key, expected_rule=args.given.get("rule"),
