@@ -23,11 +23,11 @@ from anabranch._base import documents, held_files
 from anabranch._base._durable import replacing
 from anabranch._base.file_lock import locked
 from anabranch._base.vectors import chunks
-from anabranch._daemon import failure, watchdog, working_folder
+from anabranch._daemon import downloads, failure, watchdog, working_folder
 from anabranch._daemon.run_process import CANNOT_WRITE
 from anabranch._model.model import model_of
 from anabranch._model.wrappers import unwrap
-from anabranch._site.client import restarted_after
+from anabranch._site.client import downloaded, restarted_after
 from anabranch._totals.evaluation import evaluate
 from anabranch._totals.exchange import contribute
 from anabranch._totals.query import Query
@@ -53,6 +53,7 @@ def main(folder: pathlib.Path, lease: pathlib.Path) -> int:
         _watchdogs.append(watchdog.watch(str(lease), os.getpid()))
     working_folder.enter(folder / "work")
     task = documents.read(folder / "task.json")
+    downloaded.set(lambda size: downloads.add(folder, size))
     if task.get("holds_round"):
         restarted_after.set(failure.is_temporary)
     try:

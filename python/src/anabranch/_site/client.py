@@ -52,6 +52,9 @@ AFTER_THE_END = 60  # polls for a receipt that may still come when the federatio
 # Whether the process will be started again after an exception, so that the site keeps its place in the round.
 restarted_after: contextvars.ContextVar[Callable[[Exception], bool]] = contextvars.ContextVar(
     "restarted_after", default=lambda problem: False)
+# Is told the bytes of each download of model values.
+downloaded: contextvars.ContextVar[Callable[[int], None]] = contextvars.ContextVar(
+    "downloaded", default=lambda size: None)
 
 
 class _Work(NamedTuple):
@@ -444,6 +447,7 @@ class Client:
         own = getattr(type(self.trainer), "own_vectors", lambda _: {})
         with self._transfers.downloading(manifest) as transfer:
             vectors = self._blocks.fetch(self.topics, manifest, named, lambda: own(self.trainer))
+        downloaded.get()(transfer.done)
         self._download_seconds = transfer.elapsed if transfer.done else 0
         return vectors
 
