@@ -13,6 +13,15 @@ from typing import Any
 from anabranch._base.printable import printable
 
 FORMATS = "table", "json", "csv"
+SHORT_HASH = 12
+
+
+def byte_count(size: float) -> str:
+    for unit in "B", "kB", "MB", "GB":
+        if size < 999.95:
+            return f"{size:.{0 if unit == 'B' else 1}f} {unit}"
+        size /= 1000
+    return f"{size:.1f} TB"
 
 
 def print_json(value: object) -> None:
@@ -32,16 +41,17 @@ def print_rows(rows: Sequence[Mapping[str, Any]], style: str) -> None:
 
 
 def print_table(lines: Sequence[Sequence[object]]) -> None:
-    texts = [[_table_cell(cell) for cell in line] for line in lines]
+    texts = [[table_cell(cell) for cell in line] for line in lines]
     widths = [max(map(len, column)) for column in zip(*texts, strict=True)]
     for line in texts:
         print("  ".join(map(str.ljust, line, widths)).rstrip())
 
 
-def _table_cell(value: object) -> str:
+def table_cell(value: object) -> str:
     if isinstance(value, float):
         return f"{value:.2f}" if 100 <= abs(value) < 1e15 else f"{value:.4g}"
-    return "" if value is None else printable(value)
+    text = "" if value is None else str(value)
+    return text if text.isprintable() else printable(text)  # escaping is slow for a long table
 
 
 def _csv_cell(value: object) -> object:

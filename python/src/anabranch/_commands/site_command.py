@@ -5,13 +5,16 @@ from __future__ import annotations
 
 import argparse
 import pathlib
+import re
 import signal
 import sys
 from collections.abc import Sequence
 
 from anabranch._apps.site_config import FILE, SiteConfig
 from anabranch._base import shell_words
+from anabranch._commands import site_runs
 from anabranch._commands.site_check import check
+from anabranch._commands.site_status import print_status
 from anabranch._daemon import review
 from anabranch._daemon.service import serve
 from anabranch._daemon.site_folder import SiteFolder
@@ -19,15 +22,22 @@ from anabranch.errors import AnabranchError
 
 USAGE = """
   %(prog)s INVITE               take part in the server's runs until Ctrl-C
+  %(prog)s status               show the connection, approvals, runs, spent epsilon and disk use
   %(prog)s check                check site.yaml, and show how its data is read
   %(prog)s review [SHA256]      show what awaits a decision, or all code of one app
   %(prog)s approve SHA256       let this code run, with any settings
   %(prog)s reject SHA256        never run this code, and stop it if it is running
-  %(prog)s confirm FINGERPRINT  accept the keys for secure aggregation"""
-DECISIONS = "approve", "reject", "confirm"
+  %(prog)s confirm FINGERPRINT  accept the keys for secure aggregation
+  %(prog)s decline RUN          stay out of one run, and stop it if it is running
+  %(prog)s prune [RUN]          delete the models and logs of one run, or of all old runs"""
+WITH_VALUE = "approve", "reject", "confirm", "decline"
+OPTIONAL_VALUE = "review", "prune"
+ACTIONS = "status", "check", *WITH_VALUE, *OPTIONAL_VALUE
+OWN_OPTIONS = {"format": "status", "reason": "decline", "undo": "decline", "older_than": "prune",
+               "dry_run": "prune"}
 
 
-def site(program: str, arguments: Sequence[str]) -> None:
+def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser("anabranch site", USAGE, "See docs/sites.md.")
     parser.add_argument("action", metavar="INVITE", help=argparse.SUPPRESS)
     parser.add_argument("value", nargs="?", type=lambda text: text.strip().lower(), help=argparse.SUPPRESS)
@@ -35,24 +45,62 @@ def site(program: str, arguments: Sequence[str]) -> None:
                         help="the site's settings (default: %(default)s)")
     parser.add_argument("--key", metavar="FILE", type=pathlib.Path,
                         help="the site's key, for an invitation that was created with --without-key")
+    parser.add_argument("--format", choices=("table", "json"), help="for status: the output format")
+    parser.add_argument("--reason", metavar="TEXT", help="for decline: what the operator is told")
+    parser.add_argument("--undo", action="store_true", default=None,
+                        help="for decline: take part in the run after all")
+    parser.add_argument("--older-than", metavar="DAYS", type=_days,
+                        help=f"for prune: the age of an old run (default: {site_runs.DEFAULT_DAYS})")
+    parser.add_argument("--dry-run", action="store_true", default=None,
+                        help="for prune: only print what would be deleted")
+    return parser
+
+
+def _days(text: str) -> float:
+    if not re.fullmatch(r"[0-9]{1,6}(\.[0-9]+)?d?", text):
+        raise argparse.ArgumentTypeError(f"found {text!r}, expected a number of days, such as 90")
+    return float(text.removesuffix("d"))
+
+
+def _parse(arguments: Sequence[str]) -> argparse.Namespace:
+    parser = _parser()
     given = parser.parse_intermixed_args(arguments)
-    if given.action != "review" and (given.action in DECISIONS) != bool(given.value):
-        parser.error(f"unknown command {given.action!r}" if given.value else f"{given.action} needs a value")
+    if given.action in WITH_VALUE and not given.value or given.action == "prune" and given.value == "":
+        parser.error(f"{given.action} needs a value")
+    if given.value and given.action not in (*WITH_VALUE, *OPTIONAL_VALUE):
+        parser.error(f"{given.action} takes no value" if given.action in ACTIONS
+                     else f"unknown command {given.action!r}")
+    if given.action not in ACTIONS and given.action.isalpha() and not pathlib.Path(given.action).exists():
+        parser.error(f"{given.action!r} is neither a command nor an invitation file")
+    for option, action in OWN_OPTIONS.items():
+        if getattr(given, option) is not None and given.action != action:
+            parser.error(f"--{option.replace('_', '-')} is an option of {action}")
+    if given.value and given.older_than is not None:
+        parser.error("prune takes a run or --older-than, but not both")
+    return given
+
+
+def site(program: str, arguments: Sequence[str]) -> None:
+    given = _parse(arguments)
     config = SiteConfig.read(given.config)
     if given.action == "check":
         check(config)
         return
-    if given.action not in ("review", *DECISIONS):
-        if given.action.isalpha() and not pathlib.Path(given.action).exists():
-            parser.error(f"{given.action!r} is neither a command nor an invitation file")
+    if given.action not in ACTIONS:
         signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
         if sys.platform == "win32":  # Ctrl-Break, which service wrappers send too
             signal.signal(signal.SIGBREAK, lambda *_: sys.exit(0))
         serve(pathlib.Path(given.action), config, given.key)
     folder = SiteFolder(config.state)
-    if given.action == "review":
-        option = "" if given.config == FILE else f" --config {shell_words.quote(given.config)}"
+    option = "" if given.config == FILE else f" --config {shell_words.quote(given.config)}"
+    if given.action == "status":
+        print_status(config, folder, given.format or "table", f"{program} site{option}")
+    elif given.action == "review":
         print(_review(config, folder, given.value, f"{program} site{option}"))
+    elif given.action == "decline":
+        site_runs.decline(folder, given.value, given.reason or "", bool(given.undo))
+    elif given.action == "prune":
+        site_runs.prune(folder, given.value, given.older_than, bool(given.dry_run))
     elif given.action == "confirm":
         review.confirm(folder, given.value)
         print(f"confirmed the keys {given.value}")

@@ -30,6 +30,8 @@ UNCONFIRMED = Status("waiting", "the keys await confirmation")
 
 def objection(offer: Offer, config: SiteConfig, folder: SiteFolder) -> Status | None:
     """Returns why the run's code may not be started, or None if it may."""
+    if (reason := folder.declined(folder.run(offer).name)) is not None:
+        return Status("refused", ": ".join(filter(None, ["the site has declined this run", reason])))
     if offer.task not in ("training", "statistics", "evaluation"):
         return Status("refused", "the site needs a newer release for this kind of run")
     unapproved = None if offer.task == "statistics" else _unapproved(offer, config, folder)

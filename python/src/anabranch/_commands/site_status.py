@@ -1,0 +1,101 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`anabranch site status`. It reads only the site's files, so it also works during an outage."""
+
+from __future__ import annotations
+
+import datetime
+import math
+import shutil
+
+from anabranch._apps.site_config import SiteConfig
+from anabranch._base.documents import Document
+from anabranch._commands.output import SHORT_HASH, byte_count, print_json, print_rows, print_table
+from anabranch._daemon import review
+from anabranch._daemon.past_runs import SiteRun, all_runs, size_of
+from anabranch._daemon.site_folder import SiteFolder
+from anabranch._daemon.spent_budget import read_releases, spent_epsilon
+from anabranch._daemon.status_file import connection
+from anabranch.errors import AnabranchError
+
+
+def print_status(config: SiteConfig, folder: SiteFolder, style: str, command: str) -> None:
+    status = _status(config, folder)
+    if style == "json":
+        print_json(status)
+        return
+    link, disk = status["connection"], status["disk"]
+    pending = [f"{kind} {each['id'][:SHORT_HASH]}" for kind in ("code", "keys")
+               for each in status["approvals"] if (each["kind"], each["decision"]) == (kind, "pending")]
+    print_table([
+        ("site", f"{status['site']} of '{status['federation']}'" if status["site"] else "never started"),
+        ("connection", link["state"] + (f" since {link['since']}" if link["since"] else "")
+         + (f": {link['detail']}" if link["detail"] else "")),
+        ("awaiting you", f"{', '.join(pending)}; see '{command} review'" if pending else "nothing"),
+        ("privacy", _budget_text(status["privacy"])),
+        ("disk", f"{byte_count(disk['bytes'])} in {folder.path}, of which runs take "
+                 f"{byte_count(disk['run_bytes'])}; {byte_count(disk['free_bytes'])} free")])
+    for rows in ([{"approval": each["kind"], "of": each["id"][:SHORT_HASH], "app": each["app"],
+                   "decision": each["decision"], "at": each["at"]} for each in status["approvals"]],
+                 [{**{key: run[key] for key in ("run", "task", "app")}, "code": run["code"][:SHORT_HASH],
+                   "state": run["state"], "changed": run["changed_at"], "disk": byte_count(run["bytes"]),
+                   "detail": run["detail"]} for run in status["runs"]]):
+        if rows:
+            print()
+            print_rows(rows, "table")
+
+
+def _status(config: SiteConfig, folder: SiteFolder) -> Document:
+    link, runs = connection(folder), all_runs(folder)
+    rows = [_run(run, link["state"] == "stopped") for run in runs]
+    return {"site": folder.name if folder.is_entered else None,
+            "federation": folder.federation if folder.is_entered else None, "connection": link,
+            "approvals": _approvals(config, folder, runs), "runs": rows, "privacy": _budget(config, folder),
+            "disk": {"bytes": size_of(folder.path.resolve()), "run_bytes": sum(row["bytes"] for row in rows),
+                     "free_bytes": shutil.disk_usage(folder.path).free}}
+
+
+def _run(run: SiteRun, is_stopped: bool) -> Document:
+    changed = datetime.datetime.fromtimestamp(run.changed_at, datetime.timezone.utc)
+    state = "interrupted" if is_stopped and run.state in ("ready", "running") else run.state
+    return {"run": run.name, "task": run.task, "app": run.app, "code": run.code, "state": state,
+            "detail": run.detail, "bytes": size_of(run.folder.resolve()),
+            "changed_at": changed.isoformat(timespec="seconds") if run.changed_at else None}
+
+
+def _approvals(config: SiteConfig, folder: SiteFolder, runs: list[SiteRun]) -> list[Document]:
+    apps = folder.app_names() | {run.code: run.app for run in runs if run.app}
+    code = {sha256: ("approved" if each.get("approved") is True else "rejected", each.get("at"))
+            for sha256, each in folder.decisions().items()}
+    code |= {sha256: ("signed by a reviewer", None) for sha256 in review.signed_code(config, folder)}
+    code |= {offer.code: ("pending", None) for offer in review.unapproved(config, folder)}
+    keys = {fingerprint: ("confirmed", each.get("at")) for fingerprint, each in folder.confirmed().items()}
+    keys |= {group.fingerprint: ("pending", None) for group in review.unconfirmed_groups(folder)}
+    return [{"kind": kind, "id": name, "app": apps.get(name, ""), "decision": decision, "at": at}
+            for kind, entries in (("code", code), ("keys", keys)) for name, (decision, at) in entries.items()]
+
+
+def _budget(config: SiteConfig, folder: SiteFolder) -> Document:
+    """An unknown ε is None, because 0 would claim that nothing has been spent."""
+    budget = {"spent_epsilon": None, "epsilon": config.privacy["epsilon"] or None,
+              "delta": config.privacy["delta"], "updates": None, "problem": None}
+    if not folder.is_entered:
+        return budget | {"problem": "the site has never started"}
+    if not folder.journal.exists():
+        return budget | {"problem": f"{folder.journal} is missing: restore it"}
+    try:
+        releases = read_releases(folder.journal)
+    except (OSError, AnabranchError) as problem:
+        return budget | {"problem": str(problem)}
+    spent = spent_epsilon(releases, config.privacy["delta"])
+    if math.isinf(spent):
+        return budget | {"updates": len(releases), "problem": "the noise was too weak for any bound"}
+    return budget | {"updates": len(releases), "spent_epsilon": spent}
+
+
+def _budget_text(budget: Document) -> str:
+    if budget["problem"]:
+        return f"the spent epsilon is unknown, because {budget['problem']}"
+    limit = f" of {budget['epsilon']:g}" if budget["epsilon"] else ""
+    rounded_up = math.ceil(budget["spent_epsilon"] * 1000) / 1000
+    return (f"epsilon {rounded_up:.3f}{limit} spent at delta {budget['delta']:g} by updates with noise "
+            f"({budget['updates']}); results without noise have no bound")
