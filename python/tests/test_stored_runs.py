@@ -16,8 +16,8 @@ from safetensors.numpy import load_file
 import anabranch
 from anabranch import AnabranchError, AnabranchWarning
 from anabranch._apps.site_config import SiteConfig
-from anabranch._commands.run_command import _state
 from anabranch._commands.run_command import run as run_command
+from anabranch._commands.run_notes import state_of
 from anabranch._daemon.gate import UNAPPROVED, objection
 from anabranch._daemon.site_folder import SiteFolder
 from anabranch._runs.weights import load_weights
@@ -65,7 +65,7 @@ def test_text_stays_text_in_tables_and_csv(state, capsys):
 def test_an_ending_run_states_the_error_of_its_site_once(runs):
     sites = {name: {"state": "failed", "detail": "KeyError"} for name in ("site-1", "site-10")}
     run = dataclasses.replace(runs.list()[0], state="ending", reason="site-10: KeyError", sites=sites)
-    assert _state(run) == "ending: site-10: KeyError; site-1 failed with KeyError"
+    assert state_of(run) == "ending: site-10: KeyError; site-1 failed with KeyError"
 
 
 def test_a_damaged_run_hides_no_other_and_commands_need_the_server(state, runs):

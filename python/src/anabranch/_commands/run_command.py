@@ -4,26 +4,23 @@
 from __future__ import annotations
 
 import argparse
-import dataclasses
 import os
 import re
 import sys
-import time
 from collections.abc import Callable, Sequence
-from typing import Any
 
 from anabranch._apps.folder import EXTRA
 from anabranch._base.printable import printable
 from anabranch._commands.app_commands import add_settings
-from anabranch._commands.output import FORMATS, print_json, print_rows, print_table
+from anabranch._commands.output import FORMATS, print_rows
+from anabranch._commands.run_progress import follow, say
+from anabranch._commands.run_tables import describe, print_comparison, print_run, print_runs, print_sites
 from anabranch._commands.totals_options import add_columns, print_evaluations, print_statistics
 from anabranch._runs import comparison
 from anabranch._runs.client import Runs
+from anabranch._runs.manager import is_serving
 from anabranch._runs.run import ENDED, VERSIONS, Run
-from anabranch._transport.console import measured
 
-SHORT_HASH = 12
-LAST_ROUNDS = 10
 Given = argparse.Namespace
 
 
@@ -60,11 +57,15 @@ def _parser() -> argparse.ArgumentParser:
         add_settings(parser)
         parser.add_argument("--sites", metavar="NAME", nargs="+", action="extend",
                             help="the sites that take part, separated by commas or spaces (default: all)")
+        parser.add_argument("--name", metavar="TEXT", help="a name by which to recognize the run")
+        parser.add_argument("--tag", metavar="KEY[=VALUE]", type=_tag, action="append", default=[],
+                            help="a tag for the run; repeatable")
     for parser in submit, evaluate:
         parser.add_argument("--statistics", metavar="RUN", help="give the app this statistics run's result")
     submit.add_argument("--from", dest="start_from", metavar="RUN[:best]",
                         help="start from the final or best model of this run")
-    add(_list, "list all runs", takes_run=False)
+    add(_list, "list all runs, and whom each waits for", takes_run=False)
+    add(_sites, "list the sites with their connection, release, runs and last error", takes_run=False)
     resume = add(_resume, "continue a suspended run from its checkpoint")
     resume.add_argument("--without", metavar="NAME", nargs="+", action="extend",
                         help="sites that will not return, separated by commas or spaces")
@@ -91,7 +92,14 @@ def _parser() -> argparse.ArgumentParser:
     return root
 
 
-def _sites(given: Given) -> list[str] | None:
+def _tag(text: str) -> tuple[str, str]:
+    key, _, value = text.partition("=")
+    if not key.strip():
+        raise argparse.ArgumentTypeError(f"found {text!r}, expected KEY or KEY=VALUE")
+    return key.strip(), value.strip()
+
+
+def _chosen_sites(given: Given) -> list[str] | None:
     return None if given.sites is None else _names(given.sites)
 
 
@@ -101,8 +109,9 @@ def _names(arguments: Sequence[str]) -> list[str]:
 
 def _statistics(runs: Runs, given: Given) -> None:
     run = runs.submit_statistics(given.dataset, dict(given.numeric), dict(given.category),
-                                 settings=dict(given.set), sites=_sites(given))
-    _print_results(runs, [_follow(runs, run, for_result=True)], given.format)
+                                 settings=dict(given.set), sites=_chosen_sites(given), name=given.name,
+                                 tags=dict(given.tag))
+    _print_results(runs, [follow(runs, run, for_result=True)], given.format)
 
 
 def _evaluate(runs: Runs, given: Given) -> None:
@@ -112,9 +121,10 @@ def _evaluate(runs: Runs, given: Given) -> None:
         own = any(map(os.path.isfile, given.models)) and not os.path.isfile(model)
         settings = {key: value for key, value in given.set if not (own and key.startswith(EXTRA))}
         code = {} if own else {"app": given.app, "statistics": given.statistics}
-        submitted.append(runs.submit_evaluation(model, settings=settings, sites=_sites(given), **code))
-        _progress(f"run {submitted[-1].id} evaluates {model}")
-    _print_results(runs, [_follow(runs, run, for_result=True) for run in submitted], given.format)
+        submitted.append(runs.submit_evaluation(model, settings=settings, sites=_chosen_sites(given),
+                                                name=given.name, tags=dict(given.tag), **code))
+        say(f"run {submitted[-1].id} evaluates {model}")
+    _print_results(runs, [follow(runs, run, for_result=True) for run in submitted], given.format)
 
 
 def _print_results(runs: Runs, ended: Sequence[Run], style: str) -> None:
@@ -126,117 +136,45 @@ def _print_results(runs: Runs, ended: Sequence[Run], style: str) -> None:
 
 
 def _submit(runs: Runs, given: Given) -> None:
-    run = runs.submit(given.app, dict(given.set), sites=_sites(given), start_from=given.start_from,
-                      statistics=given.statistics)
+    run = runs.submit(given.app, dict(given.set), sites=_chosen_sites(given), start_from=given.start_from,
+                      statistics=given.statistics, name=given.name, tags=dict(given.tag))
     if given.format == "table":
         print(printable(f"submitted run {run.id}: {run.app} with the SHA-256 {run.code}, for "
                         f"{', '.join(run.sites)}"), flush=True)
     if given.wait:
-        run = _follow(runs, run)
+        run = follow(runs, run)
     if given.format != "table":
-        _print_run(run, given.format)
+        print_run(run, given.format)
     sys.exit(int(given.wait and run.state != "finished"))
-
-
-def _follow(runs: Runs, run: Run, for_result: bool = False) -> Run:
-    """Progress goes to standard error, so that JSON and CSV output stay valid."""
-    status, shown, size = "", 0, 0
-    while True:
-        run, file = runs.show(run), run.folder / "reports.jsonl"
-        if run.task == "training" and file.exists() and file.stat().st_size != size:
-            size = file.stat().st_size
-            for report in run.reports()[shown:]:
-                parts = [report["outcome"].lower(), *measured(comparison.metrics_of(report)), report["note"]]
-                _progress(f"round {report['round']}: {', '.join(filter(None, parts))}")
-                shown += 1
-        # The reason of a run's end is printed once: here, or as the error of a missing result.
-        is_repeated = run.state == "ending" and not run.reason.endswith("; retrying") or (
-            for_result and run.state in ("stopped", "failed"))
-        if status != (status := _state(run)) and not is_repeated:
-            _progress(f"run {run.id} {status}")
-        if run.state in ENDED:
-            return run
-        time.sleep(0.5)
-
-
-def _progress(text: str) -> None:
-    print(printable(text), file=sys.stderr, flush=True)
-
-
-def _state(run: Run) -> str:
-    return ": ".join(filter(None, (run.state, _note(run) or run.reason)))
-
-
-def _note(run: Run) -> str:
-    """A run can finish although some of its sites have failed."""
-    named = {word.strip(":;,()") for word in run.reason.split()}
-    alike: dict[str, list[str]] = {}
-    for name, site in run.sites.items():
-        if site["state"] == "failed" and run.state != "failed" and not (
-                name in named and site["detail"] in run.reason):
-            alike.setdefault(site["detail"], []).append(name)
-    failed = [f"{', '.join(names)} failed with {detail}" for detail, names in alike.items()]
-    return "; ".join(filter(None, [run.reason if run.state != "finished" else "", *failed]))
-
-
-def _summary(run: Run) -> dict[str, Any]:
-    rounds = comparison.rounds(run)
-    # The rounds of an evaluation have a mean of site scores, which would be taken for its pooled score.
-    last = comparison.newest(rounds) if run.task == "training" else {}
-    metric = next((name for name in comparison.SCORES if name in last), None)
-    return {"run": run.id, "task": run.task, "app": run.app,
-            "code": "" if run.task == "statistics" else run.code, "state": run.state,
-            "rounds": sum(row["outcome"] == "COMPLETED" for row in rounds), "metric": metric,
-            "value": last.get(metric or ""), "submitted": f"{run.submitted_at[:19]}Z", "note": _note(run)}
-
-
-def _print(rows: list[dict[str, Any]], style: str) -> None:
-    if style == "table":
-        rows = [row | {"code": row["code"][:SHORT_HASH]} if "code" in row else row for row in rows]
-    if not rows:
-        _progress("there are no runs yet")
-    print_rows(rows, style)
-
-
-def _print_run(run: Run, style: str) -> None:
-    if style == "json":
-        print_json({**dataclasses.asdict(run), "rounds": comparison.rounds(run)})
-    else:
-        _print([_summary(run)], style)
 
 
 def _list(runs: Runs, given: Given) -> None:
-    _print([_summary(run) for run in runs.list()], given.format)
+    print_runs(found := runs.list(), given.format)
+    _warn_if_outdated(found)
+
+
+def _warn_if_outdated(shown: Sequence[Run]) -> None:
+    if any(run.state not in ENDED for run in shown) and not is_serving(shown[0].folder.parent):
+        say("The server is not running, so this is the state in which it has left its runs.")
+
+
+def _sites(runs: Runs, given: Given) -> None:
+    print_sites(runs.sites(), given.format)
 
 
 def _show(runs: Runs, given: Given) -> None:
-    run = _follow(runs, runs.show(given.run)) if given.wait else runs.show(given.run)
+    _warn_if_outdated([run := runs.show(given.run)])
+    if given.wait:
+        run = follow(runs, run)
     if run.task != "training" and run.state == "finished":
         _print_results(runs, [run], given.format)
     elif given.format == "json":
-        _print_run(run, "json")
+        print_run(run, "json")
     elif given.format == "csv":
         print_rows(comparison.rounds(run), "csv")
     else:
-        _describe(run)
+        describe(run)
     sys.exit(int(given.wait and run.state != "finished"))
-
-
-def _describe(run: Run) -> None:
-    facts = {"run": f"{run.id} ({run.federation})", "app": run.app, "code": run.code, "state": _state(run),
-             "from": run.start_from, "final version": run.version, "best version": run.best_version,
-             "digest": run.digest, "Flink job": run.flink and run.flink["state"], "folder": run.folder}
-    print_table([fact for fact in facts.items() if fact[1] is not None])
-    columns = "round", "outcome", "version", *comparison.SCORES, "epsilon"
-    for rows in ([{"setting": key, "value": value} for key, value in run.settings.items()],
-                 [{"site": name, **site} for name, site in run.sites.items()],
-                 [{name: row[name] for name in columns if row.get(name) is not None}
-                  for row in comparison.rounds(run)[-LAST_ROUNDS:]]):
-        print()
-        print_rows(rows, "table")
-    if run.flink and run.flink["exception"]:
-        print(f"\nFlink's newest exception, at {run.flink['exception_at']}:")
-        print(*map(printable, run.flink["exception"].expandtabs(4).splitlines()), sep="\n")
 
 
 def _compare(runs: Runs, given: Given) -> None:
@@ -244,18 +182,18 @@ def _compare(runs: Runs, given: Given) -> None:
     if {(run.task, run.state) for run in chosen} == {("evaluation", "finished")}:
         _print_results(runs, chosen, given.format)
     else:
-        _print(runs.compare(chosen or None, given.metric), given.format)
+        print_comparison(runs.compare(chosen or None, given.metric), given.format)
 
 
 def _stop(runs: Runs, given: Given) -> None:
-    _print_run(runs.stop(given.run), given.format)
+    print_run(runs.stop(given.run), given.format)
 
 
 def _resume(runs: Runs, given: Given) -> None:
     run = runs.resume(given.run, without=_names(given.without or ()), savepoint=given.savepoint)
     if given.wait:
-        run = _follow(runs, run)
-    _print_run(run, given.format)
+        run = follow(runs, run)
+    print_run(run, given.format)
     sys.exit(int(given.wait and run.state != "finished"))
 
 

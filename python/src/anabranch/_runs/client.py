@@ -19,9 +19,11 @@ from anabranch._apps.folder import EXTRA, AppFolder
 from anabranch._base.documents import Document
 from anabranch._base.optional import optional
 from anabranch._runs import comparison, tracking
-from anabranch._runs.manager import Manager, find_store
+from anabranch._runs.manager import Manager, find_store, is_serving
 from anabranch._runs.results import result_of
 from anabranch._runs.run import ENDED, Run, read_run
+from anabranch._runs.sites import FILE as SITES
+from anabranch._runs.sites import sites_of_runs, stored_sites
 from anabranch._runs.submission import App, Submission, Weights
 from anabranch._totals.query import Categories, Numeric, Query
 from anabranch._totals.summary import as_frame
@@ -48,7 +50,8 @@ class Runs:
 
     def submit(self, app: str | os.PathLike[str], settings: Mapping[str, object] | None = None, *,
                sites: Iterable[str] | None = None, start_from: Run | int | str | None = None,
-               statistics: Run | int | None = None) -> Run:
+               statistics: Run | int | None = None, name: str | None = None,
+               tags: Mapping[str, object] | None = None) -> Run:
         """Builds the app's initial model in this process, and queues a run. It then survives any crash.
 
         Args:
@@ -57,13 +60,15 @@ class Runs:
             sites: The names of the sites that take part. The default is all enrolled sites that train.
             start_from: A run whose final model gives the initial weights, or a string such as "3:best".
             statistics: A finished statistics run, whose result the app gets at every site.
+            name: A name by which to recognize the run, of up to 100 characters.
+            tags: Up to 20 tags, as a dict whose values become text.
 
         Returns:
             The new `Run`.
         """
         weights = None if start_from is None else self._model(start_from)[1]
         code = App.of_folder(AppFolder(app), settings, self._statistics(statistics))
-        return self.show(Submission(self._store, sites).training(code, weights))
+        return self.show(Submission(self._store, sites, name, tags).training(code, weights))
 
     def _model(self, name: object) -> tuple[Run, Weights]:
         earlier, _, version = str(getattr(name, "id", name)).partition(":")
@@ -74,8 +79,8 @@ class Runs:
         return None if run is None else result_of(self.show(run), "statistics")
 
     def submit_statistics(self, dataset: str, numeric: Numeric = (), categories: Categories = None, *,
-                          settings: Mapping[str, object] | None = None, sites: Iterable[str] | None = None
-                          ) -> Run:
+                          settings: Mapping[str, object] | None = None, sites: Iterable[str] | None = None,
+                          name: str | None = None, tags: Mapping[str, object] | None = None) -> Run:
         """Queues a run that summarizes a table at the sites. See docs/statistics.md.
 
         Args:
@@ -86,12 +91,14 @@ class Runs:
             settings: Keys of federation.yaml. With `{"protection.kind": "masked"}`, the server learns only
                 the totals.
             sites: The names of the sites that take part. The default is all that train.
+            name: A name by which to recognize the run, of up to 100 characters.
+            tags: Up to 20 tags, as a dict whose values become text.
 
         Returns:
             The new `Run`, which `Runs.statistics` takes.
         """
         query = Query.of(dataset, numeric, categories)
-        return self.show(Submission(self._store, sites).statistics(query, settings or {}))
+        return self.show(Submission(self._store, sites, name, tags).statistics(query, settings or {}))
 
     def statistics(self, run: Run | int) -> Any:
         """Waits for a statistics run, and returns a pandas DataFrame with a row for each column.
@@ -103,8 +110,8 @@ class Runs:
 
     def submit_evaluation(self, model: Run | int | str | os.PathLike[str], *,
                           app: str | os.PathLike[str] | None = None, statistics: Run | int | None = None,
-                          settings: Mapping[str, object] | None = None, sites: Iterable[str] | None = None
-                          ) -> Run:
+                          settings: Mapping[str, object] | None = None, sites: Iterable[str] | None = None,
+                          name: str | None = None, tags: Mapping[str, object] | None = None) -> Run:
         """Queues a run in which sites score a model on their test data. See docs/evaluation.md.
 
         Args:
@@ -116,6 +123,8 @@ class Runs:
                 and is the default for the model of a masked run. With `app`, you can also set
                 `training.extra`.
             sites: The names of the sites that take part. The default is all, including evaluators.
+            name: A name by which to recognize the run, of up to 100 characters.
+            tags: Up to 20 tags, as a dict whose values become text.
 
         Returns:
             The new `Run`, which `Runs.evaluation` takes.
@@ -136,7 +145,7 @@ class Runs:
         if code is None:
             raise AnabranchError(f"{model} has only weights: name the app that builds its model (--app)")
         code = code._replace(statistics=self._statistics(statistics) or code.statistics)
-        return self.show(Submission(self._store, sites).evaluation(code, weights, given))
+        return self.show(Submission(self._store, sites, name, tags).evaluation(code, weights, given))
 
     def evaluation(self, runs: Iterable[Run | int] | Run | int) -> Any:
         """Waits for evaluation runs, and returns a pandas DataFrame of models by sites.
@@ -172,6 +181,22 @@ class Runs:
                     warnings.warn(f"run {folder.name} is left out: {problem}", AnabranchWarning, stacklevel=2)
         return sorted(runs, key=lambda run: run.id)
 
+    def sites(self) -> builtins.list[dict[str, Any]]:
+        """Returns a row for each site.
+
+        A row has the "site", its "state", such as "online", when it was "last_seen", its "release", its state
+        in each of its unfinished "runs", the ids of those "awaiting_approval" there, and its "last_error".
+        """
+        if not (self._store / SITES).exists():
+            if rows := sites_of_runs(self.list()):
+                warnings.warn("a server of release 0.3 keeps no list of sites, so these are the sites of its "
+                              "runs", AnabranchWarning, stacklevel=2)
+            return rows
+        if not (is_current := is_serving(self._store)):
+            warnings.warn("the server is not running, so it is unknown which sites are online",
+                          AnabranchWarning, stacklevel=2)
+        return stored_sites(self._store, is_current)
+
     def show(self, run: Run | int | str) -> Run:
         """Returns a run's current state.
 
@@ -204,6 +229,10 @@ class Runs:
     def compare(self, runs: Iterable[Run | int] | None = None, metrics: Sequence[str] = ()
                 ) -> builtins.list[dict[str, Any]]:
         """Returns a row for each run, with the settings that differ and the last value of each metric.
+
+        A metric is a weighted mean of the sites' own values, and not a score of their pooled data. A column
+        such as "heldOutAuc_version" has the version of the model that it describes. That is None for a metric
+        of the sites' own models, such as "loss", and if stale updates have scored different versions.
 
         Args:
             runs: The runs or their ids. The default is all training runs.

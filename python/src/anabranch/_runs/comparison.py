@@ -3,27 +3,27 @@
 
 from __future__ import annotations
 
-import math
 from collections.abc import Sequence
 from typing import Any
 
 from anabranch._runs.run import Run
+from anabranch._runs.scores import SCORES, last_score, metrics_of
 from anabranch.errors import AnabranchError
 
-SCORES = "heldOutAuc", "heldOutAccuracy", "heldOutScore", "heldOutLoss", "accuracy", "loss"
+FIXED = "round", "outcome", "version", "uploaded_bytes", "epsilon"  # the columns that are not site metrics
+VERSION = "_version"  # after a metric's name
+AVERAGING = "weighted mean of site scores"
 Row = dict[str, Any]
-
-
-def metrics_of(report: Row) -> dict[str, float]:
-    """JSON has no numbers that are not finite, so reports hold those as text."""
-    return {name: value for name, value in report["metrics"].items()
-            if isinstance(value, (int, float)) and math.isfinite(value)}
 
 
 def rounds(run: Run) -> list[Row]:
     """One row for each round. A site's metric never replaces one of the fixed columns."""
+    return _rows(run.reports())
+
+
+def _rows(reports: Sequence[Row]) -> list[Row]:
     rows = []
-    for report in run.reports():
+    for report in reports:
         fixed = {"round": report["round"], "outcome": report["outcome"], "version": report["modelVersion"],
                  "uploaded_bytes": report["traffic"]["payloadBytes"], "epsilon": report.get("epsilon")}
         rows.append(fixed | {f"metrics.{name}" if name in fixed else name: value
@@ -42,18 +42,36 @@ def compare(runs: Sequence[Run], metrics: Sequence[str]) -> list[Row]:
     # Keys that only follow from others, as those of a preset do, would repeat the same difference.
     keys = ["code", "from", "sites", *sorted({key for run in runs for key in run.settings})]
     differing = [key for key in keys if len({each.get(key) for each in facts}) > 1]
-    histories = [rounds(run) for run in runs]
+    reports = [run.reports() for run in runs]
+    histories = [_rows(each) for each in reports]
     reported = {name for history in histories for name, value in newest(history).items() if value is not None}
     if unknown := set(metrics) - reported:
         raise AnabranchError(f"none of the runs has the metric {min(unknown)!r}. They have "
                              f"{', '.join(sorted(reported)) or 'no rounds'}")
     shown = metrics or [name for name in (*SCORES, "epsilon") if name in reported]
     table = []
-    for run, own, history in zip(runs, facts, histories, strict=True):
+    for run, own, own_reports, history in zip(runs, facts, reports, histories, strict=True):
         last = newest(history)
-        table.append({
+        row = {
             "run": run.id, "app": run.app, "state": run.state, **{key: own.get(key) for key in differing},
             "rounds": sum(row["outcome"] == "COMPLETED" for row in history),
             **{name: last.get(name) for name in shown}, "best_version": run.best_version,
-            "uploaded_bytes": sum(row["uploaded_bytes"] for row in history)})
+            "uploaded_bytes": sum(row["uploaded_bytes"] for row in history)}
+        # Later columns follow those of release 0.3, which a program may read by position.
+        later = {"downloaded_bytes": _downloaded(run, own_reports), "averaging": AVERAGING,
+                 **{f"{name}{VERSION}": _version(own_reports, name) for name in shown if name not in FIXED},
+                 "name": run.name, "tags": dict(run.tags)}
+        table.append(row | {key: value for key, value in later.items() if key not in row})
     return table
+
+
+def _version(reports: Sequence[Row], column: str) -> int | None:
+    score = last_score(reports, column) or last_score(reports, column.removeprefix("metrics."))
+    return score.version if score else None
+
+
+def _downloaded(run: Run, reports: Sequence[Row]) -> int | None:
+    """Sites and servers of release 0.3 do not count this, and a part must not pass for the total."""
+    contributors = {each["clientId"] for report in reports for each in report["contributions"]}
+    is_complete = run.downloaded_bytes and contributors <= run.downloaded_bytes.keys()
+    return sum(run.downloaded_bytes.values()) if is_complete else None

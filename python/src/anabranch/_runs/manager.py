@@ -33,6 +33,14 @@ def find_store(state: str | os.PathLike[str] | None) -> pathlib.Path:
     return store
 
 
+def is_serving(store: pathlib.Path) -> bool:
+    try:
+        Manager(store)
+    except AnabranchError:
+        return False
+    return True
+
+
 class Manager:
     """The running `serve` or `run-manager`."""
 

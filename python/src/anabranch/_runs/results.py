@@ -8,8 +8,8 @@ import statistics
 
 from anabranch._base import documents
 from anabranch._base.documents import Document
-from anabranch._runs.comparison import SCORES, metrics_of
 from anabranch._runs.run import Run
+from anabranch._runs.scores import SCORES, metrics_of
 from anabranch._runs.weights import open_safetensors
 from anabranch._totals import outcomes, pooled_scores
 from anabranch._totals.digits import CONTRIBUTORS, FEWEST_MASKED, Totals

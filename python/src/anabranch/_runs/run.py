@@ -43,6 +43,14 @@ class Run:
             for any other run.
         flink: A dict with the "state" of the run's job in Flink, and its newest "exception" with the stack
             trace and the time, "exception_at". It is None if there is neither a job nor an exception.
+        name: The name that it was submitted with, or None.
+        tags: The tags that it was submitted with, as a dict.
+        paused: Whether its job is paused.
+        open_round: A dict with the "number", "opened_at" and "deadline" of the open round, for how many sites
+            it is "waiting", and "waiting_for", which has the reason of up to 20 of them by name. It is None
+            unless a round has been open for two seconds.
+        downloaded_bytes: The bytes of model values that each site has downloaded, by site name. Sites of
+            release 0.3 are missing.
     """
 
     id: int
@@ -65,16 +73,26 @@ class Run:
     task: str = "training"
     resumable_until: str | None = None
     flink: dict[str, str | None] | None = dataclasses.field(default=None, repr=False)
+    name: str | None = None
+    tags: dict[str, str] = dataclasses.field(default_factory=dict, repr=False)
+    paused: bool = dataclasses.field(default=False, repr=False)
+    open_round: dict[str, Any] | None = dataclasses.field(default=None, repr=False)
+    downloaded_bytes: dict[str, int] = dataclasses.field(default_factory=dict, repr=False)
 
     def reports(self) -> list[dict[str, Any]]:
         """The round reports so far; see docs/rounds.md."""
+        return [self._report(line) for line in self._report_lines()]
+
+    def _report_lines(self) -> list[bytes]:
         file = self.folder / "reports.jsonl"
         # The text after the last line break is being written.
-        lines = file.read_bytes().split(b"\n")[:-1] if file.exists() else []
+        return file.read_bytes().split(b"\n")[:-1] if file.exists() else []
+
+    def _report(self, line: bytes) -> dict[str, Any]:
         try:
-            return [json_record("rounds", line) for line in lines]
+            return json_record("rounds", line)
         except ValueError as problem:
-            raise AnabranchError(f"{file} cannot be read: {problem}") from None
+            raise AnabranchError(f"{self.folder / 'reports.jsonl'} cannot be read: {problem}") from None
 
     def model_file(self, version: str = "final") -> pathlib.Path:
         """Returns the path of a model's safetensors file, once the run has ended.
@@ -112,11 +130,17 @@ def read_run(folder: pathlib.Path) -> Run:
             reason += f"; the run is suspended, and 'anabranch run resume {fixed['id']}' works until {until}"
         if job := status.get("flink"):
             job = {"state": job["state"], "exception": job["exception"], "exception_at": job["exceptionAt"]}
+        is_running = status["state"] == "RUNNING"
+        if opened := status.get("round") if is_running else None:
+            opened = {"number": opened["number"], "opened_at": opened["openedAt"],
+                      "deadline": opened.get("deadline"), "waiting": opened.get("waiting", 0),
+                      "waiting_for": opened.get("waitingFor") or {}}
         return Run(
             fixed["id"], fixed["app"], fixed["code"], status["state"].lower(), reason,
             {site: status["sites"].get(site, unknown) for site in fixed["sites"]}, fixed["settings"],
             effective, fixed["from"], fixed["federation"], fixed["submittedAt"], status["startedAt"],
             status["endedAt"], result.get("version"), result.get("digest"), result.get("bestVersion"), folder,
-            fixed.get("task", "training"), until, job)
+            fixed.get("task", "training"), until, job, status.get("name") or None, status.get("tags") or {},
+            is_running and bool(status.get("paused")), opened, status.get("downloadedBytes") or {})
     except (KeyError, TypeError, AttributeError) as problem:
         raise AnabranchError(f"{folder} is damaged ({problem!r}): restore it from a backup") from None

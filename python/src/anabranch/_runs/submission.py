@@ -64,7 +64,12 @@ class Weights(NamedTuple):
 class Submission:
     """Each method returns the id of a queued run, or leaves no run behind."""
 
-    def __init__(self, store: pathlib.Path, sites: Iterable[str] | None) -> None:
+    def __init__(self, store: pathlib.Path, sites: Iterable[str] | None, name: str | None = None,
+                 tags: Mapping[str, object] | None = None) -> None:
+        if not isinstance(tags, Mapping | None):
+            raise AnabranchError(f"tags is {tags!r}, but must be a dict such as {{'study': 'sepsis'}}")
+        texts = {str(key): "" if value is None else str(value) for key, value in (tags or {}).items()}
+        self._labels = {key: value for key, value in (("name", name and str(name)), ("tags", texts)) if value}
         self._store, self._manager = store, Manager(store)
         self._sites = [sites] if isinstance(sites, str) else [] if sites is None else list(sites)
         if sites is not None and not self._sites:
@@ -125,8 +130,11 @@ class Submission:
         answer = self._manager.send(
             "submit", task=task, app=name, archive=_text(app.archive.content if app else b""),
             input=data and _text(documents.encode(data)), signatures=app.signatures if app else [],
-            sites=self._sites, settings=settings, **{"from": weights and weights.label})
+            sites=self._sites, settings=settings, **{"from": weights and weights.label}, **self._labels)
         try:
+            if self._labels.keys() - answer.keys():
+                warnings.warn("a server of release 0.3 stores no name or tags: upgrade and restart it",
+                              AnabranchWarning, stacklevel=5)
             for warning in answer["warnings"]:
                 warnings.warn(warning, AnabranchWarning, stacklevel=5)
             run = read_run(self._store / str(answer["id"]))

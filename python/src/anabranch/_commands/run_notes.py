@@ -1,0 +1,63 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Says in one line what a run is doing, and which site holds it up."""
+
+from __future__ import annotations
+
+import datetime
+import re
+import time
+
+from anabranch._runs.run import Run
+
+MAX_NAMES = 5
+# The job does not know that it belongs to a submitted run.
+_RESUME = re.compile(r"'(?:\./)?anabranch resume'")
+
+
+def state_of(run: Run, with_round: bool = True) -> str:
+    return ": ".join(filter(None, (run.state, note_of(run, with_round) or run.reason)))
+
+
+def note_of(run: Run, with_round: bool = True) -> str:
+    """A run can finish although some of its sites have failed or refused it."""
+    named = {word.strip(":;,()") for word in run.reason.split()}
+    alike: dict[str, list[str]] = {}
+    for name, site in run.sites.items():
+        verb = {"failed": "failed with", "refused": "refused:"}.get(site["state"])
+        if verb and run.state != "failed" and not (name in named and site["detail"] in run.reason):
+            alike.setdefault(f"{verb} {site['detail']}", []).append(name)
+    lost = [f"{', '.join(names)} {what}" for what, names in alike.items()]
+    reason = _RESUME.sub(f"'anabranch resume --run {run.id}'", run.reason if run.state != "finished" else "")
+    return "; ".join(filter(None, [reason, waiting(run) if with_round else "", *lost]))
+
+
+def waiting(run: Run) -> str:
+    """Whom the open round waits for; empty if nobody, or if the server does not say."""
+    if not run.open_round or not (count := run.open_round["waiting"]):
+        return ""
+    alike: dict[str, list[str]] = {}
+    named = list(run.open_round["waiting_for"].items())[:MAX_NAMES]
+    for name, why in named:
+        alike.setdefault(why, []).append(name)
+    sites = ", ".join(f"{', '.join(names)} ({why})" for why, names in alike.items())
+    if count > len(named):
+        sites = f"{sites} and {count - len(named)} more" if named else f"{count} of its sites"
+    return f"round {run.open_round['number']}, open for {duration(round_age(run))}, waits for {sites}"
+
+
+def round_age(run: Run) -> float:
+    """In seconds; 0 without an open round."""
+    return max(0.0, time.time() - epoch_seconds(run.open_round["opened_at"])) if run.open_round else 0.0
+
+
+def epoch_seconds(moment: str) -> float:
+    """Python 3.10 reads neither the Z nor the nanoseconds of the server's times."""
+    whole = datetime.datetime.fromisoformat(f"{moment[:19]}+00:00").timestamp()
+    return whole + float("0" + moment[19:].removesuffix("Z"))
+
+
+def duration(seconds: float) -> str:
+    minutes, rest = divmod(round(seconds), 60)
+    if minutes >= 60:
+        return f"{minutes // 60} h {minutes % 60} min"
+    return f"{minutes} min {rest} s" if minutes else f"{rest} s"

@@ -1,0 +1,128 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The output of `anabranch run`. JSON and CSV have fixed names, whereas tables are labelled for people."""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from anabranch._base.printable import printable
+from anabranch._commands.output import SHORT_HASH, print_json, print_rows, print_table, table_cell
+from anabranch._commands.run_notes import note_of, state_of
+from anabranch._commands.run_progress import say
+from anabranch._runs import comparison, scores
+from anabranch._runs.comparison import Row
+from anabranch._runs.run import Run
+
+LAST_ROUNDS = 10
+NOT_POOLED = ("A mean of site scores differs from the score of the pooled data. 'anabranch run evaluate RUN' "
+              "gives both for a final model.")
+
+
+def _summary(run: Run) -> Row:
+    completed, score = scores.overview(run)
+    return {"run": run.id, "task": run.task, "app": run.app,
+            "code": "" if run.task == "statistics" else run.code, "state": run.state, "rounds": completed,
+            "metric": score and score.name, "value": score and score.value,
+            "submitted": f"{run.submitted_at[:19]}Z", "note": note_of(run),
+            "metric_version": score and score.version, "name": run.name, "tags": run.tags,
+            "waiting_for": list(run.open_round["waiting_for"]) if run.open_round else []}
+
+
+def print_runs(runs: Sequence[Run], style: str) -> None:
+    rows = [_summary(run) for run in runs]
+    if style == "table":
+        for row in rows:
+            row["value"] = _with_version(row["value"], row.pop("metric_version"))
+            del row["waiting_for"]  # the note has them
+        rows = _renamed(rows, {"value": "mean of sites"})
+    _print(rows, style)
+
+
+def print_comparison(rows: list[Row], style: str) -> None:
+    if style == "table" and rows:
+        later = list(rows[0])[list(rows[0]).index("averaging"):]  # a setting may have that suffix too
+        means = [key.removesuffix(comparison.VERSION) for key in later if key.endswith(comparison.VERSION)]
+        for row in rows:
+            del row["averaging"]
+            for name in means:
+                row[name] = _with_version(row[name], row.pop(f"{name}{comparison.VERSION}"))
+        _print(_renamed(rows, {name: f"mean of site {name}" for name in means}), style)
+        if any(name.startswith("heldOut") for name in means):
+            say(NOT_POOLED)
+    else:
+        _print(rows, style)
+
+
+def _with_version(value: float | None, version: int | None) -> str:
+    return table_cell(value) + ("" if version is None else f" (version {version})")
+
+
+def _renamed(rows: Sequence[Row], names: Mapping[str, str]) -> list[Row]:
+    return [{names.get(key, key): value for key, value in row.items()} for row in rows]
+
+
+def _print(rows: list[Row], style: str) -> None:
+    if not rows:
+        say("there are no runs yet")
+    if style != "json":
+        rows = [{key: _text(value) for key, value in row.items()} for row in rows]
+    if style == "table":
+        unused = [key for key in ("name", "tags") if not any(row[key] for row in rows)]
+        first: Row = dict.fromkeys(("run", "name", "tags"))
+        rows = [{key: value[:SHORT_HASH] if key == "code" else value
+                 for key, value in (first | row).items() if key not in unused} for row in rows]
+    print_rows(rows, style)
+
+
+def _text(value: Any) -> Any:
+    """Writes tags as KEY=VALUE."""
+    if isinstance(value, dict):
+        value = [f"{key}={own}" if own else key for key, own in value.items()]
+    return ", ".join(map(str, value)) if isinstance(value, list) else value
+
+
+def print_run(run: Run, style: str) -> None:
+    if style == "json":
+        print_json({**dataclasses.asdict(run), "rounds": comparison.rounds(run)})
+    else:
+        print_runs([run], style)
+
+
+def describe(run: Run) -> None:
+    facts = {"run": f"{run.id} ({run.federation})", "name": run.name, "tags": _text(run.tags) or None,
+             "app": run.app, "code": run.code, "state": state_of(run),
+             "deadline": run.open_round and run.open_round["deadline"], "from": run.start_from,
+             "final version": run.version, "best version": run.best_version, "digest": run.digest,
+             "Flink job": run.flink and run.flink["state"], "folder": run.folder}
+    print_table([fact for fact in facts.items() if fact[1] is not None])
+    for rows in ([{"setting": key, "value": value} for key, value in run.settings.items()],
+                 [{"site": name, **site} for name, site in run.sites.items()],
+                 [_round(report) for report in run.reports()[-LAST_ROUNDS:]]):
+        print()
+        print_rows(rows, "table")
+    if run.flink and run.flink["exception"]:
+        print(f"\nFlink's newest exception, at {run.flink['exception_at']}:")
+        print(*map(printable, run.flink["exception"].expandtabs(4).splitlines()), sep="\n")
+
+
+def _round(report: Row) -> Row:
+    found = filter(None, (scores.last_score([report], name) for name in scores.SCORES))
+    return {"round": report["round"], "outcome": report["outcome"], "version": report["modelVersion"],
+            **{f"mean of site {each.name}": _with_version(each.value, each.version) for each in found},
+            **({} if report.get("epsilon") is None else {"epsilon": report["epsilon"]})}
+
+
+def print_sites(sites: Sequence[Row], style: str) -> None:
+    if not sites:
+        say("no site is known yet: 'anabranch invite NAME' adds one")
+    print_rows(sites if style == "json" else [_site(site) for site in sites], style)
+
+
+def _site(site: Row) -> Row:
+    error = site["last_error"]
+    return site | {"last_seen": site["last_seen"] and f"{site['last_seen'][:19]}Z",
+                   "runs": ", ".join(f"{run} ({state})" for run, state in site["runs"].items()),
+                   "awaiting_approval": _text(site["awaiting_approval"]),
+                   "last_error": error and f"run {error['run']}: {error['message']}"}

@@ -1,0 +1,62 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The sites' metrics in round reports, and the version of the model that each describes."""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from anabranch._base.documents import Document
+from anabranch._runs.run import Run
+
+SCORES = "heldOutAuc", "heldOutAccuracy", "heldOutScore", "heldOutLoss", "accuracy", "loss"
+_OUTCOME = re.compile(rb'"outcome":\s*"(\w+)"')
+
+
+class Score(NamedTuple):
+    """A mean over the sites of one round. version: see `version_scored`"""
+
+    name: str
+    value: float
+    version: int | None
+
+
+def metrics_of(report: Document) -> dict[str, float]:
+    """JSON has no numbers that are not finite, so reports hold those as text."""
+    return {name: value for name, value in report["metrics"].items()
+            if isinstance(value, (int, float)) and math.isfinite(value)}
+
+
+def version_scored(report: Document, name: str) -> int | None:
+    """Returns None if the metric describes the sites' own models, or several versions."""
+    is_evaluation = report["outcome"] == "EVALUATED"
+    if name.startswith(("alone", "personal")) or not (is_evaluation or name.startswith("heldOut")):
+        return None
+    # Sites score the version that they receive, which a completed round then replaces.
+    newest: int = report["modelVersion"] - (report["outcome"] == "COMPLETED")
+    ages: set[int] = {each.get("staleness") or 0 for each in report.get("contributions", ())
+                      if name in each["metrics"]} or {0}
+    return newest - min(ages) if len(ages) == 1 else None
+
+
+def last_score(reports: Sequence[Document], name: str) -> Score | None:
+    report = next((each for each in reversed(reports) if name in metrics_of(each)), None)
+    return None if report is None else Score(name, report["metrics"][name], version_scored(report, name))
+
+
+def overview(run: Run) -> tuple[int, Score | None]:
+    """Returns the number of completed rounds and the last of the main scores.
+
+    It parses as few reports as it can, because a list of runs would otherwise read their whole history.
+    """
+    lines = run._report_lines()
+    completed = sum(found[1] == b"COMPLETED" for found in map(_OUTCOME.search, lines) if found)
+    # The rounds of an evaluation have a mean of site scores, which would be taken for its pooled score.
+    for name in SCORES if run.task == "training" else ():
+        quoted = f'"{name}"'.encode()
+        for line in reversed(lines):
+            if quoted in line and (score := last_score([run._report(line)], name)):
+                return completed, score
+    return completed, None
