@@ -14,6 +14,8 @@ from anabranch import AnabranchError, AnabranchWarning
 from anabranch._base import documents
 from anabranch._base.file_lock import locked
 from anabranch._commands.site_command import site
+from anabranch._daemon import downloads
+from anabranch._daemon.site_folder import SiteFolder
 from anabranch._daemon.spent_budget import spent_epsilon
 from anabranch.privacy.loss import Release
 
@@ -79,6 +81,16 @@ def test_the_status_of_a_folder_of_release_0_3(home):
     assert status["runs"][0]["bytes"] == sum((done / name).stat().st_size for name in files_in(done))
     assert status["disk"]["bytes"] == sum((home.state / name).stat().st_size for name in files_in(home.state))
     assert "code d6385da1d946; see 'anabranch site --config" in home.command("status")
+
+
+def test_the_history_of_format_1_opens(home):
+    shutil.copytree(FIXTURES / "site-history-1/site-state", home.state, dirs_exist_ok=True)
+    assert home.status()["connection"] == {
+        "state": "stopped", "detail": "", "since": "2026-12-30T18:18:34+00:00"}
+    assert home.states() == {"1": ("finished", "score -0.92"),
+                             "2": ("declined", "The ethics vote is pending")}
+    folder = SiteFolder(home.state)
+    assert downloads.totals(folder, folder.offers()) == {"2f6dad52e6b4b270": 12}
 
 
 def test_a_site_that_has_never_started_has_a_status(home):
