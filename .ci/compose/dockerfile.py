@@ -15,11 +15,14 @@ from container import Image, run
 def build_context(repository: Path, root: Path) -> Image:
     """Copies the files of a clean checkout that .dockerignore, which is an allow list, lets through."""
     rules = (repository / ".dockerignore").read_text().splitlines()
-    paths = [rule[1:] for rule in rules if rule.startswith("!")]
-    paths += [f":(glob,exclude){rule}{end}" for rule in rules if rule.startswith("**") for end in ("", "/**")]
-    names = subprocess.check_output(["git", "ls-files", "-co", "--exclude-standard", "-z", "--", *paths],
-                                    cwd=repository, text=True)
-    for name in filter(None, names.split("\0")):
+    allowed: set[str] = set()
+    for rule in rules:  # the last rule that matches a file decides
+        if rule.startswith(("!", "**")):
+            paths = [rule[1:]] if rule.startswith("!") else [f":(glob){rule}", f":(glob){rule}/**"]
+            command = ["git", "ls-files", "-co", "--exclude-standard", "-z", "--", *paths]
+            names = set(subprocess.check_output(command, cwd=repository, text=True).split("\0"))
+            allowed = allowed | names if rule.startswith("!") else allowed - names
+    for name in filter(None, allowed):
         (root / name).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(repository / name, root / name, follow_symlinks=False)
     return Image(root)

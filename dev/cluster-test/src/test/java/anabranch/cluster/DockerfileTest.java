@@ -20,7 +20,11 @@ class DockerfileTest {
         rules.stream().filter(rule -> rule.startsWith("!")).map(r -> r.substring(1)).toList();
 
     assertThat(rules).startsWith("*").contains("**/runs", "**/*.invite", "**/*.key", "**/*.pem");
-    assertThat(copied(read("deploy/Dockerfile"))).hasSameElementsAs(allowed);
+    assertThat(copied(read("deploy/Dockerfile")))
+        .hasSameElementsAs(
+            allowed.stream().filter(path -> !path.startsWith("server/runs/")).toList());
+    assertThat(rules)
+        .containsSubsequence("**/runs", "!server/runs/pom.xml", "!server/runs/src", "**/*.invite");
     assertThat(allowed).allMatch(path -> Files.exists(Repository.ROOT.resolve(path)));
   }
 
