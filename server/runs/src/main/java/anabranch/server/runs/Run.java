@@ -3,13 +3,17 @@ package anabranch.server.runs;
 
 import anabranch.protocol.Topics;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 
 /** A stored run. */
 record Run(Path folder, RunDefinition definition, RunStatus status) {
   static final String DEFINITION = "run.json";
   static final String STATUS = "status.json";
+  static final String RESULT = "result.json";
 
   static Run read(Path folder) throws IOException {
     return new Run(
@@ -33,6 +37,27 @@ record Run(Path folder, RunDefinition definition, RunStatus status) {
 
   Path reports() {
     return folder.resolve("reports.jsonl");
+  }
+
+  /** The decoded totals of a statistics or evaluation run, which the Python package writes. */
+  Path result() {
+    return folder.resolve(RESULT);
+  }
+
+  /** The stored models, by name. */
+  Map<String, Path> models() {
+    Map<String, Path> models = new LinkedHashMap<>();
+    if (trains() && status.hasEnded()) {
+      for (String name : List.of("final", "best", "average")) {
+        models.put(name, folder.resolve(name + ".safetensors"));
+      }
+      models.values().removeIf(Files::notExists);
+    }
+    return models;
+  }
+
+  boolean trains() {
+    return definition.task().equals(RunDefinition.TRAINING);
   }
 
   Path checkpoints() {

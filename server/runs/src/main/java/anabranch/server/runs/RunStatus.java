@@ -88,6 +88,25 @@ final class RunStatus {
   @JsonInclude(JsonInclude.Include.NON_NULL)
   FlinkStatus flink;
 
+  /** The operator's name for the run, or null. */
+  @JsonInclude(JsonInclude.Include.NON_NULL)
+  String name;
+
+  @JsonInclude(JsonInclude.Include.NON_EMPTY)
+  Map<String, String> tags = Map.of();
+
+  /** By site, for those that report it. */
+  @JsonInclude(JsonInclude.Include.NON_EMPTY)
+  Map<String, Long> downloadedBytes = new TreeMap<>();
+
+  /** Whether the run has a job, and that job is paused. */
+  @JsonInclude(JsonInclude.Include.NON_DEFAULT)
+  boolean paused;
+
+  /** Null unless a round has been open for a while. */
+  @JsonInclude(JsonInclude.Include.NON_NULL)
+  OpenRound round;
+
   /** Call this once the job has been cancelled. */
   void leaveJob() {
     flink = flink == null || flink.exception() == null ? null : flink.leftAs("CANCELED");
