@@ -8,10 +8,14 @@ import anabranch.kafka.topics.TopicSetup;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.Collection;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.ExecutionException;
 import java.util.stream.Stream;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
@@ -26,7 +30,7 @@ import org.apache.kafka.common.TopicPartition;
 final class Mailboxes implements AutoCloseable {
   static final byte[] KEY = "state".getBytes(StandardCharsets.UTF_8);
 
-  private static final Duration SILENCE = Outbox.HEARTBEAT.multipliedBy(4);
+  static final Duration SILENCE = Outbox.HEARTBEAT.multipliedBy(4);
   private static final String MIB = Integer.toString(1 << 20);
 
   private record Received(Outbox report, long at) {}
@@ -38,6 +42,10 @@ final class Mailboxes implements AutoCloseable {
   private final KafkaProducer<byte[], byte[]> producer;
   private final Map<TopicPartition, String> members = new HashMap<>();
   private final Map<String, Received> received = new HashMap<>();
+  private final Map<TopicPartition, Long> endsAtOpening = new HashMap<>();
+  private final Map<String, Instant> seen = new HashMap<>();
+  private final Set<String> addressed = new HashSet<>();
+  private final Set<String> greeted = new HashSet<>();
   private final Map<String, Inbox> sent = new HashMap<>();
 
   Mailboxes(RunNames names, KafkaConnection connection, TopicSetup setup, int replicas) {
@@ -48,15 +56,45 @@ final class Mailboxes implements AutoCloseable {
     this.producer = connection.openProducer();
   }
 
+  /** Those whose inboxes the manager keeps current. */
   Collection<String> members() {
+    return addressed;
+  }
+
+  /** Those, and the sites of which it only reads reports. */
+  Collection<String> followed() {
     return members.values();
   }
 
-  /** Creates the topics of new members, and follows their reports from the newest on. */
+  /** Prepares to write the inboxes of these members. */
   void open(Collection<String> wanted) {
+    connect(wanted);
+    addressed.addAll(wanted);
+  }
+
+  /**
+   * Follows sites that may have no runs. A site reports once it has an inbox, so an empty one is
+   * written if there is none. Replacing one would discard the runs that this manager has ignored.
+   */
+  void follow(Collection<String> sites) throws IOException {
+    connect(sites);
+    for (String site : sites) {
+      if (!addressed.contains(site) && !greeted.contains(site)) {
+        TopicPartition inbox = new TopicPartition(names.inbox(site), 0);
+        if (consumer.endOffsets(List.of(inbox)).get(inbox) == 0) {
+          send(site, Inbox.empty());
+        }
+        greeted.add(site);
+      }
+    }
+  }
+
+  /** Creates the topics of new members, and follows their reports from the newest on. */
+  private void connect(Collection<String> wanted) {
+    Set<String> known = new HashSet<>(members.values());
     Map<TopicPartition, String> added = new HashMap<>();
     wanted.stream()
-        .filter(member -> !members.containsValue(member))
+        .filter(member -> !known.contains(member))
         .forEach(member -> added.put(new TopicPartition(names.outbox(member), 0), member));
     if (added.isEmpty()) {
       return;
@@ -67,6 +105,7 @@ final class Mailboxes implements AutoCloseable {
             .toList());
     Map<TopicPartition, Long> ends = consumer.endOffsets(added.keySet());
     members.putAll(added);
+    endsAtOpening.putAll(ends);
     consumer.assign(members.keySet());
     ends.forEach((partition, end) -> consumer.seek(partition, Math.max(0, end - 1)));
     // Otherwise a restarted manager would first take every member for silent.
@@ -111,9 +150,16 @@ final class Mailboxes implements AutoCloseable {
     var records = consumer.poll(patience);
     for (TopicPartition partition : records.partitions()) {
       var all = records.records(partition);
+      var newest = all.get(all.size() - 1);
+      // A record's timestamp is from the site's clock, so it is only used for an old report.
+      long now = System.currentTimeMillis();
+      boolean isOld = newest.offset() < endsAtOpening.get(partition);
+      seen.put(
+          members.get(partition),
+          Instant.ofEpochMilli(isOld ? Math.min(newest.timestamp(), now) : now));
       Outbox report;
       try {
-        report = Documents.decode(partition, all.get(all.size() - 1).value(), Outbox.class);
+        report = Documents.decode(partition, newest.value(), Outbox.class);
       } catch (IOException e) {
         // One member's invalid report must not hold up the others.
         report = Outbox.EMPTY;
@@ -125,6 +171,11 @@ final class Mailboxes implements AutoCloseable {
 
   Outbox report(String member) {
     return received.containsKey(member) ? received.get(member).report() : Outbox.EMPTY;
+  }
+
+  /** The member's newest report with its time; empty if it has none. */
+  Optional<SiteList.Heard> heard(String member) {
+    return Optional.ofNullable(seen.get(member)).map(at -> new SiteList.Heard(report(member), at));
   }
 
   boolean isOnline(String member) {

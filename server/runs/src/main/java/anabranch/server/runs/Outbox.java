@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.server.runs;
 
+import com.fasterxml.jackson.annotation.JsonInclude;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -14,23 +15,46 @@ import java.util.Objects;
  * @param runs by the run's uid
  * @param deals an unmasking server's contributions, by key group
  * @param features what a site can do beyond release 0.3
+ * @param release of a site's package; null for release 0.3 and for unmasking servers
+ * @param heartbeatSeconds after which a site repeats its report even without runs; 0 if it does not
+ * @param downloadedBytes what a site has downloaded for each run, by uid
  */
 record Outbox(
     String key,
     int maxRuns,
     Map<String, Entry> runs,
     Map<String, String> deals,
-    List<String> features) {
+    List<String> features,
+    @JsonInclude(JsonInclude.Include.NON_NULL) String release,
+    @JsonInclude(JsonInclude.Include.NON_DEFAULT) int heartbeatSeconds,
+    @JsonInclude(JsonInclude.Include.NON_EMPTY) Map<String, Long> downloadedBytes) {
   static final Outbox EMPTY = new Outbox(null, 0, null, null, null);
 
   /** A member repeats its report at this interval while it has runs. */
   static final Duration HEARTBEAT = Duration.ofSeconds(20);
+
+  private static final int MAX_RELEASE_LENGTH = 64;
 
   Outbox {
     key = Objects.requireNonNullElse(key, "");
     runs = runs == null ? Map.of() : Map.copyOf(runs);
     deals = deals == null ? Map.of() : Map.copyOf(deals);
     features = features == null ? List.of() : List.copyOf(features);
+    downloadedBytes = downloadedBytes == null ? Map.of() : Map.copyOf(downloadedBytes);
+    release =
+        release == null
+            ? null
+            : Entry.printable(release.substring(0, Math.min(release.length(), MAX_RELEASE_LENGTH)));
+  }
+
+  /** A report without the fields that only sites have. */
+  Outbox(
+      String key,
+      int maxRuns,
+      Map<String, Entry> runs,
+      Map<String, String> deals,
+      List<String> features) {
+    this(key, maxRuns, runs, deals, features, null, 0, null);
   }
 
   /** Every release that reports features keeps the state of the runs listed as suspended. */
