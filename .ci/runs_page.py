@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests the dashboard's page of runs in Chromium. With an argument, it saves a screenshot to that file."""
+"""Tests the dashboard's stored runs in Chromium. With an argument, it saves a screenshot to that file."""
 
 import json
 import pathlib
+import re
 import shutil
 import sys
 import tempfile
@@ -29,7 +30,6 @@ def check(page, study):
     address, requests = study.said("operator", r"page +(\S+)\n")[1], []
     page.on("request", lambda request: requests.append(request))
     page.goto(address)
-    page.get_by_text("Submitted runs").click()
     rows = page.locator("#list tbody tr")
     expect(rows).to_have_count(len(study.runs.list()))
     expect(rows.last).to_contain_text("st_mary (failed, the column 'absent' is missing)")
@@ -58,12 +58,92 @@ def check(page, study):
     if sys.argv[1:]:
         page.screenshot(path=sys.argv[1], full_page=True)
 
+    check_list(page, study)
+    check_run_pages(page, address, study)
+    page.goto(address)
+    select(8, 9)
+    expect(page.locator("#curve path.run")).to_have_count(2)
     assert page.evaluate("fetch('runs/9/delete', {method: 'POST'}).then(answer => answer.status)") == 403
     study.runs.delete(9)
     expect(page.locator("#curve path.run")).to_have_count(1)
     for request in requests:
         assert address.partition("#")[2] not in request.url.partition("#")[0]
         assert not request.headers.get("referer")
+
+
+def listed(page):
+    return [int(text) for text in page.locator("#list tbody label").all_text_contents()]
+
+
+def fits_a_phone(page):
+    page.set_viewport_size({"width": 360, "height": 740})
+    page.wait_for_function("document.documentElement.scrollWidth <= innerWidth")
+    page.set_viewport_size({"width": 1200, "height": 900})
+
+
+def check_list(page, study):
+    """Searches, sorts and selects with the keyboard, among a thousand runs."""
+    store, rows = study.runs.show(8).folder.parent, page.locator("#list tbody tr")
+    fixed, status = (json.loads((store / "8" / name).read_text()) for name in ("run.json", "status.json"))
+    reports, scores = study.runs.show(8).reports(), {}
+    for run in range(1000, 2000):
+        scores[run] = [(run * 7 + 331 * i) % 1009 / 1009 for i in range(len(reports))]
+        (draft := store / "draft").mkdir()
+        (draft / "run.json").write_text(json.dumps({**fixed, "id": run}))
+        (draft / "status.json").write_text(json.dumps(
+            {**status, "name": f"{MARKUP} {run}", "tags": {"fold": str(run % 4), MARKUP: ""}}))
+        (draft / "reports.jsonl").write_text("".join(
+            json.dumps({**report, "metrics": {"heldOutScore": score}}) + "\n"
+            for report, score in zip(reports, scores[run], strict=True)))
+        draft.rename(store / str(run))
+    expect(page.locator("#run-counts")).to_contain_text("Showing 50 of 1007 runs")
+    assert listed(page) == list(range(1999, 1949, -1))
+    expect(rows.first.get_by_role("link")).to_have_text(f"{MARKUP} 1999")
+
+    page.get_by_label("Search runs").focus()
+    page.keyboard.type("FOLD=3 finished")
+    expect(page.locator("#run-counts")).to_contain_text("50 of 250 matching runs")
+    fold = [run for run in scores if run % 4 == 3]
+    for key in "Tab", "Enter":  # clears the selection
+        page.keyboard.press(key)
+    for column, score in ("Best", max), ("Last", lambda each: each[-1]):
+        page.get_by_role("button", name=re.compile(f"^{column}")).press("Enter")
+        assert listed(page) == sorted(fold, key=lambda run: (-score(scores[run]), -run))[:50]
+    page.keyboard.press("Enter")
+    worst = min(fold, key=lambda run: scores[run][-1])
+    expect(rows.first.locator("td").nth(4)).to_have_text(f"{scores[worst][-1]:.4g}heldOutScore, version 3")
+    box = rows.first.get_by_role("checkbox")
+    box.press("Space")
+    expect(page.locator("#legend span")).to_contain_text([f"Run {worst}"])
+    with page.expect_response("**/overview"), page.expect_response("**/state/*"):
+        pass
+    expect(box).to_be_focused()
+    page.get_by_role("button", name="Show more").press("Enter")
+    expect(rows).to_have_count(100)
+    fits_a_phone(page)
+    assert page.locator("img").count() == 0
+    for run in scores:
+        shutil.rmtree(store / str(run))
+
+
+def check_run_pages(page, address, study):
+    page.goto(address.replace("#", "run/8/#"))
+    expect(page.locator("#state")).to_have_text("finished")
+    expect(page.locator("#rounds summary")).to_have_count(4)
+    expect(page.locator("#clients b")).to_have_text(list(study.runs.show(8).sites))
+    for button in "Pause", "Resume", "Stop":
+        expect(page.get_by_role("button", name=button)).to_be_disabled()
+    for button, version in ("Download model", "final"), ("Download best", "best"):
+        with page.expect_download() as download:
+            page.get_by_role("button", name=button).click()
+        assert download.value.path().read_bytes() == study.runs.show(8).model_file(version).read_bytes()
+    fits_a_phone(page)
+
+    page.goto(address.replace("#", "run/5/#"))
+    expect(page.locator("#results path.roc")).to_have_count(1)
+    expect(page.get_by_role("button", name="Download model")).to_be_hidden()
+    page.goto(address.replace("#", "run/77/#"))
+    expect(page.locator("#reason")).to_contain_text("there is no run 77")
 
 
 def main():
@@ -75,6 +155,8 @@ def main():
         words = {"8/reports.jsonl": "seconds", "4/run.json": "logistic", "3/result.json": "ward"}
         for name, word in words.items():
             (store / name).write_text((store / name).read_text().replace(word, MARKUP))
+        for run in 5, 6:  # the server has these decoded by itself
+            (store / f"{run}/result.json").unlink()
         study.serve()
         browser = playwright.chromium.launch(executable_path=shutil.which("chromium"))
         page, errors = browser.new_page(viewport={"width": 1200, "height": 900}), []

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.server.dashboard;
 
+import static anabranch.server.dashboard.Exchanges.parameter;
+import static anabranch.server.dashboard.Exchanges.send;
+
 import anabranch.client.topic.KafkaConnection;
 import anabranch.local.RemoteControl;
 import anabranch.protocol.Internal;
@@ -12,11 +15,9 @@ import anabranch.quickstart.report.Score;
 import com.sun.net.httpserver.HttpExchange;
 import com.sun.net.httpserver.HttpServer;
 import java.io.IOException;
-import java.io.InputStream;
 import java.net.HttpURLConnection;
 import java.net.InetSocketAddress;
 import java.net.URI;
-import java.net.URLDecoder;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -38,17 +39,17 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Serves the page of a federation. Its buttons and the model download take the token in its {@link
- * #address}, and so does its data unless anonymous reading is allowed.
+ * Serves the pages of a federation and of its runs. Buttons and model downloads take the token in
+ * its {@link #address}, and so does the data unless anonymous reading is allowed.
  */
 @Internal
 public final class Dashboard implements AutoCloseable {
 
   private static final Logger LOG = LoggerFactory.getLogger(Dashboard.class);
-  private static final String D3 = "/META-INF/resources/webjars/d3/7.9.0/dist/d3.min.js";
   private static final Pattern COMMAND =
       Pattern.compile("/(pause|resume|finish|rollback/(best|\\d{1,18}))");
   private static final Pattern STATE = Pattern.compile("/state/(\\d{1,18})");
+  private static final Pattern RUN = Pattern.compile("/run/(\\d{1,9})(/.*)");
   private static final Pattern LOCAL = Pattern.compile("(localhost|127\\.[\\d.]+|\\[::1])(:\\d+)?");
   private static final int THREADS = 10;
   private static final int MAX_FORM_BYTES = 256;
@@ -57,8 +58,9 @@ public final class Dashboard implements AutoCloseable {
   private final ExecutorService threads = Executors.newFixedThreadPool(THREADS, withPlugins());
   private final Map<Long, Double> scores = new ConcurrentHashMap<>();
   private final FederationView view;
-  private final RemoteControl job;
-  private final ModelDownload download;
+  private final KafkaConnection connection;
+  private final Topics topics;
+  private final RunViews runViews;
 
   /** A download holds model blocks in memory, and a thread for as long as it takes. */
   private final Semaphore downloads = new Semaphore(2);
@@ -69,20 +71,6 @@ public final class Dashboard implements AutoCloseable {
 
   /** Null unless the server has a queue of runs. */
   private volatile RunSource runs;
-
-  /** Answers the requests below {@code /runs/}. */
-  public interface RunSource {
-    /** An HTTP status with a body. */
-    record Answer(int status, String json) {}
-
-    /** The source itself must authorize a POST. The page has authorized any other request. */
-    Answer answer(String route, HttpExchange request);
-
-    /** Whether the request has the source's own token, which permits reading too. */
-    default boolean isOperator(HttpExchange request) {
-      return false;
-    }
-  }
 
   /**
    * Opens a page that anyone who reaches it may read.
@@ -103,8 +91,9 @@ public final class Dashboard implements AutoCloseable {
       throws IOException {
     this.anonymousRead = anonymousRead;
     view = new FederationView(connection, topics);
-    job = new RemoteControl(connection, topics);
-    download = new ModelDownload(connection, topics);
+    this.connection = connection;
+    this.topics = topics;
+    runViews = new RunViews(connection, withPlugins());
     host = where.getHostString();
     try {
       server = HttpServer.create(where, 0);
@@ -147,7 +136,7 @@ public final class Dashboard implements AutoCloseable {
         "http://%s:%s".formatted(ip.contains(":") ? "[" + ip + "]" : ip, bound.getPort()));
   }
 
-  /** Adds the page that lists and compares runs. */
+  /** Adds the pages of runs and sites. */
   public void showRuns(RunSource source) {
     runs = source;
   }
@@ -176,34 +165,12 @@ public final class Dashboard implements AutoCloseable {
    */
   public void freeze(Map<String, String> facts, Path file) throws IOException {
     view.put("facts", facts);
-    Files.writeString(file, html(view.json(0, "")));
-  }
-
-  private static String html(String frozen) throws IOException {
-    return resource("page.html")
-        .replace("/* page.css */", resource("page.css"))
-        .replace("/* page.js */", scripts("status.js", "page.js"))
-        .replace("/* frozen */", frozen);
-  }
-
-  private static String scripts(String... names) throws IOException {
-    StringBuilder all = new StringBuilder(resource(D3)).append(resource("access.js"));
-    for (String name : names) {
-      all.append(resource(name));
-    }
-    return all.toString();
-  }
-
-  private static String resource(String name) throws IOException {
-    try (InputStream in = Dashboard.class.getResourceAsStream(name)) {
-      return new String(in.readAllBytes(), StandardCharsets.UTF_8);
-    }
+    Files.writeString(file, Pages.federation(view.json(0, "")));
   }
 
   private void answer(HttpExchange exchange) throws IOException {
     String path = exchange.getRequestURI().getPath();
-    Matcher state = STATE.matcher(path);
-    Matcher command = COMMAND.matcher(path);
+    Matcher run = RUN.matcher(path);
     // Else any web site could read along, under a name of its own that leads here.
     if (server.getAddress().getAddress().isLoopbackAddress()
         && !LOCAL
@@ -214,30 +181,93 @@ public final class Dashboard implements AutoCloseable {
           HttpURLConnection.HTTP_FORBIDDEN,
           "text/plain",
           "open the dashboard as localhost");
-    } else if (path.equals("/")) {
-      send(
-          exchange,
-          HttpURLConnection.HTTP_OK,
-          "text/html",
-          runs == null ? html("null") : html("null").replace("id=\"runs\" hidden", "id=\"runs\""));
-    } else if (runs != null && path.equals("/runs")) {
-      send(
-          exchange,
-          HttpURLConnection.HTTP_OK,
-          "text/html",
-          resource("runs.html")
-              .replace("/* page.css */", resource("page.css"))
-              .replace("/* runs.js */", scripts("results.js", "runs.js")));
+    } else if (runs != null && (path.equals("/runs") || path.equals("/") && runs.isInUse())) {
+      send(exchange, HttpURLConnection.HTTP_OK, "text/html", Pages.home());
+    } else if (path.equals("/") || path.equals("/federation")) {
+      send(exchange, HttpURLConnection.HTTP_OK, "text/html", Pages.federation("null"));
     } else if (runs != null && path.startsWith("/runs/")) {
       sendRuns(exchange, path.substring("/runs/".length()));
-    } else if (state.matches()) {
-      sendState(exchange, Long.parseLong(state.group(1)));
-    } else if (path.equals("/model")) {
-      sendModel(exchange);
-    } else if (command.matches() && exchange.getRequestMethod().equals("POST")) {
-      steer(exchange, command);
-    } else {
+    } else if (runs != null && run.matches()) {
+      answerForRun(exchange, Integer.parseInt(run.group(1)), run.group(2));
+    } else if (STATE.matcher(path).matches()) {
+      if (authorizeReading(exchange)) {
+        if (runs != null) {
+          view.put("hasRuns", runs.isInUse());
+        }
+        sendState(exchange, view, path);
+      }
+    } else if (!path.equals("/model") && !isCommand(exchange, path)) {
       send(exchange, HttpURLConnection.HTTP_NOT_FOUND, "text/plain", "not found");
+    } else if (authorize(exchange)) {
+      control(exchange, topics, path);
+    }
+  }
+
+  private static boolean isCommand(HttpExchange exchange, String path) {
+    return COMMAND.matcher(path).matches() && exchange.getRequestMethod().equals("POST");
+  }
+
+  /** Below {@code /run/ID}, a run has the routes that the federation has at the root. */
+  private void answerForRun(HttpExchange exchange, int id, String path) throws IOException {
+    if (path.equals("/")) {
+      send(exchange, HttpURLConnection.HTTP_OK, "text/html", Pages.run());
+      return;
+    }
+    boolean reads = STATE.matcher(path).matches();
+    boolean stops = path.equals("/stop") && exchange.getRequestMethod().equals("POST");
+    if (!reads && !stops && !isCommand(exchange, path) && !path.matches("/model(/\\w+)?")) {
+      send(exchange, HttpURLConnection.HTTP_NOT_FOUND, "text/plain", "not found");
+      return;
+    }
+    if (reads ? !authorizeReading(exchange) : !authorize(exchange)) {
+      return;
+    }
+    try {
+      RunSource.Location run = runs.locate(id);
+      if (reads) {
+        sendState(exchange, runViews.of(id, run), path);
+      } else if (stops) {
+        runs.stop(id);
+        send(exchange, HttpURLConnection.HTTP_OK, "text/plain", "stopped");
+      } else if (!run.isLive() && path.equals("/resume")) {
+        runs.resume(id);
+        send(exchange, HttpURLConnection.HTTP_OK, "text/plain", "queued");
+      } else {
+        controlRun(exchange, id, run, path);
+      }
+    } catch (IllegalArgumentException | IllegalStateException | IOException e) {
+      if (exchange.getResponseCode() != -1) {
+        throw e;
+      }
+      send(exchange, HttpURLConnection.HTTP_CONFLICT, "text/plain", String.valueOf(e.getMessage()));
+    }
+  }
+
+  private void controlRun(HttpExchange exchange, int id, RunSource.Location run, String path)
+      throws IOException {
+    if (!run.trains() && !path.equals("/pause") && !path.equals("/resume")) {
+      throw new IllegalArgumentException("run %d trains no model".formatted(id));
+    }
+    if (run.isLive() && !path.startsWith("/model/")) {
+      control(exchange, run.topics(), path);
+    } else if (path.startsWith("/model")) {
+      String version = path.equals("/model") ? "final" : path.substring("/model/".length());
+      if (!run.models().containsKey(version)) {
+        throw new IllegalArgumentException("run %d has no %s model".formatted(id, version));
+      }
+      String name = "run-%d-%s.safetensors".formatted(id, version);
+      download(exchange, () -> ModelDownload.sendFile(exchange, run.models().get(version), name));
+    } else {
+      throw new IllegalArgumentException("run %d is not in progress".formatted(id));
+    }
+  }
+
+  private void control(HttpExchange exchange, Topics of, String path) throws IOException {
+    Matcher command = COMMAND.matcher(path);
+    if (command.matches()) {
+      steer(exchange, new RemoteControl(connection, of), command);
+    } else {
+      download(exchange, () -> new ModelDownload(connection, of).send(exchange));
     }
   }
 
@@ -248,29 +278,15 @@ public final class Dashboard implements AutoCloseable {
     }
   }
 
-  private void sendState(HttpExchange exchange, long afterRound) throws IOException {
-    if (authorizeReading(exchange)) {
-      String site = parameter(exchange.getRequestURI().getRawQuery(), "site");
-      send(exchange, HttpURLConnection.HTTP_OK, "application/json", view.json(afterRound, site));
-    }
+  private static void sendState(HttpExchange exchange, FederationView of, String path)
+      throws IOException {
+    long afterRound = Long.parseLong(path.substring("/state/".length()));
+    String site = parameter(exchange.getRequestURI().getRawQuery(), "site");
+    send(exchange, HttpURLConnection.HTTP_OK, "application/json", of.json(afterRound, site));
   }
 
   private boolean authorizeReading(HttpExchange exchange) throws IOException {
     return anonymousRead || runs != null && runs.isOperator(exchange) || authorize(exchange);
-  }
-
-  /** Returns a parameter of a query or a form, or "". */
-  private static String parameter(String encoded, String name) {
-    for (String pair : String.valueOf(encoded).split("&")) {
-      if (pair.startsWith(name + "=")) {
-        try {
-          return URLDecoder.decode(pair.substring(name.length() + 1), StandardCharsets.UTF_8);
-        } catch (IllegalArgumentException e) {
-          return "";
-        }
-      }
-    }
-    return "";
   }
 
   /**
@@ -295,10 +311,11 @@ public final class Dashboard implements AutoCloseable {
     return false;
   }
 
-  private void sendModel(HttpExchange exchange) throws IOException {
-    if (!authorize(exchange)) {
-      return;
-    }
+  private interface Transfer {
+    void run() throws IOException;
+  }
+
+  private void download(HttpExchange exchange, Transfer transfer) throws IOException {
     if (!downloads.tryAcquire()) {
       send(
           exchange,
@@ -308,7 +325,7 @@ public final class Dashboard implements AutoCloseable {
       return;
     }
     try {
-      download.send(exchange);
+      transfer.run();
     } catch (RuntimeException e) {
       if (exchange.getResponseCode() != -1) {
         LOG.warn("The model download was interrupted: {}", e.getMessage());
@@ -321,10 +338,8 @@ public final class Dashboard implements AutoCloseable {
     }
   }
 
-  private void steer(HttpExchange exchange, Matcher command) throws IOException {
-    if (!authorize(exchange)) {
-      return;
-    }
+  private static void steer(HttpExchange exchange, RemoteControl job, Matcher command)
+      throws IOException {
     try {
       send(
           exchange,
@@ -338,30 +353,10 @@ public final class Dashboard implements AutoCloseable {
     }
   }
 
-  private static void send(HttpExchange exchange, int status, String type, String body)
-      throws IOException {
-    try (exchange) {
-      byte[] bytes = body.getBytes(StandardCharsets.UTF_8);
-      exchange
-          .getResponseHeaders()
-          .putAll(
-              Map.of(
-                  "Content-Type",
-                  List.of(type + "; charset=utf-8"),
-                  "Cache-Control",
-                  List.of("no-store"),
-                  "Referrer-Policy",
-                  List.of("no-referrer"),
-                  "X-Frame-Options",
-                  List.of("DENY")));
-      exchange.sendResponseHeaders(status, bytes.length);
-      exchange.getResponseBody().write(bytes);
-    }
-  }
-
   @Override
   public void close() {
     server.stop(0);
+    runViews.close();
     threads.shutdownNow();
     try {
       threads.awaitTermination(2, TimeUnit.SECONDS);

@@ -13,6 +13,8 @@ import com.sun.net.httpserver.HttpExchange;
 import java.io.IOException;
 import java.io.OutputStream;
 import java.net.HttpURLConnection;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -89,20 +91,32 @@ record ModelDownload(KafkaConnection connection, Topics topics) {
     }
     SafetensorsStream file =
         new SafetensorsStream(newest, manifest, blocks -> read(newest, blocks));
-    exchange.getResponseHeaders().set("Content-Type", "application/octet-stream");
-    exchange.getResponseHeaders().set("Cache-Control", "no-store");
-    exchange
-        .getResponseHeaders()
-        .set(
-            "Content-Disposition",
-            "attachment; filename=\"%s-%d.safetensors\""
-                .formatted(topics.federation(), newest.modelVersion()));
-    exchange.sendResponseHeaders(HttpURLConnection.HTTP_OK, file.length());
+    begin(
+        exchange,
+        "%s-%d.safetensors".formatted(topics.federation(), newest.modelVersion()),
+        file.length());
     // Closing the exchange, unlike its stream, drops the connection if bytes are missing.
     try (exchange) {
       OutputStream body = exchange.getResponseBody();
       file.writeTo(body);
     }
+  }
+
+  /** Sends a model that a run has stored. */
+  static void sendFile(HttpExchange exchange, Path file, String name) throws IOException {
+    begin(exchange, name, Files.size(file));
+    try (exchange) {
+      Files.copy(file, exchange.getResponseBody());
+    }
+  }
+
+  private static void begin(HttpExchange exchange, String name, long length) throws IOException {
+    exchange.getResponseHeaders().set("Content-Type", "application/octet-stream");
+    exchange.getResponseHeaders().set("Cache-Control", "no-store");
+    exchange
+        .getResponseHeaders()
+        .set("Content-Disposition", "attachment; filename=\"%s\"".formatted(name));
+    exchange.sendResponseHeaders(HttpURLConnection.HTTP_OK, length);
   }
 
   /** A cache keeps what it has read, so each group of blocks gets its own. */

@@ -3,14 +3,23 @@
 
 const NEEDS_TOKEN = "This page needs its access token. Open the link that the server printed at its last start.";
 
+/** The path of the home page, which a proxy may have given a prefix. */
+const ROOT = location.pathname.replace(/(run\/\d+\/|[^/]*)$/, "");
+
 class MissingToken extends Error {}
+/** The server has answered with an error. */
+class Refusal extends Error {}
 
 const authorization = () => ({ Authorization: `Bearer ${encodeURIComponent(location.hash.slice(1))}` });
 
 async function fetchWithToken(path) {
   const response = await fetch(path, { headers: authorization() });
   if (response.status === 403) throw new MissingToken(NEEDS_TOKEN);
-  if (!response.ok) throw new Error(`${path}: ${response.status}`);
+  if (!response.ok) {
+    const isJson = response.headers.get("Content-Type")?.startsWith("application/json");
+    throw new Refusal(isJson ? (await response.json()).error : await response.text());
+  }
+  setServerTime(Date.parse(response.headers.get("Date")));
   return response;
 }
 

@@ -179,14 +179,23 @@ function privacyTile(report) {
   return [report.epsilon.toFixed(2), status === "enforced" ? "ε spent" : `ε spent, ${status}`];
 }
 
+function fillTerms(list, pairs) {
+  setText(list.selectChildren().data(pairs.flat())
+    .join(enter => enter.append((text, i) => document.createElement(i % 2 ? "dd" : "dt"))), text => text);
+}
+
+function drawFacts(pairs) {
+  d3.select("#facts").call(fillTerms, pairs).node().parentNode.hidden = !pairs.length;
+}
+
 function draw() {
   const last = view.rounds.at(-1);
   const now = frozen ? { state: "FINISHED", plan: {}, version: last?.modelVersion }
-    : view.now ?? { state: "WAITING", reason: "The federation has no model yet.", plan: {} };
+    : view.now ?? { state: "WAITING", reason: "The federation has no model yet.", plan: {}, version: last?.modelVersion };
   const state = view.offline ? "unreachable" : view.trouble ? "error"
     : now.state === "RUNNING" && !now.plan.round ? "waiting" : words(now.state);
   document.title = [view.federation, "Anabranch"].filter(Boolean).join(" · ");
-  d3.select("#runs").attr("href", `runs${location.hash}`);
+  d3.select("#runs").attr("href", `runs${location.hash}`).property("hidden", !!frozen || view.hasRuns === undefined);
   d3.select("h1").text(view.federation);
   d3.select("#state").attr("class", state).text(state);
   d3.select("#reason").text(view.trouble ?? now.reason?.replace(/^[a-z-]+: /, ""));
@@ -201,21 +210,19 @@ function draw() {
   const [sent, dense] = ["payloadBytes", "denseBytes"].map(key => d3.sum(view.rounds, round => round.traffic[key]));
   tiles("#figures", [
     [curve.points.length ? format(curve.points.at(-1)[1]) : "–", curve.name], [count(now.version ?? 0), "version"],
-    [count(last?.cohort.eligible ?? Object.keys(view.clients).length), "clients"],
+    [count(last?.cohort.eligible ?? Object.keys(view.clients).length), globalThis.runPage ? "sites" : "clients"],
     privacyTile(last) ?? [sent ? `${(dense / sent).toFixed(1)}×` : "–", "compression"],
   ]);
   tiles("#bytes", [[bytes(sent), "sent"], [bytes(dense), "as dense float32"]])
     .style("--share", (row, i) => `${100 * [sent, dense][i] / Math.max(1, sent, dense)}%`);
-  const facts = d3.select("#facts");
-  facts.node().parentNode.hidden = !view.facts;
-  facts.selectChildren().data(Object.entries(view.facts ?? {}).flat())
-    .join(enter => enter.append((text, i) => document.createElement(i % 2 ? "dd" : "dt"))).text(text => text);
+  if (view.facts) drawFacts(Object.entries(view.facts));
   drawLearning(curve, format);
   drawMetrics(curve.key);
   drawStatus();
   drawBlocks(now.plan, last);
   drawLedger(last?.total ?? {});
   drawRounds();
+  globalThis.runPage?.draw();
 }
 
 async function look(before) {
@@ -223,12 +230,14 @@ async function look(before) {
   try {
     const filter = encodeURIComponent(d3.select("#client-filter").property("value"));
     const response = await fetchWithToken(`state/${view.rounds.at(-1)?.round ?? 0}?site=${filter}`);
-    setServerTime(Date.parse(response.headers.get("Date")));
     text = await response.text();
     const news = JSON.parse(text);
     view = { ...news, rounds: [...view.rounds, ...news.rounds] };
+    text += await globalThis.runPage?.load();
+    // The first standing site or run has made the list of runs the home page.
+    if (view.hasRuns && !view.now && location.pathname === ROOT) location.reload();
   } catch (problem) {
-    const isLocked = problem instanceof MissingToken;
+    const isLocked = problem instanceof MissingToken || problem instanceof Refusal;
     if (isLocked) text = problem.message;
     view.offline = !isLocked && view.now?.state !== "FINISHED";
     view.trouble = isLocked ? problem.message : view.offline ? "The dashboard server is not responding." : null;
@@ -239,7 +248,11 @@ async function look(before) {
 
 async function steer({ target: { id } }) {
   const version = id === "rollback" ? prompt("Pause and roll back to which version? Enter a number or 'best'.") : "";
-  if (version === null || id === "finish" && !confirm("Finish the run after this round? Clients will exit.")) return;
+  const question = {
+    finish: `Finish the run after this round?${globalThis.runPage ? "" : " Clients will exit."}`,
+    stop: "Stop the run now? Its results are kept, but it cannot be resumed.",
+  }[id];
+  if (version === null || question && !confirm(question)) return;
   const answer = d3.select("#answer").classed("bad", false).text("Waiting for the job …");
   try {
     const response = await fetch(version ? `${id}/${encodeURIComponent(version.trim())}` : id,

@@ -10,13 +10,13 @@ let drawnResults = "";
 
 async function loadResults(shown) {
   for (const run of shown.filter(each => each.task !== "training" && each.state === "FINISHED")) {
-    if (!results.get(run.id)?.sites) results.set(run.id, await d3.json(`runs/${run.id}/result`));
+    if (!results.get(run.id)?.sites) results.set(run.id, await d3.json(`${ROOT}runs/${run.id}/result`));
   }
 }
 
 function addTable(section, rows, columns) {
   const cell = value => typeof value === "number" ? d3.format(Math.abs(value) >= 100 ? ",.2~f" : ".4~g")(value) : value;
-  const table = section.append("div").attr("class", "table").append("table");
+  const table = section.append("div").attr("class", "table").attr("tabindex", 0).append("table");
   table.append("thead").append("tr").selectAll("th").data(columns).join("th").text(name => name);
   table.append("tbody").selectAll("tr").data(rows).join("tr")
     .selectAll("td").data(row => columns.map(name => row[name])).join("td").text(cell);
@@ -90,14 +90,20 @@ function addEvaluations(section, evaluations) {
     .style("color", (_, i) => color(i)).text(row => `● Model ${row.model}`);
 }
 
+function pendingText({ id }) {
+  const { problem } = results.get(id);
+  return problem ? `The result of run ${id} is not decoded, because ${problem}. To see it here, run: anabranch run show ${id}`
+    : `Decoding the result of run ${id} …`;
+}
+
 function drawResults(shown) {
   const ready = shown.filter(run => results.get(run.id)?.sites);
   const unread = shown.filter(run => results.has(run.id) && !ready.includes(run));
   // Drawing again would reset the tables' scroll positions.
-  if (drawnResults === (drawnResults = JSON.stringify([ready, unread].map(some => some.map(run => run.id))))) return;
+  if (drawnResults === (drawnResults = JSON.stringify([ready.map(run => run.id), unread.map(pendingText)]))) return;
   const parent = d3.select("#results").html("");
   const evaluations = ready.filter(run => run.task === "evaluation");
   if (evaluations.length) addEvaluations(parent.append("section"), evaluations);
   ready.filter(run => run.task === "statistics").forEach(run => addStatistics(parent.append("section"), run));
-  unread.forEach(run => parent.append("p").text(`To see the result of run ${run.id}, run: anabranch run show ${run.id}`));
+  unread.forEach(run => parent.append("p").text(pendingText(run)));
 }

@@ -5,31 +5,8 @@
 const FILTER_FROM = 10; // clients
 const SILENT_AFTER = 3; // rounds
 const REVOKED = "its key was revoked during the round"; // Deliveries.REVOKED
-let clockOffset = 0;
 
-/** Deadlines and last-seen times are on the server's clock. Its Date header has whole seconds. */
-function setServerTime(time) {
-  const offset = time + 500 - Date.now();
-  if (Math.abs(offset - clockOffset) > 2000) clockOffset = offset;
-}
-
-function duration(millis) {
-  const seconds = Math.max(0, Math.round(millis / 1000));
-  if (seconds < 90) return `${seconds} s`;
-  if (seconds < 90 * 60) return `${Math.round(seconds / 60)} min`;
-  return seconds < 48 * 3600 ? `${Math.round(seconds / 3600)} h` : `${Math.round(seconds / 86400)} days`;
-}
-
-const until = time => time - Date.now() - clockOffset;
 const ago = time => frozen ? new Date(time).toLocaleString() : `${duration(-until(time))} ago`;
-
-/** Leaves equal text alone, so that a selection survives the next poll. */
-function setText(selection, text) {
-  selection.each(function (datum) {
-    const next = (typeof text === "function" ? text(datum) : text) ?? "";
-    if (this.textContent !== next) this.textContent = next;
-  });
-}
 
 /** Gives the revoked clients, which the job counts as refused, a group of their own. */
 function withRevoked(deliveries) {
@@ -84,7 +61,8 @@ function drawFailedRound() {
 }
 
 function drawOpenRound() {
-  const plan = frozen ? null : view.now?.plan;
+  // A run without a job keeps its last plan.
+  const plan = frozen || globalThis.runPage && runPage.run?.state !== "RUNNING" ? null : view.now?.plan;
   if (!plan?.round) return drawRound("#open", null, []);
   const progress = view.progress?.planId === plan.planId ? view.progress : null;
   // The job reports no progress in a round's first second.
@@ -98,7 +76,7 @@ function drawOpenRound() {
     : `Deadline in ${duration(until(deadline))}, at ${new Date(deadline).toLocaleTimeString()}.`;
   drawRound("#open",
     `Round ${plan.round} is open` + (progress ? `: ${count(deliveries.delivered.count)} of ${count(d3.sum(groups, group => group.size))} delivered` : ""),
-    groups, progress ? `Quorum: ${count(progress.quorum)}. ${timing}` : "No progress reported yet.");
+    groups, progress ? `Opened ${since(progress.openedAt)} ago. Quorum: ${count(progress.quorum)}. ${timing}` : "No progress reported yet.");
 }
 
 /** Fills a list with one item for each [name, caption, class, detail]. */
@@ -111,14 +89,14 @@ function drawList(id, rows) {
 }
 
 function drawClients() {
-  const { counts = {}, rows = [], matching = 0, complete = true } = view.sites ?? {};
+  const { counts = {}, rows = [], matching = 0, complete = true } = globalThis.runPage?.withSiteStates(view.sites) ?? view.sites ?? {};
   const alone = new Map(Object.entries(view.alone ?? {}));
   setText(d3.select("#client-counts"), Object.entries(counts).map(([status, n]) => `${count(n)} ${status}`).join(" · "));
   d3.select("#client-filter").property("hidden", !!frozen || d3.sum(Object.values(counts)) < FILTER_FROM);
   drawList("#clients", rows.map(site => [
     site.name,
     alone.has(site.name) ? `best local-only: ${metricFormat()(d3.max(alone.get(site.name)))}` : site.status,
-    site.status.replace(" ", "-"),
+    site.status.replace(/\W/g, "-"),
     [site.lastSeen ? `last seen ${ago(site.lastSeen)} · ${count(site.rounds)} round${site.rounds === 1 ? "" : "s"}`
       : site.status === "never joined" ? "invited, but has never checked in" : "",
       site.share && `${(100 * site.share).toFixed(1)}% of the weight`, site.detail].filter(Boolean).join(" · "),
@@ -164,6 +142,7 @@ function drawLogins() {
 }
 
 function drawStatus() {
+  globalThis.runPage?.drawReason();
   drawProtection();
   drawLogins();
   drawFailedRound();

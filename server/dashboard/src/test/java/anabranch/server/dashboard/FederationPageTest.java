@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import anabranch.client.topic.KafkaConnection;
 import anabranch.protocol.Topics;
+import com.sun.net.httpserver.HttpExchange;
 import java.io.InputStream;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
@@ -26,9 +27,12 @@ class FederationPageTest {
                 new Topics("plugins"),
                 new InetSocketAddress(InetAddress.getLoopbackAddress(), 0))) {
       page.showRuns(
-          (route, request) ->
-              new Dashboard.RunSource.Answer(
-                  200, Thread.currentThread().getContextClassLoader().getName()));
+          new StoredRunSource(null) {
+            @Override
+            public Answer answer(String route, HttpExchange request) {
+              return new Answer(200, Thread.currentThread().getContextClassLoader().getName());
+            }
+          });
 
       try (InputStream body =
           URI.create(page.address()).resolve("/runs/list").toURL().openStream()) {

@@ -29,6 +29,15 @@ public final class RunManager implements AutoCloseable {
   private static final long BUSY_MILLIS = 50;
   private static final long IDLE_MILLIS = 500;
   private static final Duration BUSY_AFTER_CHANGE = Duration.ofSeconds(5);
+  private static final Duration SITES_PERIOD = Duration.ofSeconds(1);
+  private static final Duration SITES_PAUSE = Duration.ofSeconds(30);
+
+  /**
+   * Each site that is followed has two topics, which a federation of joining clients never uses.
+   */
+  private static final int MAX_SITES_WITHOUT_RUNS = 50;
+
+  private static final int MAX_IDLE_SITES = 500;
   private static final long STOP_SECONDS = 45;
   private static final String DRAINED =
       "the server is drained, and starts no run until 'anabranch run drain --undo'";
@@ -40,11 +49,16 @@ public final class RunManager implements AutoCloseable {
   private final Thread thread = new Thread(this::loop, "run-manager");
   private final FileChannel lock;
 
-  /** Null until the first run, so that a server without runs opens no connection. */
+  private final SiteList sites;
+  private final OpenRounds rounds;
+
+  /** Null until it is needed, so that a server without enrolled sites opens no connection. */
   private RunTopics topics;
 
   private List<String> crowding = List.of();
   private volatile boolean closed;
+  private volatile boolean hasRuns;
+  private long sitesDueAt = System.nanoTime();
   private long changedAt = System.nanoTime();
 
   private RunManager(RunStore store, RunHost host, PrintWriter out)
@@ -56,7 +70,10 @@ public final class RunManager implements AutoCloseable {
     this.context =
         new ActiveRun.Context(host, settings, keys, Executors.newCachedThreadPool(), out);
     this.lock = RunStore.lock(store.folder());
+    this.sites = new SiteList(store.folder().resolve(SiteList.FILE));
+    this.rounds = new OpenRounds(host.admin(), context.threads(), out);
     for (Run run : store.all(this::warn)) {
+      hasRuns = true;
       if (run.status().released) {
         continue;
       }
@@ -78,7 +95,7 @@ public final class RunManager implements AutoCloseable {
   public static RunManager start(Path state, RunHost host, Dashboard page, PrintWriter out)
       throws IOException, ConfigException {
     RunManager manager = new RunManager(new RunStore(state.resolve(RunStore.NAME)), host, out);
-    RunRoutes routes = new RunRoutes(manager, manager.store);
+    RunRoutes routes = new RunRoutes(manager, manager.store, manager.sites);
     page.showRuns(routes);
     routes.publish(page.localAddress(), host.admin());
     manager.thread.setDaemon(true);
@@ -90,6 +107,11 @@ public final class RunManager implements AutoCloseable {
       manager.warn(DRAINED);
     }
     return manager;
+  }
+
+  /** Whether there is a run or a standing site. It does not wait for the manager's lock. */
+  boolean isInUse() {
+    return hasRuns || sites.hasStandingSite();
   }
 
   private RunTopics topics() {
@@ -105,17 +127,22 @@ public final class RunManager implements AutoCloseable {
   /**
    * Creates a run and its topics. The caller publishes the model, and then calls {@link #enqueue}.
    */
-  synchronized RunAdmission.Admitted submit(Submission request)
+  synchronized RunAdmission.Admitted submit(Submission request, Labels labels)
       throws ConfigException, IOException {
     RunAdmission.require(
         active.size() < MAX_UNFINISHED,
         "%d runs are unfinished or suspended, which is the limit: wait for some, or stop or delete them",
         MAX_UNFINISHED);
+    labels.check();
     RunAdmission.Admitted admitted =
         new RunAdmission(store, context.settings(), topics()).admit(request);
     Run run = admitted.run();
     active.put(run.id(), new ActiveRun(run, context));
+    hasRuns = true;
     try {
+      run.status().name = labels.name();
+      run.status().tags = labels.tags();
+      active.get(run.id()).save();
       topics.create(run, admitted.config(), request);
     } catch (IOException | RuntimeException e) {
       delete(run.id());
@@ -240,6 +267,7 @@ public final class RunManager implements AutoCloseable {
           warned = ActiveRun.message(e);
           showOutage(warned);
         }
+        followSites();
         // One change usually leads to the next, whereas a run may wait or train for days.
         wait(
             System.nanoTime() - changedAt < BUSY_AFTER_CHANGE.toNanos()
@@ -250,10 +278,43 @@ public final class RunManager implements AutoCloseable {
       Thread.currentThread().interrupt();
     } finally {
       active.values().forEach(ActiveRun::detach);
+      rounds.close();
       if (topics != null) {
         topics.close();
       }
     }
+  }
+
+  /** Gives idle sites their mailboxes too, for their heartbeats. No failure here holds up a run. */
+  private void followSites() {
+    if (closed || !context.settings().server().signed() || System.nanoTime() - sitesDueAt < 0) {
+      return;
+    }
+    Duration pause = SITES_PERIOD;
+    try {
+      Membership membership = topics().membership();
+      membership.refreshIfOld();
+      List<String> enrolled = membership.sites();
+      if (enrolled.size() <= (isInUse() ? MAX_IDLE_SITES : MAX_SITES_WITHOUT_RUNS)) {
+        topics.mailboxes().follow(enrolled);
+      } else if (!isInUse()) {
+        pause = SITES_PAUSE;
+      }
+      for (String member : topics.mailboxes().followed()) {
+        if (membership.isSite(member)
+            || sites.has(member) && !membership.openers().contains(member)) {
+          topics.admitToMailbox(member, Role.SITE);
+        }
+      }
+      topics.mailboxes().poll(Duration.ZERO);
+      if (isInUse() || !topics.mailboxes().followed().isEmpty()) {
+        sites.update(enrolled, topics.mailboxes()::heard, runs(), Instant.now());
+      }
+    } catch (IOException | RuntimeException e) {
+      sites.setProblem(ActiveRun.message(e));
+      pause = active.isEmpty() ? SITES_PERIOD : SITES_PAUSE;
+    }
+    sitesDueAt = System.nanoTime() + pause.toNanos();
   }
 
   /** Otherwise the stored runs would look healthy for as long as Kafka is away. */
@@ -284,6 +345,9 @@ public final class RunManager implements AutoCloseable {
     active.values().forEach(each -> each.advance(topics));
     boundSuspensions();
     schedule();
+    rounds.update(runs());
+    runs().forEach(this::countDownloads);
+    sites.noteErrors(runs(), Instant.now());
     for (ActiveRun each : active.values()) {
       each.save();
     }
@@ -296,6 +360,20 @@ public final class RunManager implements AutoCloseable {
         release(each.run());
       } catch (IOException | RuntimeException e) {
         each.retryLater(e);
+      }
+    }
+  }
+
+  private void countDownloads(Run run) {
+    for (String site : run.definition().sites()) {
+      long bytes =
+          topics
+              .mailboxes()
+              .report(site)
+              .downloadedBytes()
+              .getOrDefault(run.definition().uid(), -1L);
+      if (bytes >= 0) {
+        run.status().downloadedBytes.merge(site, bytes, Math::max);
       }
     }
   }

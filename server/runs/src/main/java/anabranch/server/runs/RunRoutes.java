@@ -2,10 +2,11 @@
 package anabranch.server.runs;
 
 import anabranch.client.invitation.KafkaAccess;
+import anabranch.client.invitation.LocalLogin;
 import anabranch.client.topic.KafkaConnection;
 import anabranch.job.config.ConfigException;
 import anabranch.kafka.security.Logins;
-import anabranch.server.dashboard.Dashboard;
+import anabranch.server.dashboard.RunSource;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import com.sun.net.httpserver.HttpExchange;
@@ -27,11 +28,11 @@ import java.util.regex.Pattern;
  * The routes below {@code /runs/} on the dashboard's port. The dashboard authorizes reading.
  * Commands need a token that is only in the server's folder, and not in the dashboard's URL.
  */
-final class RunRoutes implements Dashboard.RunSource {
+final class RunRoutes implements RunSource {
   static final String ENDPOINT = "manager.json";
 
   private static final Pattern COMMAND = Pattern.compile("(\\d{1,9})/(enqueue|stop|resume|delete)");
-  private static final Pattern CURVE = Pattern.compile("(\\d{1,9})/(metrics|result)");
+  private static final Pattern CURVE = Pattern.compile("(\\d{1,9})/(metrics|result|summary)");
   private static final int MAX_REQUEST_BYTES = 3 * RunAdmission.MAX_ARCHIVE_BYTES;
 
   private record Resumption(List<String> without, String savepoint) {
@@ -43,27 +44,62 @@ final class RunRoutes implements Dashboard.RunSource {
   private final String token = Logins.newPassword();
   private final RunManager manager;
   private final RunStore store;
+  private final SiteList sites;
+  private final RunSummaries summaries;
+  private final ResultDecoder decoder;
+  private volatile KafkaConnection admin;
 
-  RunRoutes(RunManager manager, RunStore store) {
+  RunRoutes(RunManager manager, RunStore store, SiteList sites) {
+    this.sites = sites;
+    this.summaries = new RunSummaries(store);
+    this.decoder = new ResultDecoder(store);
     this.manager = manager;
     this.store = store;
   }
 
   /** Writes the file by which the operator's commands reach the manager and the brokers. */
   void publish(URI address, KafkaConnection admin) throws IOException {
-    Documents.write(
-        store.folder().resolve(ENDPOINT),
-        Map.of(
-            "url",
-            address.toString(),
-            "token",
-            token,
-            "pid",
-            ProcessHandle.current().pid(),
-            "brokers",
-            List.of(admin.bootstrapServers().split(",")),
-            "kafka",
-            KafkaAccess.ofJavaClient(admin.properties()).settings()));
+    this.admin = admin;
+    Map<String, Object> endpoint = new TreeMap<>();
+    endpoint.put("url", address.toString());
+    endpoint.put("token", token);
+    endpoint.put("pid", ProcessHandle.current().pid());
+    endpoint.put("brokers", List.of(admin.bootstrapServers().split(",")));
+    // A login from the configuration stays out of the store. That of serve is in its folder anyway.
+    if (admin.properties().isEmpty() || LocalLogin.find(admin.bootstrapServers()).isPresent()) {
+      endpoint.put("kafka", login());
+    }
+    Documents.write(store.folder().resolve(ENDPOINT), endpoint);
+  }
+
+  private Map<String, String> login() {
+    return KafkaAccess.ofJavaClient(admin.properties()).settings();
+  }
+
+  @Override
+  public boolean isInUse() {
+    return manager.isInUse();
+  }
+
+  @Override
+  public Location locate(int id) throws IOException {
+    Run run = store.get(id);
+    boolean isLive = !run.status().hasEnded() && run.status().state != RunStatus.State.SUBMITTING;
+    return new Location(run.topics(), isLive, run.trains(), run.reports(), run.models());
+  }
+
+  @Override
+  public void stop(int id) throws IOException {
+    manager.stop(id);
+  }
+
+  @Override
+  public void resume(int id) throws IOException {
+    try {
+      manager.resume(id, List.of(), null);
+    } catch (ConfigException e) {
+      throw new IllegalArgumentException(e.getMessage(), e);
+    }
   }
 
   @Override
@@ -100,10 +136,15 @@ final class RunRoutes implements Dashboard.RunSource {
   }
 
   private Object execute(String route, byte[] body) throws IOException, ConfigException {
+    if (route.equals("login")) {
+      return Map.of("kafka", login());
+    }
     if (route.equals("submit")) {
+      Labels labels = Documents.decode("the request", body, Labels.class);
       RunAdmission.Admitted admitted =
-          manager.submit(Documents.decode("the request", body, Submission.class));
-      return Map.of("id", admitted.run().id(), "warnings", admitted.warnings());
+          manager.submit(Documents.decode("the request", body, Submission.class), labels);
+      ObjectNode answer = Documents.JSON.valueToTree(labels);
+      return answer.put("id", admitted.run().id()).putPOJO("warnings", admitted.warnings());
     }
     if (route.equals("features")) {
       return Map.of(
@@ -129,15 +170,20 @@ final class RunRoutes implements Dashboard.RunSource {
 
   private Object read(String route) throws IOException {
     if (route.equals("list")) {
-      return Map.of("runs", store.all(warning -> {}).stream().map(RunRoutes::summary).toList());
+      return Map.of("runs", store.all(warning -> {}).stream().map(RunSummaries::full).toList());
+    }
+    if (route.equals("overview")) {
+      return Map.of(
+          "runs", summaries.all(), "sites", sites.rows(), "sitesProblem", sites.problem());
     }
     Matcher curve = CURVE.matcher(route);
     RunAdmission.require(curve.matches(), "not found");
     Run run = store.get(Integer.parseInt(curve.group(1)));
     if (curve.group(2).equals("result")) {
-      // The Python package decodes the sums, and writes this file.
-      Path result = run.folder().resolve("result.json");
-      return Files.exists(result) ? Documents.read(result, JsonNode.class) : Map.of();
+      return decoder.resultOf(run);
+    }
+    if (curve.group(2).equals("summary")) {
+      return RunSummaries.full(run).putPOJO("models", run.models().keySet());
     }
     Path file = run.reports();
     String text =
@@ -146,24 +192,9 @@ final class RunRoutes implements Dashboard.RunSource {
     // The last line may be being written.
     for (String line : text.substring(0, text.lastIndexOf('\n') + 1).lines().toList()) {
       rounds.add(
-          ((ObjectNode) Documents.JSON.readTree(line)).retain("round", "modelVersion", "metrics"));
+          ((ObjectNode) Documents.JSON.readTree(line))
+              .retain("round", "outcome", "modelVersion", "metrics"));
     }
     return Map.of("rounds", rounds);
-  }
-
-  private static JsonNode summary(Run run) {
-    RunDefinition fixed = run.definition();
-    Map<String, String> settings = new TreeMap<>(fixed.effective());
-    // Every site and every round report has these, so they are no secrets.
-    fixed.extra().forEach((name, value) -> settings.put("training.extra." + name, value));
-    ObjectNode summary = Documents.JSON.valueToTree(run.status());
-    return summary
-        .put("id", run.id())
-        .put("task", fixed.task())
-        .put("app", fixed.app())
-        .put("code", fixed.code())
-        .put("from", fixed.from())
-        .put("submittedAt", fixed.submittedAt())
-        .putPOJO("settings", settings);
   }
 }

@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.server.dashboard;
+
+import anabranch.protocol.Internal;
+import anabranch.protocol.Topics;
+import com.sun.net.httpserver.HttpExchange;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.Map;
+
+/** What the dashboard needs of the run manager. */
+@Internal
+public interface RunSource {
+  /** An HTTP status with a body. */
+  record Answer(int status, String json) {}
+
+  /**
+   * Where a run's page gets its data.
+   *
+   * @param isLive whether the topics have the newest state; otherwise the files have
+   * @param trains false for statistics and evaluations, whose model is of no use
+   * @param models the stored ones, by names such as {@code best}
+   */
+  record Location(
+      Topics topics, boolean isLive, boolean trains, Path reports, Map<String, Path> models) {}
+
+  /**
+   * Answers a request below {@code /runs/}. The source itself must authorize a POST. The dashboard
+   * has authorized any other request.
+   */
+  Answer answer(String route, HttpExchange request);
+
+  /** Whether the request has the source's own token, which permits reading too. */
+  boolean isOperator(HttpExchange request);
+
+  /** Whether the server has a run or a standing site. */
+  boolean isInUse();
+
+  /**
+   * @throws IllegalArgumentException if there is no such run
+   */
+  Location locate(int run) throws IOException;
+
+  /** Ends a run for good. */
+  void stop(int run) throws IOException;
+
+  /**
+   * @throws IllegalArgumentException unless the run is suspended
+   */
+  void resume(int run) throws IOException;
+}

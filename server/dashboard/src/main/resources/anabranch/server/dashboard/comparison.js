@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+// Overlays the curves of the selected runs, and shows what differs. Names and metrics are only ever set as text.
+
+const PREFERRED = ["heldOutAuc", "heldOutAccuracy", "heldOutScore", "heldOutLoss", "accuracy", "loss"];
+const MOST_METRICS = 100;
+
+let chosenMetric = null;
+/** By run id: its rounds, and when the run had ended as they were read. A resumed run ends again. */
+const curves = new Map();
+/** By run id: its settings and all its sites, which the list leaves out. */
+const summaries = new Map();
+
+const roundsOf = run => curves.get(run.id)?.rounds ?? [];
+
+async function loadComparison(shown) {
+  for (const run of shown.filter(each => each.task === "training")) {
+    if (!summaries.has(run.id) || !run.endedAt) summaries.set(run.id, await d3.json(`runs/${run.id}/summary`));
+    if (!run.endedAt || curves.get(run.id)?.endedAt !== run.endedAt) {
+      curves.set(run.id, { ...await d3.json(`runs/${run.id}/metrics`), endedAt: run.endedAt });
+    }
+  }
+  await loadResults(shown);
+}
+
+function drawDifferences(shown) {
+  const facts = shown.map(run => new Map(Object.entries({
+    app: run.app, code: run.code.slice(0, 12), from: run.from, sites: Object.keys(run.sites).join(", "),
+    ...Object.fromEntries(Object.entries(run.tags ?? {}).map(([key, value]) => [`tag ${key}`, value || "yes"])), ...run.settings,
+  })));
+  const rows = [...new Set(facts.flatMap(each => [...each.keys()]))].filter(key => key !== "training.extra")
+    .map(key => [key, ...facts.map(each => each.get(key) ?? "")]).filter(row => new Set(row.slice(1)).size > 1);
+  const heading = rows.length ? ["", ...shown.map(run => `Run ${run.id}`)]
+    : [shown.length > 1 ? "The code and settings are equal." : "Select two or more runs."];
+  for (const [part, tag, data] of [["thead", "th", [heading]], ["tbody", "td", rows]]) {
+    d3.select(`#differences ${part}`).selectAll("tr").data(data).join("tr")
+      .selectAll(tag).data(row => row).join(tag).call(setText, cell => cell);
+  }
+}
+
+function drawCurves(shown) {
+  const reported = new Set(shown.flatMap(roundsOf).flatMap(round => Object.keys(round.metrics)));
+  const names = [...new Set([...PREFERRED.filter(name => reported.has(name)), ...reported])].slice(0, MOST_METRICS);
+  const metric = names.includes(chosenMetric) ? chosenMetric : names[0];
+  d3.select("#metrics").selectAll("button").data(names).join("button").text(name => name)
+    .attr("aria-pressed", name => name === metric).on("click", (_, name) => { chosenMetric = name; draw(); });
+  d3.select("#curve-title").text(metric ? `${metric} by round` : "The selected runs have no metrics yet");
+
+  const lines = shown.map(run => roundsOf(run).map(each => [each.round, each.metrics[metric]])
+    .filter(([, value]) => Number.isFinite(value)));
+  d3.select("#legend").selectAll("span").data(metric ? shown : []).join("span").attr("class", "key")
+    .style("color", (_, i) => color(i))
+    .text((run, i) => `● Run ${run.id}${run.name ? ` (${run.name})` : ""}: ${lines[i].length ? d3.format(".4~g")(lines[i].at(-1)[1]) : "not reported"}`);
+
+  const svg = d3.select("#curve").html("");
+  const points = lines.flat();
+  if (!points.length) return;
+  const width = d3.select("#curve-title").node().clientWidth, height = 300, left = 50, bottom = 24;
+  const x = d3.scaleLinear(d3.extent(points, point => point[0]), [left, width - 10]);
+  const y = d3.scaleLinear(d3.extent(points, point => point[1]), [height - bottom, 8]).nice();
+  svg.attr("height", height);
+  svg.append("g").attr("transform", `translate(0,${height - bottom})`)
+    .call(d3.axisBottom(x).tickValues(x.ticks(width / 80).filter(Number.isInteger)).tickFormat(d3.format("d")));
+  svg.append("g").attr("transform", `translate(${left},0)`).call(d3.axisLeft(y).ticks(5).tickSize(left + 10 - width));
+  svg.append("g").attr("fill", "none").attr("stroke-linecap", "round").selectAll("path").data(lines).join("path")
+    .attr("class", "run").attr("stroke", (_, i) => color(i)).attr("stroke-width", line => line.length > 1 ? 2.5 : 8)
+    .attr("d", d3.line(point => x(point[0]), point => y(point[1])));
+}
+
+function drawComparison(shown) {
+  const training = shown.filter(run => run.task === "training" && summaries.has(run.id));
+  d3.selectAll(".training").property("hidden", !training.length);
+  drawDifferences(training.map(run => summaries.get(run.id)));
+  drawCurves(training);
+  drawResults(shown.filter(run => run.task !== "training"));
+}

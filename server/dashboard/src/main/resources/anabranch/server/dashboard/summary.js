@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+// Puts a run's status into words, for the home page and the run's own page.
+
+const MOST_SITES = 5;
+const WILLING = ["ready", "running", "finished", "stopped", "left out"];
+
+const color = index => d3.schemeTableau10[index % 10];
+const isSuspended = run => run.state === "FAILED" && Boolean(run.resumableUntil);
+const hasEnded = run => ["FINISHED", "STOPPED", "FAILED"].includes(run.state);
+const stateOf = run => isSuspended(run) ? "suspended" : run.paused ? "paused" : run.state.toLowerCase();
+const titleOf = run => run.name ? `Run ${run.id}: ${run.name}` : `Run ${run.id}`;
+const tagsOf = run => Object.entries(run.tags ?? {}).map(([key, value]) => value ? `${key}=${value}` : key);
+const pageOf = id => `${ROOT}run/${id}/${location.hash}`;
+
+/** The sites that hold up a run, as [name, why]. */
+function obstacles(run) {
+  if (run.round) return Object.entries(run.round.waitingFor);
+  return Object.entries(run.sites).filter(([, site]) => !WILLING.includes(site.state))
+    .map(([name, { state, detail }]) => [name, state === "waiting" && detail || [state, detail].filter(Boolean).join(", ")]);
+}
+
+function openRoundOf({ round }) {
+  return `round ${round.number} has been open for ${since(round.openedAt)}, and ${round.delivered} of ${round.selected} sites have delivered. It waits for:`;
+}
+
+/** What the run waits for, or why it has ended. */
+function details(run) {
+  const reason = run.problem ? `${run.problem}; retrying` : run.reason;
+  const named = obstacles(run).slice(0, MOST_SITES).map(([name, why]) => `${name} (${why})`);
+  if (run.round?.waiting > named.length) named.push(`${run.round.waiting - named.length} more`);
+  const round = run.round?.waiting && `round ${run.round.number} has waited ${since(run.round.openedAt)} for ${named.join(", ")}`;
+  const failed = Object.entries(run.sites).filter(([, site]) => site.state === "failed" && !reason.includes(site.detail));
+  const errors = d3.groups(failed, ([, site]) => site.detail)
+    .map(([detail, sites]) => `${sites.map(([name]) => name).join(", ")} failed: ${detail}`);
+  const hint = isSuspended(run) && `it can be resumed until ${new Date(run.resumableUntil).toLocaleString()}`;
+  return [round, reason, ...errors, hint].filter(Boolean).join("; ");
+}

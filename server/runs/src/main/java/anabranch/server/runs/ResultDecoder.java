@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.server.runs;
+
+import com.fasterxml.jackson.databind.JsonNode;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.time.Duration;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.ThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
+
+/**
+ * Has the Python package decode the totals of statistics and evaluation runs, one run at a time.
+ * Only that package knows their layouts.
+ */
+final class ResultDecoder {
+  /** The system property with the interpreter, which the package's launcher sets. */
+  private static final String PYTHON = "anabranch.python";
+
+  private static final Duration TIMEOUT = Duration.ofMinutes(5);
+  private static final Duration RETRY = Duration.ofMinutes(1);
+
+  /**
+   * @param problem null while it is being decoded
+   */
+  private record Attempt(String problem, long endedAt) {}
+
+  private final RunStore store;
+  private final Map<Integer, Attempt> attempts = new ConcurrentHashMap<>();
+  private final ExecutorService thread =
+      new ThreadPoolExecutor(
+          0,
+          1,
+          1,
+          TimeUnit.SECONDS,
+          new LinkedBlockingQueue<>(),
+          task -> {
+            Thread decoder = new Thread(task, "result-decoder");
+            decoder.setDaemon(true);
+            return decoder;
+          });
+
+  ResultDecoder(RunStore store) {
+    this.store = store;
+  }
+
+  /** Returns the result if there is one yet, or else nothing but any {@code problem}. */
+  synchronized Object resultOf(Run run) throws IOException {
+    if (Files.exists(run.result())) {
+      return Documents.read(run.result(), JsonNode.class);
+    }
+    if (run.trains() || run.status().state != RunStatus.State.FINISHED) {
+      return Map.of();
+    }
+    Attempt last = attempts.get(run.id());
+    if (last == null
+        || last.problem() != null && System.nanoTime() - last.endedAt() > RETRY.toNanos()) {
+      attempts.put(run.id(), new Attempt(null, 0));
+      thread.execute(() -> decode(run));
+    }
+    return last == null || last.problem() == null ? Map.of() : Map.of("problem", last.problem());
+  }
+
+  private void decode(Run run) {
+    String python = System.getProperty(PYTHON, "python3");
+    String problem = "'%s -m anabranch run show %d' has failed".formatted(python, run.id());
+    try {
+      // The working directory is on Python's path, and this one has no modules.
+      Process process =
+          new ProcessBuilder(
+                  python,
+                  "-m",
+                  "anabranch",
+                  "run",
+                  "show",
+                  "" + run.id(),
+                  "--state",
+                  store.folder().toAbsolutePath().getParent().toString())
+              .directory(store.folder().toFile())
+              .redirectErrorStream(true)
+              .redirectOutput(ProcessBuilder.Redirect.DISCARD)
+              .start();
+      process.getOutputStream().close();
+      if (!process.waitFor(TIMEOUT.toSeconds(), TimeUnit.SECONDS)) {
+        process.destroyForcibly();
+      }
+    } catch (IOException e) {
+      problem = "the server cannot start " + python;
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    }
+    if (Files.exists(run.result())) {
+      attempts.remove(run.id());
+    } else {
+      attempts.put(run.id(), new Attempt(problem, System.nanoTime()));
+    }
+  }
+}
