@@ -65,7 +65,9 @@ class LauncherBuildTest {
 
   @ParameterizedTest
   @CsvSource({
-    "--help, cli",
+    "--version, cli",
+    "--config quickstart pause, cli",
+    "--set seed=1 quickstart, quickstart",
     "pause, cli",
     "clients list, cli",
     "invite quickstart, cli",
@@ -98,6 +100,18 @@ class LauncherBuildTest {
     launch(command.fullName(), 0);
 
     assertThat(builds()).singleElement().asString().startsWith(TRAINING);
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {"--help", "-h", "help", "--verbose --help"})
+  void listOfCommandsNeedsNeitherJavaNorABuild(String arguments) throws Exception {
+    Path list = root.resolve("tools/cli/src/main/resources/anabranch/cli/help.txt");
+    Files.createDirectories(list.getParent());
+    Files.writeString(list, CommandList.text());
+    install("java", "exit 1");
+
+    assertThat(launch(arguments, 0)).isEqualTo(CommandList.text());
+    assertThat(root.resolve("builds")).doesNotExist();
   }
 
   @Test
