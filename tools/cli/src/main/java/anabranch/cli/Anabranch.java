@@ -59,7 +59,7 @@ public final class Anabranch {
   /** Runs a command and ends the JVM with its exit code. */
   public static void main(String[] arguments) {
     CommandName name = CommandName.ofThisProcess();
-    CommandLine commands = commandLine().setCommandName(name.typed());
+    CommandLine commands = commandLine();
     commands.setOut(name.substituteIn(commands.getOut()));
     commands.setErr(name.substituteIn(commands.getErr()));
     int exitCode = commands.execute(arguments);
@@ -79,7 +79,15 @@ public final class Anabranch {
     PythonCommand.addAllTo(commands);
     contributed.addRemainingTo(commands);
     commands.addSubcommand(HelpCommand.class);
+    RunOption.addTo(commands);
+    CommandList.showIn(commands);
+    commands.getCommandSpec().preprocessor(new LeadingOptions());
     return commands
+        .setExecutionStrategy(
+            parsed -> {
+              RunOption.completeSuggestions(parsed);
+              return new CommandLine.RunLast().execute(parsed);
+            })
         .setCaseInsensitiveEnumValuesAllowed(true)
         .setParameterExceptionHandler(new WrongUsage())
         .setExecutionExceptionHandler(

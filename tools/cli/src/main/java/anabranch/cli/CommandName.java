@@ -26,14 +26,17 @@ record CommandName(String typed) {
 
   /** Wraps a writer so that quoted commands begin with this name. */
   PrintWriter substituteIn(Writer target) {
+    return replacing(target, QUOTED, Matcher.quoteReplacement(typed));
+  }
+
+  /** Wraps a writer so that each text is written with all matches replaced. */
+  static PrintWriter replacing(Writer target, Pattern pattern, String replacement) {
     Writer filter =
         new FilterWriter(target) {
           @Override
           public void write(String text, int offset, int length) throws IOException {
             out.write(
-                QUOTED
-                    .matcher(text.substring(offset, offset + length))
-                    .replaceAll(Matcher.quoteReplacement(typed)));
+                pattern.matcher(text.substring(offset, offset + length)).replaceAll(replacement));
           }
         };
     return new PrintWriter(filter, true);

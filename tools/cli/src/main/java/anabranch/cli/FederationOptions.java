@@ -51,6 +51,14 @@ public final class FederationOptions {
       description = "Load the methods in this jar. Repeatable.")
   private List<Path> plugins = List.of();
 
+  private final RunOption run = new RunOption();
+  private boolean ignoresFile;
+
+  /** Only the commands to which {@link RunOption#addTo} has given it take this option. */
+  RunOption run() {
+    return run;
+  }
+
   /** Makes the methods of {@code --plugin} available to this thread and those that it starts. */
   public void loadPlugins() {
     if (!plugins.isEmpty()) {
@@ -76,10 +84,23 @@ public final class FederationOptions {
    * @throws ConfigException if the configuration is not sound; its message lists every error
    */
   public FederationConfig load() throws ConfigException {
+    if (run.isGiven()) {
+      return loadRun();
+    }
     loadPlugins();
     FederationConfig config = FederationConfigLoader.load(file(), settings);
     checkClientMethods();
     return withLogin(config);
+  }
+
+  /** With {@code --state}, a command needs no configuration file, as those of {@code run} do. */
+  private FederationConfig loadRun() throws ConfigException {
+    loadPlugins();
+    Path server = file != null || Files.exists(DEFAULT_FILE) ? file() : null;
+    FederationOptions ofRun = new FederationOptions();
+    ofRun.settings = run.settings(server, settings);
+    ofRun.ignoresFile = true;
+    return ofRun.load();
   }
 
   /**
@@ -229,7 +250,7 @@ public final class FederationOptions {
   }
 
   private Path file() {
-    if (file != null) {
+    if (file != null || ignoresFile) {
       return file;
     }
     return settings.isEmpty() || Files.exists(DEFAULT_FILE) ? DEFAULT_FILE : null;

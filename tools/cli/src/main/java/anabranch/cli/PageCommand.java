@@ -24,6 +24,11 @@ final class PageCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws ConfigException, IOException, InterruptedException {
+    if (options.run().isGiven()
+        && !spec.commandLine().getParseResult().hasMatchedOption("--port")) {
+      // The server's own dashboard has the default port.
+      spec.findOption("--port").setValue(0);
+    }
     Dashboard page = where.open(options.load(), spec.commandLine().getOut());
     try (page) {
       Thread.currentThread().join();

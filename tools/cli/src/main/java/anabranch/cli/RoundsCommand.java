@@ -16,6 +16,7 @@ import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.OptionalDouble;
 import java.util.Set;
 import java.util.concurrent.Callable;
@@ -138,6 +139,12 @@ final class RoundsCommand implements Callable<Integer> {
                 || head.stateReason().contains("failed in a row"))) {
           out.printf("%s: %s%n", head.state(), head.stateReason());
           return head.state() == Announcement.State.FINISHED ? 0 : 1;
+        }
+        // The server stops or suspends a submitted run without an announcement.
+        Optional<SubmittedRun.End> end = options.run().found().flatMap(SubmittedRun::end);
+        if (news.isEmpty() && end.isPresent()) {
+          out.printf("%s: %s%n", end.get().state(), end.get().reason());
+          return end.get().state().equals("FINISHED") ? 0 : 1;
         }
       }
     }
