@@ -2,8 +2,12 @@
 package anabranch.job;
 
 import anabranch.udf.choice.Plugins;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
+import java.util.ArrayList;
 import java.util.List;
-import java.util.stream.Stream;
 import org.apache.flink.configuration.Configuration;
 import org.apache.flink.configuration.PipelineOptions;
 import org.apache.flink.streaming.api.environment.StreamExecutionEnvironment;
@@ -21,11 +25,32 @@ final class PluginUpload {
       return;
     }
     List<String> jars =
-        Stream.concat(
-                env.getConfiguration().getOptional(PipelineOptions.JARS).orElse(List.of()).stream(),
-                Plugins.jars().stream().map(jar -> jar.toUri().toString()))
-            .distinct()
-            .toList();
+        new ArrayList<>(env.getConfiguration().getOptional(PipelineOptions.JARS).orElse(List.of()));
+    for (Path plugin : Plugins.jars()) {
+      String uri = plugin.toUri().toString();
+      if (!jars.contains(uri)) {
+        boolean isTaken = jars.stream().anyMatch(jar -> fileName(jar).equals(fileName(uri)));
+        jars.add(isTaken ? renamed(plugin).toUri().toString() : uri);
+      }
+    }
     env.configure(new Configuration().set(PipelineOptions.JARS, jars));
+  }
+
+  private static String fileName(String uri) {
+    return uri.substring(uri.lastIndexOf('/') + 1);
+  }
+
+  /** Flink's client uploads jars by their file names, and one would silently replace the other. */
+  private static Path renamed(Path plugin) {
+    try {
+      Path copy = Files.createTempFile("anabranch-plugin-", ".jar");
+      copy.toFile().deleteOnExit();
+      return Files.copy(plugin, copy, StandardCopyOption.REPLACE_EXISTING);
+    } catch (IOException e) {
+      throw new SubmissionException(
+          "plug-in %s has the file name of another jar and cannot be copied (%s): rename it"
+              .formatted(plugin, e),
+          e);
+    }
   }
 }
