@@ -9,6 +9,7 @@ import anabranch.job.kafka.CheckInTerms;
 import anabranch.job.kafka.GroupLease;
 import anabranch.job.kafka.RoomForRound;
 import anabranch.job.kafka.TopicSnapshot;
+import anabranch.job.login.LoginClasses;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.udf.choice.PluginException;
 import anabranch.udf.choice.Plugins;
@@ -62,7 +63,7 @@ public final class Main {
   @Option(
       names = "--plugin",
       paramLabel = "JAR",
-      description = "Load the methods in this jar and send it to the cluster. Repeatable.")
+      description = "Load this plug-in or login library, and send it to the cluster. Repeatable.")
   private List<Path> plugins = List.of();
 
   @Option(
@@ -207,6 +208,10 @@ public final class Main {
       boolean takeOver,
       boolean allowLostRounds) {
     Properties client = config.kafka().clientProperties();
+    Optional<String> unusable = LoginClasses.problem(client);
+    if (unusable.isPresent()) {
+      throw new SubmissionException(unusable.get() + ": " + LoginClasses.ADVICE);
+    }
     TopicSnapshot head = TopicSnapshot.read(config.topics(), client);
     FederationPolicy policy = config.policy();
     try {

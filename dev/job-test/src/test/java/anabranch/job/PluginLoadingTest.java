@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import anabranch.job.config.ConfigException;
 import anabranch.job.config.FederationConfigLoader;
+import anabranch.job.login.LoginClasses;
 import anabranch.job.testkit.PluginSources;
 import anabranch.local.LocalFederation;
 import anabranch.training.model.Architecture;
@@ -190,6 +191,26 @@ class PluginLoadingTest {
         "named 'median'",
         "example.Median",
         Median.class.getName());
+  }
+
+  @Test
+  void loginLibraryIsAcceptedWithItsDependenciesInAnyOrder() throws Exception {
+    String handler =
+        "public class Handler"
+            + " extends org.apache.kafka.common.security.authenticator.SaslClientCallbackHandler {}";
+    Path library = jar("login", new PluginSources().type("Handler", handler));
+    Path dependency = jar("dependency", new PluginSources().type("Helper", "class Helper {}"));
+    Map<String, String> login =
+        Map.of(
+            "security.protocol", "SASL_SSL",
+            "sasl.jaas.config", "${vault:kafka:jaas}",
+            "sasl.client.callback.handler.class", "example.Handler");
+    assertThat(LoginClasses.problem(login).orElseThrow()).endsWith("Handler, which was not found");
+
+    for (List<Path> jars : List.of(List.of(library, dependency), List.of(dependency, library))) {
+      assertThat(Plugins.callWith(jars, () -> LoginClasses.problem(login))).isEmpty();
+      assertThat(Plugins.callWith(jars, Plugins::jars)).hasSize(2);
+    }
   }
 
   @Test

@@ -42,7 +42,8 @@ final class OperationKeys {
           "plugins",
           new OrWord<>("none", new ValueType.Listed<>(Text.of("\\S.*", "a path"))),
           "none",
-          "[Plug-in](extending.md) jars to load, relative to the configuration file.");
+          "Jars of [plug-ins](extending.md) and [login libraries](deployment.md#login-libraries),"
+              + " relative to the configuration file.");
 
   private OperationKeys() {}
 }

@@ -11,6 +11,7 @@ import anabranch.job.config.FederationConfig;
 import anabranch.job.config.FederationConfigLoader;
 import anabranch.job.config.HostDefault;
 import anabranch.job.doctor.BrokerContact;
+import anabranch.job.login.LoginClasses;
 import anabranch.udf.choice.Plugins;
 import java.io.IOException;
 import java.io.PrintWriter;
@@ -48,7 +49,7 @@ public final class FederationOptions {
   @Option(
       names = "--plugin",
       paramLabel = "JAR",
-      description = "Load the methods in this jar. Repeatable.")
+      description = "Load the methods or the login library in this jar. Repeatable.")
   private List<Path> plugins = List.of();
 
   private final RunOption run = new RunOption();
@@ -220,6 +221,7 @@ public final class FederationOptions {
    * @throws IllegalStateException if nobody listens at any of the addresses
    */
   static KafkaConnection reach(FederationConfig config) {
+    LoginClasses.require(config.kafka().properties());
     String servers = config.kafka().bootstrapServers();
     List<String> problems = new ArrayList<>();
     for (String server : servers.split(",")) {

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cli;
 
-import java.io.IOException;
+import anabranch.job.JobBundle;
+import anabranch.udf.choice.Plugins;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
+import java.util.List;
 import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Model.CommandSpec;
@@ -28,8 +30,14 @@ final class JarCommand implements Callable<Integer> {
   @Option(names = "--force", description = "Overwrite an existing file.")
   private boolean force;
 
+  @Option(
+      names = "--plugin",
+      paramLabel = "JAR",
+      description = "Include this plug-in or login library in the jar. Repeatable.")
+  private List<Path> plugins = List.of();
+
   @Override
-  public Integer call() throws IOException {
+  public Integer call() throws Exception {
     Path jar = JobJar.require();
     if (Files.isDirectory(output) || !Files.isDirectory(output.toAbsolutePath().getParent())) {
       throw usage("%s cannot be written: --output must name a file in an existing folder");
@@ -37,7 +45,9 @@ final class JarCommand implements Callable<Integer> {
     if (Files.exists(output) && !force) {
       throw usage("%s already exists: pass --force to replace it, or choose another --output");
     }
-    Files.copy(jar, output, StandardCopyOption.REPLACE_EXISTING);
+    try (JobBundle bundle = JobBundle.of(jar, Plugins.callWith(plugins, Plugins::jars))) {
+      Files.copy(bundle.path(), output, StandardCopyOption.REPLACE_EXISTING);
+    }
     spec.commandLine()
         .getOut()
         .printf(

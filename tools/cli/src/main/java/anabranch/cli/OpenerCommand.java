@@ -86,6 +86,7 @@ final class OpenerCommand implements Callable<Integer> {
       throw new ParameterException(
           spec.commandLine(), "--min-contributors must be at least 3, not " + fewest);
     }
+    options.loadPlugins();
     if (key == null) {
       serveRuns();
       return 0;

@@ -65,6 +65,12 @@ final class ChoiceSearch {
 
   /** The names of the classes in a jar or directory that mention the annotation. */
   static List<String> annotatedIn(Path root, Predicate<String> files) throws IOException {
+    return mentioning(List.of(ANNOTATION), root, files);
+  }
+
+  /** The names of the classes in a jar or directory that mention one of these texts. */
+  static List<String> mentioning(List<String> texts, Path root, Predicate<String> files)
+      throws IOException {
     Predicate<String> wanted = files.and(entry -> entry.endsWith(SUFFIX));
     List<String> entries = new ArrayList<>();
     if (Files.isDirectory(root)) {
@@ -72,7 +78,7 @@ final class ChoiceSearch {
       try (Stream<Path> paths = Files.walk(root, 8)) {
         for (Path path : (Iterable<Path>) paths::iterator) {
           String entry = root.relativize(path).toString().replace(File.separatorChar, '/');
-          if (wanted.test(entry) && mentionsAnnotation(Files.readAllBytes(path))) {
+          if (wanted.test(entry) && mentions(texts, Files.readAllBytes(path))) {
             entries.add(entry);
           }
         }
@@ -82,7 +88,7 @@ final class ChoiceSearch {
         for (ZipEntry entry : Collections.list(jar.entries())) {
           if (wanted.test(entry.getName())) {
             try (InputStream in = jar.getInputStream(entry)) {
-              if (mentionsAnnotation(in.readAllBytes())) {
+              if (mentions(texts, in.readAllBytes())) {
                 entries.add(entry.getName());
               }
             }
@@ -95,8 +101,8 @@ final class ChoiceSearch {
         .toList();
   }
 
-  private static boolean mentionsAnnotation(byte[] classFile) {
-    return new String(classFile, StandardCharsets.ISO_8859_1).contains(ANNOTATION);
+  private static boolean mentions(List<String> texts, byte[] classFile) {
+    return texts.stream().anyMatch(new String(classFile, StandardCharsets.ISO_8859_1)::contains);
   }
 
   /** Loads a class without running its static initializer. */

@@ -9,6 +9,8 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.function.BooleanSupplier;
+import java.util.regex.Pattern;
 import java.util.zip.ZipEntry;
 import java.util.zip.ZipFile;
 
@@ -24,6 +26,14 @@ record PluginJar(Path path, URL url, List<String> providers, List<String> record
 
   /** Named as text, because the job does not contain the client library. */
   private static final String CLIENT_PROVIDER = "anabranch.client.method.ClientMethodProvider";
+
+  /** What the classes of a login library refer to. */
+  private static final List<String> LOGIN_TYPES =
+      List.of("org/apache/kafka/", "javax/security/auth/spi/LoginModule");
+
+  /** Classes that refer to Kafka and are no login library, in a jar that was passed by mistake. */
+  private static final Pattern PLATFORM =
+      Pattern.compile("(anabranch|org/apache/(kafka|flink))/.*");
 
   /**
    * @throws PluginException if the file is missing or is not a jar
@@ -46,10 +56,24 @@ record PluginJar(Path path, URL url, List<String> providers, List<String> record
       Path path = given.toRealPath();
       return new PluginJar(path, path.toUri().toURL(), providers, records);
     } catch (IOException e) {
-      throw new PluginException(
-          "plug-in %s is not a readable jar (%s): build or copy it again"
-              .formatted(given.toAbsolutePath(), e.getMessage()),
-          e);
+      throw unreadable(given, e);
+    }
+  }
+
+  private static PluginException unreadable(Path jar, IOException cause) {
+    return new PluginException(
+        "plug-in %s is not a readable jar (%s): build or copy it again"
+            .formatted(jar.toAbsolutePath(), cause.getMessage()),
+        cause);
+  }
+
+  /** Whether it extends Kafka's client, as with a callback handler or a config provider. */
+  boolean isLoginLibrary() {
+    try {
+      return !ChoiceSearch.mentioning(LOGIN_TYPES, path, PLATFORM.asMatchPredicate().negate())
+          .isEmpty();
+    } catch (IOException e) {
+      throw unreadable(path, e);
     }
   }
 
@@ -74,19 +98,20 @@ record PluginJar(Path path, URL url, List<String> providers, List<String> record
   /**
    * Loads its {@link Choice} records.
    *
-   * @throws PluginException if it has neither those nor a provider
+   * @param mayBeLibrary whether a jar without methods is acceptable
+   * @throws PluginException if it has neither those nor a provider, and that is not acceptable
    */
-  List<Class<?>> loadRecords(ClassLoader loader) {
+  List<Class<?>> loadRecords(ClassLoader loader, BooleanSupplier mayBeLibrary) {
     List<Class<?>> types = new ArrayList<>();
     for (String name : records) {
       ChoiceSearch.load(name, loader)
           .filter(type -> type.isAnnotationPresent(Choice.class))
           .ifPresent(types::add);
     }
-    if (types.isEmpty() && providers.isEmpty()) {
+    if (types.isEmpty() && providers.isEmpty() && !mayBeLibrary.getAsBoolean()) {
       throw new PluginException(
           ("plug-in %s has no provider and no @Choice record: list a provider class in %s%s or"
-                  + " %2$s%s")
+                  + " %2$s%s. If a login library depends on it, pass both in the same way")
               .formatted(path, SERVICES, ChoiceProvider.class.getName(), CLIENT_PROVIDER));
     }
     return types;

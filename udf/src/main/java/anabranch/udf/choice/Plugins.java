@@ -14,7 +14,8 @@ import java.util.stream.Stream;
 
 /**
  * Loads plug-in jars. They are added to the context class loader of the current thread, so that
- * this thread and the threads that it starts see their methods in every registry.
+ * this thread and the threads that it starts see their methods in every registry. Kafka's clients
+ * also look there for the classes of a login library.
  */
 public final class Plugins {
 
@@ -43,7 +44,7 @@ public final class Plugins {
     Loader loader = new Loader(List.copyOf(jars.values()), added, parent);
     requireDistinctClasses(loader.jars);
     List<Class<?>> records = new ArrayList<>();
-    loader.jars.forEach(jar -> records.addAll(jar.loadRecords(loader)));
+    loader.jars.forEach(jar -> records.addAll(jar.loadRecords(loader, loader::hasLoginLibrary)));
     Catalog.of(loader).requireCompatible(records);
     Thread.currentThread().setContextClassLoader(loader);
   }
@@ -93,9 +94,17 @@ public final class Plugins {
     /** Its own jars and those of its parents. */
     private final List<PluginJar> jars;
 
+    private boolean hasLoginLibrary;
+
     Loader(List<PluginJar> jars, List<PluginJar> own, ClassLoader parent) {
       super("plug-ins", own.stream().map(PluginJar::url).toArray(URL[]::new), parent);
       this.jars = jars;
+    }
+
+    /** Any other jar may then be one of its dependencies. */
+    boolean hasLoginLibrary() {
+      hasLoginLibrary = hasLoginLibrary || jars.stream().anyMatch(PluginJar::isLoginLibrary);
+      return hasLoginLibrary;
     }
   }
 }
