@@ -2,6 +2,7 @@
 package anabranch.job.doctor;
 
 import anabranch.job.doctor.NodeReport.FolderReport;
+import anabranch.job.login.LoginClasses;
 import anabranch.udf.similarity.Nd4jCheck;
 import java.io.File;
 import java.io.IOException;
@@ -34,6 +35,9 @@ final class NodeProbe implements Serializable {
   /** URI of the checkpoint folder; null without one. */
   private final String checkpoints;
 
+  /** URI of the savepoint folder; null without one. */
+  private final String savepoints;
+
   /** How the names of this look around's files begin. */
   private final String prefix;
 
@@ -42,9 +46,11 @@ final class NodeProbe implements Serializable {
   /**
    * @param id that no other look around has
    * @param checkpoints URI of the checkpoint folder, or null
+   * @param savepoints URI of the savepoint folder, or null
    * @param kafka properties of Kafka clients, with the bootstrap servers
    */
-  NodeProbe(String id, String checkpoints, Map<String, String> kafka) {
+  NodeProbe(String id, String checkpoints, String savepoints, Map<String, String> kafka) {
+    this.savepoints = savepoints;
     this.checkpoints = checkpoints;
     this.prefix = "anabranch-doctor-" + id;
     this.kafka = new HashMap<>(kafka);
@@ -58,13 +64,22 @@ final class NodeProbe implements Serializable {
    */
   NodeReport run(int subtask, boolean awaitMarker) {
     long began = System.currentTimeMillis();
-    FolderReport found = checkpoints == null ? null : lookAtFolder(subtask, awaitMarker);
+    FolderReport found =
+        checkpoints == null ? null : lookAtFolder(checkpoints, subtask, awaitMarker);
+    FolderReport saved =
+        savepoints == null || subtask != NodeReport.JOB_MANAGER
+            ? null
+            : lookAtFolder(savepoints, subtask, /* awaitMarker= */ false);
+    String loginProblem = LoginClasses.problem(kafka).orElse(null);
     String kafkaProblem = null;
     List<BrokerContact> unreachable = List.of();
     try {
       unreachable = AdvertisedBrokers.call(kafka).unreachable();
     } catch (KafkaException e) {
       kafkaProblem = root(e).getMessage();
+    } catch (LinkageError e) {
+      // The report must still arrive, because it says which classes are at fault.
+      kafkaProblem = e.toString();
     }
     return new NodeReport(
         subtask,
@@ -76,12 +91,16 @@ final class NodeProbe implements Serializable {
         found,
         nd4jProblem(),
         kafkaProblem,
-        unreachable);
+        unreachable,
+        saved,
+        loginProblem,
+        ClassOrigin.ofLibraries());
   }
 
-  private FolderReport lookAtFolder(int subtask, boolean awaitMarker) {
+  private FolderReport lookAtFolder(String root, int subtask, boolean awaitMarker) {
     try {
-      Path file = new Path(checkpoints, prefix + "-of-" + subtask);
+      Path folder = new Path(root, prefix + "-of-" + subtask);
+      Path file = new Path(folder, "file");
       FileSystem files = file.getFileSystem();
       write(files, file);
       byte[] read = new byte[CONTENT.length];
@@ -91,15 +110,20 @@ final class NodeProbe implements Serializable {
       String problem =
           Arrays.equals(read, CONTENT) ? null : "the data read back differs from what was written";
       boolean shared = !awaitMarker || seesMarker(files);
+      // Flink asks the same to find the files of a checkpoint or savepoint that it restores by
+      // path.
+      boolean takenForFile = !files.getFileStatus(folder).isDir();
       if (!files.delete(file, /* recursive= */ false)) {
         problem = "%s cannot be deleted".formatted(file);
       }
-      return new FolderReport(problem, freeBytes(files), shared);
+      // On an object store, the folder may have vanished with its only file.
+      files.delete(folder, /* recursive= */ true);
+      return new FolderReport(problem, freeBytes(files, root), shared, takenForFile);
     } catch (IOException | RuntimeException e) {
-      Throwable root = root(e);
+      Throwable cause = root(e);
       // Of a file system's failures the message is often the path alone.
       return new FolderReport(
-          "%s: %s".formatted(root.getClass().getSimpleName(), root.getMessage()), -1, true);
+          "%s: %s".formatted(cause.getClass().getSimpleName(), cause.getMessage()), -1, true);
     }
   }
 
@@ -140,10 +164,8 @@ final class NodeProbe implements Serializable {
     }
   }
 
-  private long freeBytes(FileSystem files) {
-    return files.isDistributedFS()
-        ? -1
-        : new File(new Path(checkpoints).getPath()).getUsableSpace();
+  private static long freeBytes(FileSystem files, String folder) {
+    return files.isDistributedFS() ? -1 : new File(new Path(folder).getPath()).getUsableSpace();
   }
 
   private static String nd4jProblem() {

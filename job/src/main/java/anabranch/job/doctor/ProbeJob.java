@@ -68,7 +68,8 @@ public final class ProbeJob {
         checkpoints != null
             ? checkpoints
             : env.getConfiguration().get(CheckpointingOptions.CHECKPOINTS_DIRECTORY);
-    NodeProbe probe = new NodeProbe(id, folder, kafka);
+    String savepoints = env.getConfiguration().get(CheckpointingOptions.SAVEPOINT_DIRECTORY);
+    NodeProbe probe = new NodeProbe(id, folder, savepoints, kafka);
     NodeReport own = probe.run(NodeReport.JOB_MANAGER, /* awaitMarker= */ false);
     boolean marked = own.folder() != null && own.folder().problem() == null;
     env.fromSource(new MarkerSource(probe, marked), WatermarkStrategy.noWatermarks(), "marker")

@@ -20,7 +20,7 @@ class NodeProbeTest {
 
   @Test
   void folderThatTheJobManagerWroteToIsSharedAndLeftClean() throws Exception {
-    NodeProbe probe = new NodeProbe("1", FlinkPaths.of(folder), NO_KAFKA);
+    NodeProbe probe = new NodeProbe("1", FlinkPaths.of(folder), null, NO_KAFKA);
     probe.leaveMarker();
 
     NodeReport report = probe.run(0, /* awaitMarker= */ true);
@@ -35,7 +35,7 @@ class NodeProbeTest {
   @Test
   void folderThatAnotherMachineHasUnderTheSameNameIsNotShared() {
     NodeReport report =
-        new NodeProbe("1", FlinkPaths.of(folder), NO_KAFKA).run(0, /* awaitMarker= */ true);
+        new NodeProbe("1", FlinkPaths.of(folder), null, NO_KAFKA).run(0, /* awaitMarker= */ true);
 
     assertThat(report.folder().problem()).isNull();
     assertThat(report.folder().shared()).isFalse();
@@ -46,14 +46,14 @@ class NodeProbeTest {
     Path file = Files.createFile(folder.resolve("file"));
 
     NodeReport report =
-        new NodeProbe("1", FlinkPaths.of(file), NO_KAFKA).run(0, /* awaitMarker= */ false);
+        new NodeProbe("1", FlinkPaths.of(file), null, NO_KAFKA).run(0, /* awaitMarker= */ false);
 
     assertThat(report.folder().problem()).contains(file.toString());
   }
 
   @Test
   void brokerThatCannotBeFoundFromHereIsToldAndNd4jIsMissed() {
-    NodeReport report = new NodeProbe("1", null, NO_KAFKA).run(0, /* awaitMarker= */ false);
+    NodeReport report = new NodeProbe("1", null, null, NO_KAFKA).run(0, /* awaitMarker= */ false);
 
     assertThat(report.folder()).isNull();
     assertThat(report.kafkaProblem()).contains("No resolvable bootstrap urls");

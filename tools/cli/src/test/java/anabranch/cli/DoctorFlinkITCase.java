@@ -36,6 +36,7 @@ class DoctorFlinkITCase {
           "heap",
           "probe job",
           "versions",
+          "classes",
           "checkpoint folder",
           "brokers from flink",
           "nd4j",

@@ -3,6 +3,8 @@ package anabranch.cli.doctor;
 
 import anabranch.job.doctor.AdvertisedBrokers;
 import anabranch.job.doctor.BrokerContact;
+import anabranch.job.login.LoginClasses;
+import java.util.Optional;
 import java.util.stream.Collectors;
 
 /**
@@ -24,6 +26,10 @@ final class BrokersCheck implements Check {
 
   @Override
   public Finding examine(Examination examination) {
+    Optional<String> unusable = LoginClasses.problem(examination.kafka().clientProperties());
+    if (unusable.isPresent()) {
+      return Finding.failed(name(), unusable.get(), LoginClasses.ADVICE);
+    }
     AdvertisedBrokers found;
     try {
       found = examination.kafka().brokers();

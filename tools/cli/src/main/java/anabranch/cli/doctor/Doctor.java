@@ -31,6 +31,7 @@ public final class Doctor {
           new HeapCheck(),
           new ProbeJobCheck(),
           new ProcessVersionsCheck(),
+          new ClassesCheck(),
           new CheckpointFolderCheck(),
           new BrokersFromFlinkCheck(),
           new Nd4jPresenceCheck(),

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cli.doctor;
 
+import anabranch.job.JobBundle;
 import anabranch.job.config.FederationConfig;
 import anabranch.server.flink.FlinkRest;
+import anabranch.udf.choice.Plugins;
 import com.fasterxml.jackson.databind.JsonNode;
 import java.io.IOException;
 import java.net.URI;
@@ -117,8 +119,8 @@ final class FlinkProbe {
           "there is no job jar %s: run 'mvn -q -DskipTests package' or pass --job-jar"
               .formatted(jobJar));
     }
-    try {
-      return ProbeRun.run(rest, jobJar, slots, arguments());
+    try (JobBundle bundle = JobBundle.of(jobJar, Plugins.jars())) {
+      return ProbeRun.run(rest, bundle.path(), slots, arguments());
     } catch (IOException e) {
       throw new ProbeFailedException(e.getMessage(), e);
     }

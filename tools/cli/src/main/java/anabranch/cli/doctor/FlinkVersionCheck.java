@@ -5,10 +5,12 @@ import java.util.List;
 import org.apache.flink.runtime.util.EnvironmentInformation;
 
 /**
- * Whether Flink answers and is of the version that the job was built with. Between minor versions
+ * Whether Flink answers and is of a version that the job is tested with. Between minor versions
  * methods that the job and its connector call may move, which shows when the job starts.
  */
 final class FlinkVersionCheck implements Check {
+
+  private static final List<String> TESTED = List.of("2.2", "2.3");
 
   @Override
   public String name() {
@@ -32,8 +34,8 @@ final class FlinkVersionCheck implements Check {
     Problems problems = new Problems();
     if (!release(found, 1).equals(release(built, 1))) {
       problems.failed(both, "run the job on Flink " + built);
-    } else if (!release(found, 2).equals(release(built, 2))) {
-      problems.warning(both, "only Flink %s is tested".formatted(built));
+    } else if (!TESTED.contains(String.join(".", release(found, 2)))) {
+      problems.warning(both, "only Flink %s are tested".formatted(String.join(" and ", TESTED)));
     }
     return problems.orOk(name(), both);
   }
