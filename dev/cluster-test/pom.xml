@@ -15,6 +15,10 @@
   <properties>
     <!-- Flink's own start scripts do not support spaces in a path. -->
     <test.folder>${java.io.tmpdir}/anabranch-${user.name}</test.folder>
+    <!-- The Flink that -Pdistribution runs. The job is always compiled against flink.version. -->
+    <distribution.version>${flink.version}</distribution.version>
+    <!-- The 2.2.1 artifacts did not resolve. Plug-ins have their own class loader. -->
+    <flink-s3.version>2.2.0</flink-s3.version>
   </properties>
 
   <dependencies>
@@ -149,6 +153,42 @@
               <outputDirectory>${project.build.directory}/flink/plugins/metrics-prometheus</outputDirectory>
             </configuration>
           </execution>
+          <!-- What other jobs leave in the lib/ of a shared cluster. -->
+          <execution>
+            <id>other-connectors</id>
+            <phase>pre-integration-test</phase>
+            <goals>
+              <goal>copy</goal>
+            </goals>
+            <configuration>
+              <artifactItems>
+                <artifactItem>
+                  <groupId>org.apache.flink</groupId>
+                  <artifactId>flink-sql-connector-kafka</artifactId>
+                  <version>${flink-connector-kafka.version}</version>
+                </artifactItem>
+                <artifactItem>
+                  <groupId>org.apache.flink</groupId>
+                  <artifactId>flink-connector-kafka</artifactId>
+                  <version>4.0.1-2.0</version>
+                </artifactItem>
+                <artifactItem>
+                  <groupId>org.apache.kafka</groupId>
+                  <artifactId>kafka-clients</artifactId>
+                  <version>3.9.1</version>
+                </artifactItem>
+                <!-- Part of flink-dist, which Maven Central lacks. -->
+                <artifactItem>
+                  <groupId>org.apache.flink</groupId>
+                  <artifactId>flink-connector-base</artifactId>
+                  <version>${flink.version}</version>
+                </artifactItem>
+              </artifactItems>
+              <stripVersion>true</stripVersion>
+              <overWriteReleases>true</overWriteReleases>
+              <outputDirectory>${project.build.directory}/connectors</outputDirectory>
+            </configuration>
+          </execution>
         </executions>
       </plugin>
       <plugin>
@@ -165,6 +205,11 @@
       <plugin>
         <artifactId>maven-failsafe-plugin</artifactId>
         <configuration>
+          <!-- Runs only if it is named, because it needs -Pdistribution. -->
+          <excludes>
+            <exclude>**/ReadmeAsWrittenITCase.java</exclude>
+            <exclude>**/*$*</exclude>
+          </excludes>
           <systemPropertyVariables>
             <anabranch.root>${maven.multiModuleProjectDirectory}</anabranch.root>
             <anabranch.version>${project.version}</anabranch.version>
@@ -201,9 +246,14 @@
                     <artifactItem>
                       <groupId>org.apache.flink</groupId>
                       <artifactId>flink-s3-fs-presto</artifactId>
-                      <!-- The 2.2.1 artifact did not resolve. Plug-ins have their own class loader. -->
-                      <version>2.2.0</version>
+                      <version>${flink-s3.version}</version>
                       <outputDirectory>${project.build.directory}/flink/plugins/s3-fs-presto</outputDirectory>
+                    </artifactItem>
+                    <artifactItem>
+                      <groupId>org.apache.flink</groupId>
+                      <artifactId>flink-s3-fs-hadoop</artifactId>
+                      <version>${flink-s3.version}</version>
+                      <outputDirectory>${project.build.directory}/flink/plugins/s3-fs-hadoop</outputDirectory>
                     </artifactItem>
                   </artifactItems>
                 </configuration>
@@ -217,7 +267,7 @@
       <!-- The same tests on Flink's full distribution, by its own scripts. -->
       <id>distribution</id>
       <properties>
-        <flink.home>${project.build.directory}/flink-${flink.version}</flink.home>
+        <flink.home>${project.build.directory}/flink-${distribution.version}</flink.home>
       </properties>
       <build>
         <plugins>
@@ -234,7 +284,7 @@
                 <configuration>
                   <executable>${project.basedir}/flink-distribution</executable>
                   <arguments>
-                    <argument>${flink.version}</argument>
+                    <argument>${distribution.version}</argument>
                     <argument>${flink.home}</argument>
                   </arguments>
                 </configuration>
@@ -246,6 +296,7 @@
             <configuration>
               <systemPropertyVariables>
                 <flink.home>${flink.home}</flink.home>
+                <flink.version>${distribution.version}</flink.version>
               </systemPropertyVariables>
             </configuration>
           </plugin>

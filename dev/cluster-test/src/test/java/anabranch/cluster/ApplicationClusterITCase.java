@@ -19,6 +19,7 @@ import java.net.URI;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -39,7 +40,7 @@ class ApplicationClusterITCase {
   private static final Duration PATIENCE = Duration.ofMinutes(3);
   private static final String WAITING = "Waiting for Kafka";
   private static final Pattern RESTORED =
-      Pattern.compile("Restoring job (\\w+) from Checkpoint .* located at (s3://\\S+/chk-\\d+)");
+      Pattern.compile("Restoring job (\\w+) from Checkpoint .* located at (s3a://\\S+/chk-\\d+)");
 
   /** Keeps the AWS SDK from asking an instance metadata service for a region or credentials. */
   private static final Map<String, String> NO_CLOUD =
@@ -55,16 +56,9 @@ class ApplicationClusterITCase {
     LocalBrokerSettings kept =
         LocalBrokerSettings.keptIn(directory.resolve("kafka")).withPort(FreePort.find());
     LocalBroker broker = LocalBroker.start(kept);
-    try (LocalS3 s3 =
-            new LocalS3(
-                directory.resolve("s3"),
-                URI.create(settings.get("execution.checkpointing.dir")).getHost(),
-                settings.get("s3.access-key"),
-                settings.get("s3.secret-key"));
+    try (LocalS3 s3 = startS3(settings);
         EncodedFederation federation =
             EncodedFederation.beginUndisturbed("restarted", directory, broker.bootstrapServers())) {
-      settings.put("s3.endpoint", s3.endpoint());
-      settings.put("security.delegation.tokens.enabled", "false");
       settings.put("scheduler-mode", "reactive");
       settings.put("taskmanager.numberOfTaskSlots", "3");
       List<Digest> expected = uninterruptedRun(broker.bootstrapServers());
@@ -112,6 +106,69 @@ class ApplicationClusterITCase {
   }
 
   @Test
+  void savepointOnS3ContinuesOnAnotherClusterToTheSameModel() throws Exception {
+    assumeTrue(LocalS3.isInstalled(), "needs SeaweedFS: put 'weed' on the PATH");
+    Map<String, String> settings = documentedS3Settings();
+    // As with a large model, the state is in files beside _metadata.
+    settings.put("execution.checkpointing.data-inline-threshold", "0");
+    try (LocalBroker broker = LocalBroker.start();
+        LocalS3 s3 = startS3(settings);
+        EncodedFederation federation =
+            EncodedFederation.beginUndisturbed("saved", directory, broker.bootstrapServers())) {
+      String savepoint;
+      try (FlinkCluster session =
+          FlinkCluster.start(directory.resolve("first"), 1, settings, List.of(), NO_CLOUD)) {
+        session.awaitTaskManagers();
+        String job = session.run(List.of(), federation.arguments());
+        federation.awaitRounds(3);
+        federation.holdClient(1);
+        assertThat(federation.awaitRounds(3).modelVersion())
+            .isLessThan(EncodedFederation.ROUNDS - 2);
+        savepoint = session.stop(job);
+      }
+      assertThat(s3.has(URI.create(savepoint + "/_metadata"))).as(savepoint).isTrue();
+
+      settings.put("execution.state-recovery.path", savepoint);
+      settings.put("high-availability.cluster-id", "second");
+      try (FlinkCluster cluster =
+          FlinkCluster.application(
+              directory.resolve("second"), settings, NO_CLOUD, federation.arguments())) {
+        cluster.startTaskManager();
+        cluster.rest().awaitRunning(cluster.rest().awaitOnlyJob());
+        federation.releaseClient(1);
+        Announcement end = federation.awaitEnd();
+
+        assertThat(cluster.jobManager().output()).contains("from savepoint " + savepoint);
+        assertThat(end.incarnation()).as("continued from state").isEqualTo(1);
+        assertThat(digests(end)).isEqualTo(uninterruptedRun(broker.bootstrapServers()));
+      }
+    }
+  }
+
+  @Test
+  void doctorRefusesThePluginThatTakesFoldersForFiles() throws Exception {
+    assumeTrue(LocalS3.isInstalled(), "needs SeaweedFS: put 'weed' on the PATH");
+    Map<String, String> settings = documentedS3Settings();
+    try (LocalBroker broker = LocalBroker.start();
+        LocalS3 s3 = startS3(settings);
+        EncodedFederation federation =
+            EncodedFederation.prepare("probed", directory, broker.bootstrapServers(), Map.of());
+        FlinkCluster cluster =
+            FlinkCluster.start(directory.resolve("flink"), 1, settings, List.of(), NO_CLOUD)) {
+      List<String> arguments = new ArrayList<>(federation.arguments());
+      assertThat(OperatorCommand.doctor(directory, cluster, arguments).line("checkpoint folder"))
+          .as(s3.endpoint())
+          .startsWith("ok");
+
+      String presto = settings.get("execution.checkpointing.dir").replace("s3a:", "s3p:");
+      arguments.add("--set=checkpoint.dir=" + presto);
+      assertThat(OperatorCommand.doctor(directory, cluster, arguments).line("checkpoint folder"))
+          .startsWith("FAILED")
+          .contains("takes folders in " + presto + " for files", "flink-s3-fs-hadoop");
+    }
+  }
+
+  @Test
   void firstSubmissionToAnAddressWithoutKafkaFails() throws Exception {
     try (ServerSocket notKafka = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
       String address = "127.0.0.1:" + notKafka.getLocalPort();
@@ -130,11 +187,24 @@ class ApplicationClusterITCase {
     }
   }
 
+  /** Starts a server with the bucket and key of these settings, and points them to it. */
+  private LocalS3 startS3(Map<String, String> settings) throws Exception {
+    LocalS3 s3 =
+        new LocalS3(
+            directory.resolve("s3"),
+            URI.create(settings.get("execution.checkpointing.dir")).getHost(),
+            settings.get("s3.access-key"),
+            settings.get("s3.secret-key"));
+    settings.put("s3.endpoint", s3.endpoint());
+    settings.put("security.delegation.tokens.enabled", "false");
+    return s3;
+  }
+
   /** The indented block of the section "Checkpoints on S3". */
   private static Map<String, String> documentedS3Settings() throws Exception {
     Map<String, String> settings = new HashMap<>();
     Files.readAllLines(Repository.ROOT.resolve("deploy/README.md")).stream()
-        .filter(line -> line.startsWith("    s3.") || line.matches(" {4}\\S+: s3://\\S+"))
+        .filter(line -> line.startsWith("    s3.") || line.matches(" {4}\\S+: s3a://\\S+"))
         .map(line -> line.strip().split(": "))
         .forEach(setting -> settings.put(setting[0], setting[1]));
     return settings;

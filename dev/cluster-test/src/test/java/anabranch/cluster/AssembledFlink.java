@@ -17,9 +17,18 @@ import org.apache.flink.runtime.util.bash.BashJavaUtils;
  * @param home folder with {@code lib} and {@code plugins}
  * @param nd4j folder with the jars that users put into {@code lib}
  */
-record AssembledFlink(Path home, Path nd4j) implements FlinkInstallation {
+record AssembledFlink(Path home, Path nd4j, Path lib) implements FlinkInstallation {
 
   private static final String ANSWER = "BASH_JAVA_UTILS_EXEC_RESULT:";
+
+  AssembledFlink(Path home, Path nd4j) {
+    this(home, nd4j, home.resolve("lib"));
+  }
+
+  @Override
+  public FlinkInstallation withLib(Path other) {
+    return new AssembledFlink(home, nd4j, other);
+  }
 
   @Override
   public String name() {
@@ -62,7 +71,7 @@ record AssembledFlink(Path home, Path nd4j) implements FlinkInstallation {
   public Map<String, String> environment(Path conf) {
     return Map.of(
         "FLINK_CONF_DIR", conf.toString(),
-        "FLINK_LIB_DIR", home.resolve("lib").toString(),
+        "FLINK_LIB_DIR", lib.toString(),
         "FLINK_PLUGINS_DIR", home.resolve("plugins").toString());
   }
 
@@ -74,7 +83,7 @@ record AssembledFlink(Path home, Path nd4j) implements FlinkInstallation {
         .get("env.java.opts.all")
         .ifPresent(flags -> command.addAll(words(flags)));
     command.add("-Dlog4j.configurationFile=" + conf.resolve(logging).toUri());
-    command.addAll(List.of("-cp", home.resolve("lib") + "/*:" + nd4j + "/*"));
+    command.addAll(List.of("-cp", lib + "/*:" + nd4j + "/*:" + Repository.CONNECTOR_BASE));
     return command;
   }
 

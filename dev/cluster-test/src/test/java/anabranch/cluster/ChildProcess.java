@@ -57,16 +57,21 @@ final class ChildProcess implements AutoCloseable {
    * @throws AssertionError if it fails, or does not end in time
    */
   String finish(Duration patience) throws Exception {
+    int status = awaitExit(patience);
+    if (status != 0) {
+      throw new AssertionError("%s has ended with %d. %s".formatted(name, status, output()));
+    }
+    return output();
+  }
+
+  /** Waits for its end and returns its exit status. */
+  int awaitExit(Duration patience) throws Exception {
     if (!process.waitFor(patience.toMillis(), TimeUnit.MILLISECONDS)) {
       kill();
       throw new AssertionError(
           "%s has not ended within %s. %s".formatted(name, patience, output()));
     }
-    if (process.exitValue() != 0) {
-      throw new AssertionError(
-          "%s has ended with %d. %s".formatted(name, process.exitValue(), output()));
-    }
-    return output();
+    return process.exitValue();
   }
 
   String output() throws IOException {

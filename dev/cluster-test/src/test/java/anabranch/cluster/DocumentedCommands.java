@@ -21,10 +21,22 @@ final class DocumentedCommands {
 
   /** Those of README.md that run Anabranch on a cluster, in their order. */
   static List<List<String>> readme() throws IOException {
+    return in(readmeBlock());
+  }
+
+  /** The same as a user types them, with their comments. */
+  static List<String> readmeLines() throws IOException {
+    return readmeBlock()
+        .lines()
+        .filter(line -> !line.isBlank() && !line.startsWith(FENCE))
+        .toList();
+  }
+
+  private static String readmeBlock() throws IOException {
     String readme = Files.readString(Repository.ROOT.resolve("README.md"));
     String section = readme.substring(readme.indexOf(SECTION));
     int begin = section.indexOf(FENCE);
-    return in(section.substring(begin, section.indexOf(FENCE, begin + 1) + FENCE.length()));
+    return section.substring(begin, section.indexOf(FENCE, begin + 1) + FENCE.length());
   }
 
   /** Those of a whole page, in their order. */

@@ -14,8 +14,6 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
-import java.util.regex.Matcher;
-import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
@@ -88,7 +86,7 @@ class ExamplePluginITCase {
             folder, broker.bootstrapServers(), "both", "--fednova", "--midrange=0.3")) {
       String job = cluster.submit(submit);
       sites.awaitMidRound();
-      submit.addAll(1, List.of("--fromSavepoint", stopWithSavepoint(job)));
+      submit.addAll(1, List.of("--fromSavepoint", cluster.stop(job)));
       job = cluster.submit(submit);
       sites.finishAndCompare();
       cluster.rest().cancel(job);
@@ -122,6 +120,7 @@ class ExamplePluginITCase {
   @Tag("endurance")
   @EnabledIfSystemProperty(named = "endurance", matches = "true")
   void ruleInsideAnUploadedJobJarSurvivesTheLossOfItsTaskManager() throws Exception {
+    run(documented("jar"));
     List<String> arguments = prepare("rule", broker.bootstrapServers(), RULE);
     try (ExampleSites sites =
         new ExampleSites(folder, broker.bootstrapServers(), "rule", "--midrange=0.3")) {
@@ -193,13 +192,6 @@ class ExamplePluginITCase {
 
   private static List<String> options(List<String> settings) {
     return new ArrayList<>(settings.stream().map(each -> "--set=" + each).toList());
-  }
-
-  private static String stopWithSavepoint(String job) throws Exception {
-    String output = cluster.flink(List.of("stop", job));
-    Matcher path = Pattern.compile("Savepoint completed. Path: (\\S+)").matcher(output);
-    assertThat(path.find()).as(output).isTrue();
-    return path.group(1);
   }
 
   private static ChildProcess anabranch(String name, List<String> arguments) throws Exception {

@@ -35,13 +35,14 @@ final class FlinkCluster implements AutoCloseable {
   private static final Duration PATIENCE = Duration.ofMinutes(5);
   private static final Pattern SUBMITTED =
       Pattern.compile("Job has been submitted with JobID ([0-9a-f]{32})");
+  private static final Pattern SAVED = Pattern.compile("Savepoint completed. Path: (\\S+)");
 
   private static final int PROMETHEUS_PORTS = 20;
   private static final int SAMPLES_MILLIS = 5_000;
   private static final Pattern SAMPLE = Pattern.compile("(?m)^(flink_[A-Za-z0-9_]+)");
 
   private final int prometheus = FreePort.find();
-  private final FlinkInstallation flink = FlinkInstallation.chosen();
+  private final FlinkInstallation flink;
   private final Path directory;
   private final LocalZooKeeper zooKeeper;
   private final Path conf;
@@ -58,7 +59,9 @@ final class FlinkCluster implements AutoCloseable {
   private int started;
   private int commands;
 
-  private FlinkCluster(Path directory, Map<String, String> settings) throws Exception {
+  private FlinkCluster(Path directory, Map<String, String> settings, List<Path> libraries)
+      throws Exception {
+    flink = FlinkInstallation.chosen().with(libraries, directory.resolve("lib"));
     this.directory = directory;
     zooKeeper = LocalZooKeeper.start(directory.resolve("zookeeper"));
     int port = FreePort.find();
@@ -93,7 +96,24 @@ final class FlinkCluster implements AutoCloseable {
   /** The same with settings of Flink's own, over all others. */
   static FlinkCluster start(Path directory, int taskManagers, Map<String, String> settings)
       throws Exception {
-    FlinkCluster cluster = new FlinkCluster(directory, settings);
+    return start(directory, taskManagers, settings, List.of(), Map.of());
+  }
+
+  /**
+   * The same on a cluster that others have set up.
+   *
+   * @param libraries further jars in Flink's {@code lib/}
+   * @param environment further variables of all processes
+   */
+  static FlinkCluster start(
+      Path directory,
+      int taskManagers,
+      Map<String, String> settings,
+      List<Path> libraries,
+      Map<String, String> environment)
+      throws Exception {
+    FlinkCluster cluster = new FlinkCluster(directory, settings, libraries);
+    cluster.moreEnvironment.putAll(environment);
     try {
       cluster.startJobManager();
       for (int i = 0; i < taskManagers; i++) {
@@ -116,7 +136,7 @@ final class FlinkCluster implements AutoCloseable {
       Map<String, String> environment,
       List<String> arguments)
       throws Exception {
-    FlinkCluster cluster = new FlinkCluster(directory, settings);
+    FlinkCluster cluster = new FlinkCluster(directory, settings, List.of());
     cluster.moreEnvironment.putAll(environment);
     List<String> command = cluster.jobManagerCommand;
     command.set(
@@ -190,6 +210,16 @@ final class FlinkCluster implements AutoCloseable {
       throw new AssertionError("no job was submitted: " + said);
     }
     return submitted.group(1);
+  }
+
+  /** Stops a job by {@code flink stop} and returns the path of its savepoint. */
+  String stop(String job) throws Exception {
+    String said = flink(List.of("stop", job));
+    Matcher saved = SAVED.matcher(said);
+    if (!saved.find()) {
+      throw new AssertionError("no savepoint was taken: " + said);
+    }
+    return saved.group(1);
   }
 
   /** Runs {@code flink} with these arguments and returns what it says. */
@@ -275,7 +305,8 @@ final class FlinkCluster implements AutoCloseable {
     return directory.resolve("logs");
   }
 
-  private Map<String, String> environment() {
+  /** What {@code flink} needs to find this cluster. */
+  Map<String, String> environment() {
     Map<String, String> all = new HashMap<>(flink.environment(conf));
     all.putAll(moreEnvironment);
     return all;

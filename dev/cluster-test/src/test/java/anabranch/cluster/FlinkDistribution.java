@@ -10,7 +10,16 @@ import java.util.Map;
  *
  * @param home folder with {@code bin}, {@code lib} and {@code plugins}
  */
-record FlinkDistribution(Path home) implements FlinkInstallation {
+record FlinkDistribution(Path home, Path lib) implements FlinkInstallation {
+
+  FlinkDistribution(Path home) {
+    this(home, home.resolve("lib"));
+  }
+
+  @Override
+  public FlinkInstallation withLib(Path other) {
+    return new FlinkDistribution(home, other);
+  }
 
   @Override
   public String name() {
@@ -37,6 +46,7 @@ record FlinkDistribution(Path home) implements FlinkInstallation {
     return Map.of(
         "JAVA_HOME", System.getProperty("java.home"),
         "FLINK_CONF_DIR", conf.toString(),
+        "FLINK_LIB_DIR", lib.toString(),
         "FLINK_LOG_DIR", conf.toString(),
         "FLINK_PID_DIR", conf.toString());
   }

@@ -79,6 +79,38 @@ record FlinkRest(URI address) {
     return get("/jobs/" + job + "/status").path("status").asText();
   }
 
+  /** Waits until all tasks of a job run, and fails if Flink reports an exception first. */
+  void awaitRunning(String job) throws Exception {
+    Await.until(
+        () -> "all tasks of job %s run".formatted(job),
+        PATIENCE,
+        () -> {
+          requireNoFailure(job);
+          JsonNode details = get("/jobs/" + job);
+          return details.at("/status-counts/RUNNING").asInt() > 0
+              && details.at("/status-counts/RUNNING").asInt()
+                      + details.at("/status-counts/FINISHED").asInt()
+                  == details.path("vertices").size();
+        });
+  }
+
+  /** Fails with the newest exception of a job, if it has had one. */
+  void requireNoFailure(String job) throws Exception {
+    JsonNode newest = get("/jobs/" + job + "/exceptions").at("/exceptionHistory/entries/0");
+    if (!newest.isMissingNode()) {
+      throw new AssertionError("the job has failed: " + newest.path("stacktrace").asText());
+    }
+  }
+
+  /** The id of the only job of an application cluster, once it has been submitted. */
+  String awaitOnlyJob() throws Exception {
+    Await.until(
+        "the job is submitted",
+        PATIENCE,
+        () -> taskManagers() >= 0 && get("/jobs").at("/jobs/0").has("id"));
+    return get("/jobs").at("/jobs/0/id").asText();
+  }
+
   /** Ends a job without a savepoint and waits for its end. */
   void cancel(String job) throws Exception {
     send(request("/jobs/" + job + "?mode=cancel").method("PATCH", BodyPublishers.noBody()).build());

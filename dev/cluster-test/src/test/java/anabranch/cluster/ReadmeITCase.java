@@ -15,7 +15,10 @@ import java.util.Set;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** The README's commands, as they stand there, end in rounds that clients have trained. */
+/**
+ * The README's commands end in a trained round, with one client and a small share of the data.
+ * {@link ReadmeAsWrittenITCase} runs them unchanged.
+ */
 class ReadmeITCase {
 
   private static final Duration PATIENCE = Duration.ofMinutes(5);
@@ -35,7 +38,13 @@ class ReadmeITCase {
   @Test
   void commandsOfTheReadmeTrainAModelOnACluster() throws Exception {
     try (LocalBroker broker = LocalBroker.start();
-        FlinkCluster started = FlinkCluster.start(directory.resolve("flink"), TASK_MANAGERS)) {
+        FlinkCluster started =
+            FlinkCluster.start(
+                directory.resolve("flink"),
+                TASK_MANAGERS,
+                Map.of(),
+                Repository.SQL_CONNECTOR,
+                Map.of())) {
       cluster = started;
       cluster.awaitTaskManagers();
       settings.add("--set=kafka.bootstrap-servers=" + broker.bootstrapServers());

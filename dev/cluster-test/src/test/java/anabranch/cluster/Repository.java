@@ -23,6 +23,20 @@ final class Repository {
   /** What users put into Flink's {@code lib/}. */
   static final Path ND4J = ROOT.resolve("deploy/target/nd4j");
 
+  private static final Path CONNECTORS = ROOT.resolve("dev/cluster-test/target/connectors");
+
+  /** The part of Flink's distribution that connectors build on. */
+  static final Path CONNECTOR_BASE = CONNECTORS.resolve("flink-connector-base.jar");
+
+  /** What clusters that also run SQL have in {@code lib/}. */
+  static final List<Path> SQL_CONNECTOR =
+      List.of(CONNECTORS.resolve("flink-sql-connector-kafka.jar"));
+
+  /** An older connector, with an older Kafka client that is not relocated. */
+  static final List<Path> OLDER_CONNECTOR =
+      List.of(
+          CONNECTORS.resolve("flink-connector-kafka.jar"), CONNECTORS.resolve("kafka-clients.jar"));
+
   private static final Path LAUNCHER = ROOT.resolve("tools/cli/target/launcher");
 
   /** Its class path has the operator commands, {@code client} and the built-in models. */
