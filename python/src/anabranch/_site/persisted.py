@@ -6,10 +6,7 @@ effect once the site has answered that plan. `persisted-<position>.initial` has 
 """
 from __future__ import annotations
 
-import io
 import pathlib
-import pickle
-import sys
 from collections.abc import Callable
 from typing import Any
 
@@ -18,9 +15,9 @@ import numpy as np
 from anabranch._base import held_files
 from anabranch._base._durable import rename
 from anabranch._loop.ask import Ask, held_of, restore
-from anabranch._model import tensor_file
 from anabranch._model.model import Model, TorchModel, storage_of
-from anabranch._model.views import TensorView, TorchView
+from anabranch._site import optimizer_state, persisted_file
+from anabranch._site.persisted_file import ByTensor
 from anabranch.errors import AnabranchError
 
 PREFIX = "persisted-"
@@ -55,6 +52,9 @@ class Persisted:
         self._model, self._initial, self._target = model, initial, target
         self._plan_id, self._on_add = plan_id, on_add
         self._asked: dict[str, float] = {}
+        self._groups: dict[int, list[optimizer_state.Group]] = {}  # of the optimizers, by position
+        self._loaded: dict[int, ByTensor] = {}
+        self._regrouped: set[int] = set()
         self.objects: list[Any] = []
 
     def __deepcopy__(self, memo: object) -> Persisted:
@@ -74,22 +74,38 @@ class Persisted:
         self.objects.append(value)
         if self._target is None:
             return
-        latest = pathlib.Path(f"{self._target}{position}")
+        if optimizer_state.is_optimizer(value):
+            self._groups[position] = optimizer_state.groups_of(value, self._model, self._asked)
+        latest = self._latest(position)
         initial = self._initial / f"{PREFIX}{position}.initial"
         if latest.exists() or initial.exists():
-            self._load(latest if latest.exists() else initial, value)
+            self._load(latest if latest.exists() else initial, position)
         else:
-            self._save(initial, value)
+            self._save(initial, position)
+        self._require_same_groups()
+
+    def _latest(self, position: int) -> pathlib.Path:
+        return pathlib.Path(f"{self._target}{position}")
+
+    def _require_same_groups(self) -> None:
+        """A scheduler keeps its rates by the position of a group."""
+        for each in self.objects:
+            if hasattr(each, "last_epoch") and any(
+                    getattr(each, "optimizer", None) is self.objects[other] for other in self._regrouped):
+                raise AnabranchError(
+                    f"ask.persist cannot continue the {type(each).__name__}, because its optimizer's "
+                    "parameter groups have changed. Build the same groups in every round; they may include "
+                    "frozen tensors")
 
     def save(self) -> None:
         """Stores the objects as they are after `fit`."""
-        for position, value in enumerate(self.objects if self._target else ()):
-            file = pathlib.Path(f"{self._target}{position}")
+        for position in range(len(self.objects) if self._target else 0):
+            file = self._latest(position)
             if self._plan_id is not None:
                 for outdated in list(file.parent.glob(f"{file.name}.*{_STAGED}")):
                     held_files.remove(outdated)
                 file = file.with_name(f"{file.name}.{self._plan_id}{_STAGED}")
-            self._save(file, value)
+            self._save(file, position)
 
     def state_dict(self) -> list[Any]:
         """For the checkpoints of `Ask.each_epoch`."""
@@ -107,25 +123,34 @@ class Persisted:
         tensors = self._model.tensors().values() if isinstance(self._model, TorchModel) else ()
         return held_of(value, set(map(storage_of, tensors)))
 
-    def _save(self, file: pathlib.Path, value: Any) -> None:
-        content = io.BytesIO()
-        pickler = _Pickler(content)
-        try:
-            pickler.dump((type(value).__name__, self._asked, self._state_of(value)))
-        except (pickle.PicklingError, TypeError, AttributeError) as problem:
-            raise AnabranchError(f"ask.persist cannot store the {type(value).__name__} ({problem}): keep "
-                                 "only values in it that can be pickled") from None
-        tensor_file.save(file, pickler.views, content.getvalue())
+    def _save(self, file: pathlib.Path, position: int) -> None:
+        value = self.objects[position]
+        if position not in self._groups:
+            persisted_file.save(file, type(value).__name__, self._asked, self._state_of(value))
+            return
+        # The loop may have added groups or tensors, and may have changed the settings.
+        groups = optimizer_state.groups_of(value, self._model, self._asked)
+        for number, given in enumerate(self._groups[position][:len(groups)]):
+            is_same = len(given.names) == len(groups[number].names)
+            groups[number] = given if is_same else optimizer_state.Group(groups[number].names, given.built)
+        shared, states = optimizer_state.split(value, groups)
+        before = self._loaded.get(position)
+        resting = persisted_file.set_aside(self._latest(position), before, states) if before else {}
+        persisted_file.save(file, type(value).__name__, self._asked, shared,
+                            ByTensor(groups, states, resting))
 
-    def _load(self, file: pathlib.Path, value: Any) -> None:
+    def _load(self, file: pathlib.Path, position: int) -> None:
+        value = self.objects[position]
         given = [dict(group) for group in getattr(value, "param_groups", ())]
+        own = optimizer_state.split(value, self._groups[position]) if position in self._groups else None
         if given:
             value.state.clear()  # otherwise two copies of it would be in memory
-        kind, asked, state = _Unpickler(file).load()
+        stored = persisted_file.Stored(file)
+        asked = stored.asked
         try:
-            if kind != type(value).__name__:
-                raise ValueError(f"it is that of a {kind}")
-            _set_state(value, state)
+            if stored.kind != type(value).__name__:
+                raise ValueError(f"it is that of a {stored.kind}")
+            _set_state(value, self._by_name(stored, position, *own) if own else stored.state)
         except (ValueError, KeyError, RuntimeError) as problem:
             raise AnabranchError(
                 f"the state in {file} does not fit the {type(value).__name__} given to ask.persist "
@@ -137,40 +162,24 @@ class Persisted:
                 if group.get(name) == asked[name] and now.get(name) == setting:
                     group[name] = setting
 
+    def _by_name(self, stored: persisted_file.Stored, position: int, current: dict[str, Any],
+                 states: dict[str, Any]) -> Any:
+        """Returns an optimizer's `state_dict`. A tensor that it has never had keeps its entry in `states`."""
+        if not (before := stored.by_tensor):
+            return stored.state
+        for name in [*before.states, *before.resting]:
+            states.pop(name, None)
+        groups = self._groups[position]
+        states |= stored.states_of([name for group in groups for name in group.names])
+        continued = optimizer_state.predecessors(groups, before.groups)
+        if continued != list(range(len(before.groups))):
+            self._regrouped.add(position)
+        if stored.file == self._latest(position):
+            self._loaded[position] = before
+        return optimizer_state.joined(current, stored.state, groups, continued, states)
+
 
 def _set_state(value: Any, state: Any) -> None:
     if isinstance(value, dict):
         value.clear()
     restore(value, state)
-
-
-class _Pickler(pickle.Pickler):
-    """Leaves the values of tensors out of the pickle, which is built in memory."""
-
-    def __init__(self, content: io.BytesIO) -> None:
-        super().__init__(content, 5)
-        self.views: dict[str, TensorView] = {}
-
-    def persistent_id(self, value: Any) -> Any:
-        torch = sys.modules.get("torch")
-        if not torch or type(value) is not torch.Tensor or value.layout is not torch.strided:
-            return None
-        name = str(len(self.views))
-        self.views[name] = TorchView(value)
-        return name, tuple(value.shape), value.dtype, str(value.device)
-
-
-class _Unpickler(pickle.Unpickler):
-    def __init__(self, file: pathlib.Path) -> None:
-        self._tensors, content = tensor_file.load(file)
-        super().__init__(io.BytesIO(content))
-
-    def persistent_load(self, entry: Any) -> Any:
-        name, shape, dtype, device = entry
-        torch = sys.modules["torch"]
-        try:
-            tensor = torch.zeros(shape, dtype=dtype, device=device)
-        except (AssertionError, RuntimeError):  # the site was restarted without that device
-            tensor = torch.zeros(shape, dtype=dtype)
-        self._tensors.renamed({name: name}).restore({name: TorchView(tensor)})
-        return tensor

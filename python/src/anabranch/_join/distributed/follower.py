@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import pathlib
+import re
 import shutil
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -133,6 +134,7 @@ class Follower(Rank):
         own = pathlib.Path(f"{target}{name}-") if target else None
         for file in list(target.parent.glob(f"{target.name}*")) if target else ():
             position = str(file).removeprefix(str(target))
-            if position.isdigit() and not (copied := pathlib.Path(f"{own}{position}")).exists():
+            is_leaders = re.fullmatch(r"\d+(-\w+)?", position)
+            if is_leaders and not (copied := pathlib.Path(f"{own}{position}")).exists():
                 shutil.copy(file, copied)  # the site was restarted with more ranks
         return Persisted(self._model, self._folder / name, own, plan_id, on_add)
