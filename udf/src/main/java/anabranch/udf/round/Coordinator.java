@@ -104,11 +104,7 @@ public final class Coordinator {
             policy.curriculum(),
             state.modelVersion(),
             state.rounds.open() == null);
-    state.features.connect(policy.forFeatures());
-    state
-        .features
-        .deadline()
-        .awaitQuorum(policy.round().waitsForQuorum() ? policy.round().quorum() : 0);
+    state.connectFeatures(policy);
     eligibility = new Eligibility(policy, cohort, state);
     admission = new Admission(manifest, policy, state, output);
     opening = new RoundOpening(manifest, policy, spans, state);

@@ -202,6 +202,11 @@ public final class CoordinatorState {
             .isDue(policy.round().trigger(), policy.round().quorum(), wanted, earlier.clients());
   }
 
+  void connectFeatures(FederationPolicy policy) {
+    features.connect(policy.forFeatures());
+    features.deadline().awaitQuorum(policy.round().waitsForQuorum() ? policy.round().quorum() : 0);
+  }
+
   /** Whether skips and rejections have put the open round's quorum out of reach. */
   boolean isRoundLost(FederationPolicy policy) {
     return rounds.open() != null
