@@ -68,13 +68,13 @@ def start_kafka(study):
                                  "ssl.truststore.certificates": root.kafka["ssl.ca.pem"]}}}))
 
 
-def start_flink(study):
+def start_flink(study, **more):
     settings = {
         **dict.fromkeys(["jobmanager.rpc.address", "jobmanager.bind-host", "rest.address",
                          "rest.bind-address", "taskmanager.host", "taskmanager.bind-host"], "localhost"),
         "jobmanager.rpc.port": free_ports(1)[0], "rest.port": study.web, "taskmanager.cpu.cores": 2,
         "taskmanager.numberOfTaskSlots": 2, "io.tmp.dirs": ".", "web.tmpdir": str(study.home("flink")),
-        **{f"taskmanager.memory.{key}": value for key, value in MEMORY.items()}}
+        **{f"taskmanager.memory.{key}": value for key, value in MEMORY.items()}, **more}
     (study.home("flink") / "config.yaml").write_text(json.dumps(settings))
     *java, class_path, _ = java_command("flink")
     # As on a real cluster, the job and its Kafka connector come only from the uploaded jar.
