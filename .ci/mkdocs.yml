@@ -59,6 +59,7 @@ nav:
       - Secure aggregation: docs/secure-aggregation.md
   - Guides:
       - Runs: docs/runs.md
+      - Dashboard: docs/dashboard.md
       - Apps: docs/apps.md
       - Running a site: docs/sites.md
       - Python sites: python/README.md
