@@ -1,0 +1,171 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Follows a study on the dashboard in Chromium. With an argument, it saves screenshots in that folder."""
+
+import pathlib
+import re
+import shutil
+import sys
+import tempfile
+
+from playwright.sync_api import expect, sync_playwright
+from safetensors.numpy import load_file
+
+PYTHON = pathlib.Path(__file__).resolve().parents[1] / "python"
+sys.path[:0] = [str(PYTHON / "src"), str(PYTHON / "tests")]
+from consortium import REGRESSION, Consortium, write_app  # noqa: E402
+
+import anabranch  # noqa: E402
+from anabranch._apps.folder import AppFolder  # noqa: E402
+
+SITES = "east", "north", "south"
+# A site fails while its folder has the file `broken`.
+APP = REGRESSION.replace('ask.extra["fail"] == HOME.name', '(HOME / "broken").exists()')
+
+
+class Operator:
+    """Watches the home page, which is never reloaded, and opens runs in a second tab."""
+
+    def __init__(self, context, study):
+        self.study, self.app = study, write_app(study.folder / "risk", APP, "round.limit: 8\n"
+                                                "training.extra: {hold: -1, batches: 3}\n")
+        self.code = AppFolder(self.app).archive.sha256
+        self.home, self.page = context.new_page(), context.new_page()
+        self.page.on("dialog", lambda dialog: dialog.accept())
+        self.home.goto(study.said("operator", r"page +(\S+)\n")[1])
+
+    def submit(self, name, **settings):
+        return self.study.runs.submit(self.app, settings=settings, sites=SITES, name=name,
+                                      tags={"study": "sepsis"}).id
+
+    def site(self, name):
+        return self.home.locator("#sites tbody tr", has=self.home.get_by_role("rowheader", name=name))
+
+    def held_up(self, run):
+        return self.home.locator("#waiting li", has_text=f"Run {run}:")
+
+    def state(self, run):
+        row = self.home.locator("#list tbody tr", has=self.home.get_by_label(str(run), exact=True))
+        return row.locator(".dot")
+
+    def open(self, run):
+        self.page.goto(self.held_up(run).get_by_role("link").evaluate("link => link.href"))
+
+    def click(self, button):
+        self.page.get_by_role("button", name=button, exact=True).click()
+
+    def look(self, page, name):
+        for width, suffix in (360, "-phone"), (1200, ""):
+            page.set_viewport_size({"width": width, "height": 800})
+            page.wait_for_function("document.documentElement.scrollWidth <= innerWidth")
+            if sys.argv[1:]:
+                page.screenshot(path=f"{sys.argv[1]}/{name}{suffix}.png", full_page=True)
+
+
+def enrolment(operator, study):
+    expect(operator.home.locator("#reason")).to_have_text("The federation has no model yet.")
+    for site in *SITES, "west":
+        study.invite(site)
+    for site in SITES:
+        study.start_site(site)
+    expect(operator.home.locator("#site-counts")).to_have_text("3 online · 1 never connected")
+    expect(operator.site("north")).to_contain_text(anabranch.__version__[:5])
+
+
+def approval_and_hanging_site(operator, study):
+    for site in "north", "south":
+        study.command(site, "site", "approve", operator.code)
+        (study.home(site) / "go").touch()
+    run = operator.submit("baseline", **{"training.extra.hold": 4})
+    expect(operator.held_up(run).locator("dt, dd")).to_have_text(["east", "the code awaits approval"])
+    expect(operator.site("east")).to_contain_text(f"risk, {operator.code[:12]}")
+    operator.look(operator.home, "approval")
+
+    study.command("east", "site", "approve", operator.code)
+    expect(operator.held_up(run)).to_contain_text(re.compile(r"round 4 has been open for \d+ s, and 2 of 3"))
+    expect(operator.held_up(run).locator("dt")).to_have_text(["east"])
+    expect(operator.site("east")).to_contain_text("awaited in round 4")
+    expect(operator.site("east")).not_to_contain_text(operator.code[:12])
+    operator.open(run)
+    expect(operator.page.locator("#reason")).to_contain_text(re.compile(r"round 4 has waited \d+ s for east"))
+    expect(operator.page.locator("#open")).to_contain_text("Round 4 is open: 2 of 3 delivered")
+    with operator.page.expect_download() as download:
+        operator.click("Download model")
+    assert download.value.suggested_filename == f"default-run-{run}-3.safetensors"
+    assert load_file(download.value.path())["w"].shape == (3,)
+    study.said("operator", r"round 4 waits for east")
+    operator.look(operator.home, "hanging")
+    operator.look(operator.page, "run")
+
+    operator.click("Pause")
+    expect(operator.state(run)).to_have_text("paused")
+    (study.home("east") / "go").touch()
+    expect(operator.page.locator("#open")).to_be_hidden()
+    expect(operator.page.locator("#rounds summary")).to_have_count(4)
+    operator.click("Resume")
+    expect(operator.page.locator("#state")).to_have_text("finished")
+    expect(operator.page.locator("#rounds summary")).to_have_count(8)
+    expect(operator.home.locator("#waiting")).to_be_hidden()
+    operator.look(operator.page, "finished")
+
+
+def failed_site_and_resume(operator, study):
+    (study.home("south") / "broken").touch()
+    run = operator.submit("faster", **{"training.learning-rate": 0.1})
+    expect(operator.state(run)).to_have_text("suspended")
+    expect(operator.held_up(run).locator("dt, dd")).to_have_text(["south", re.compile("ZeroDivisionError")])
+    expect(operator.site("south")).to_contain_text("ZeroDivisionError")
+    assert "patient 4711" not in operator.home.content()
+    operator.look(operator.home, "failed")
+
+    (study.home("south") / "broken").unlink()
+    operator.open(run)
+    operator.click("Resume")
+    expect(operator.state(run)).to_have_text("finished")
+    expect(operator.page.locator("#rounds summary", has_text="completed")).to_have_count(8)
+
+
+def stop(operator, study):
+    run = study.runs.submit(operator.app, sites=["west"], name="at west").id
+    expect(operator.held_up(run).locator("dt")).to_have_text(["west"])
+    operator.open(run)
+    operator.click("Stop")
+    assert study.ended(run).state == "stopped"
+
+
+def comparison(operator, study):
+    home = operator.home
+    expect(home.locator("#curve path.run")).to_have_count(2)
+    expect(home.locator("#differences tr", has_text="learning-rate").locator("td")).to_have_text(
+        ["training.learning-rate", "0.05", "0.1"])
+    best = {run: max(each["metrics"].get("heldOutScore", -1e9) for each in study.runs.show(run).reports())
+            for run in (1, 2)}
+    home.get_by_role("button", name="Best").click()
+    expect(home.locator("#list tbody td:nth-child(4) span")).to_have_text(
+        [*(f"{score:.4g}".replace("-", "\N{MINUS SIGN}") for score in sorted(best.values())[::-1]), ""])
+    operator.look(home, "comparison")
+
+
+def main():
+    steps = enrolment, approval_and_hanging_site, failed_site_and_resume, stop, comparison
+    with tempfile.TemporaryDirectory() as folder, Consortium(pathlib.Path(folder)) as study, \
+            sync_playwright() as playwright:
+        study.serve()
+        browser = playwright.chromium.launch(executable_path=shutil.which("chromium"))
+        context, errors = browser.new_context(), []
+        context.on("weberror", lambda error: errors.append(error.error))
+        context.set_default_timeout(120_000)
+        expect.set_options(timeout=120_000)
+        operator = Operator(context, study)
+        try:
+            for step in steps:
+                step(operator, study)
+        except Exception:
+            print(study.output("operator"), *(page.inner_text("body") for page in context.pages))
+            raise
+        finally:
+            assert not errors, errors
+    print(f"study page: {len(steps)} passed, 0 failed")
+
+
+if __name__ == "__main__":
+    main()
