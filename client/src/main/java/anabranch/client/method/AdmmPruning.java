@@ -22,7 +22,7 @@ public final class AdmmPruning implements ClientMethod {
   /** What the grid of the job's sums leaves of a pruned weight; to send it would not remove it. */
   private static final float DUST = 0x1p-26f;
 
-  private static final KeptVector DUAL = new KeptVector("admm-dual", WhenLost.KEEP_PREVIOUS);
+  private static final KeptVector DUAL = new KeptVector("admm-dual", WhenLost.KEEP_PREVIOUS, true);
 
   @Override
   public Set<String> names() {

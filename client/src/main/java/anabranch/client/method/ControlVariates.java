@@ -20,11 +20,12 @@ import java.util.Set;
 public final class ControlVariates implements ClientMethod {
 
   /** Variates are changes of a round: −ητ times a gradient. */
-  private static final KeptVector OWN = new KeptVector("own-variate", WhenLost.KEEP_PREVIOUS);
+  private static final KeptVector OWN = new KeptVector("own-variate", WhenLost.KEEP_PREVIOUS, true);
 
-  private static final KeptVector COMMON = new KeptVector("common-variate", WhenLost.KEEP_PREVIOUS);
+  private static final KeptVector COMMON =
+      new KeptVector("common-variate", WhenLost.KEEP_PREVIOUS, true);
   private static final KeptVector VERSION =
-      new KeptVector("variate-version", WhenLost.KEEP_PREVIOUS);
+      new KeptVector("variate-version", WhenLost.KEEP_PREVIOUS, true);
 
   @Override
   public Set<String> names() {

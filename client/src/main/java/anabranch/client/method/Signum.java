@@ -10,7 +10,8 @@ import java.util.Set;
 /** m ← βm + (1 − β)x is encoded in place of x (Bernstein et al., arXiv 1810.05291). */
 public final class Signum implements ClientMethod {
 
-  private static final KeptVector MOMENTUM = new KeptVector("momentum", WhenLost.KEEP_PREVIOUS);
+  private static final KeptVector MOMENTUM =
+      new KeptVector("momentum", WhenLost.KEEP_PREVIOUS, true);
 
   @Override
   public Set<String> names() {

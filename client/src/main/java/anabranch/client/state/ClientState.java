@@ -428,7 +428,7 @@ public final class ClientState implements AutoCloseable {
               .map(StoredState::vectors)
               .filter(vectors -> vectors.model().equals(model.manifest().toHex()));
       for (BlockVersion block : model.blocks()) {
-        held.flatMap(vectors -> vectors.of(kept.name(), block.block()))
+        held.flatMap(vectors -> vectors.of(kept, block.block()))
             .ifPresent(vector -> found.put(block.block(), vector.readFrom(files)));
       }
     }

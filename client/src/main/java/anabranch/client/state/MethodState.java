@@ -53,7 +53,7 @@ public final class MethodState {
         .computeIfAbsent(
             kept,
             none ->
-                held.of(kept.name(), block)
+                held.of(kept, block)
                     .filter(this::isOfThisModel)
                     .map(vector -> vector.readFrom(vectorStore))
                     .orElseGet(() -> initial.apply(manifest.blocks().get(block).size())));

@@ -5,7 +5,6 @@ import anabranch.client.state.KeptVector.WhenLost;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.Set;
 import java.util.stream.Stream;
 
 /**
@@ -97,23 +96,36 @@ record StoredState(
 
     static final StoredVectors NONE = new StoredVectors("", List.of());
 
-    /** Built-in vectors that outlive a lost receipt, but must agree with the server's rounds. */
-    private static final Set<String> TIED_TO_ROUNDS =
-        Set.of("own-variate", "common-variate", "variate-version", "admm-dual", "momentum");
-
-    /** Keeps the client's own vectors, such as personal models, for any version of the model. */
+    /**
+     * The file does not say which vectors are {@linkplain KeptVector#tiedToRounds tied to rounds},
+     * so this marks them all, and {@link #of(KeptVector, int)} leaves those out.
+     */
     StoredVectors afterRestore() {
       return new StoredVectors(
           model,
           all.stream()
-              .filter(v -> v.whenLost == WhenLost.KEEP_PREVIOUS && !TIED_TO_ROUNDS.contains(v.name))
+              .filter(v -> v.whenLost == WhenLost.KEEP_PREVIOUS)
               .map(
-                  v -> new StoredVector(v.name, v.block, 0, v.file, v.length, v.crc32c, v.whenLost))
+                  v ->
+                      new StoredVector(
+                          v.name,
+                          v.block,
+                          StoredVector.BEFORE_RESTORE,
+                          v.file,
+                          v.length,
+                          v.crc32c,
+                          v.whenLost))
               .toList());
     }
 
     StoredVectors {
       all = List.copyOf(all);
+    }
+
+    /** The stored vector, if its method may still use it. */
+    Optional<StoredVector> of(KeptVector kept, int block) {
+      return of(kept.name(), block)
+          .filter(vector -> !kept.tiedToRounds() || vector.version != StoredVector.BEFORE_RESTORE);
     }
 
     Optional<StoredVector> of(String name, int block) {
@@ -152,7 +164,7 @@ record StoredState(
    *
    * @param name of the vector
    * @param block index in the manifest
-   * @param version of the block with which the training began
+   * @param version of the block with which the training began, or {@link #BEFORE_RESTORE}
    * @param file its name
    * @param length in elements
    * @param crc32c checksum of the file
@@ -166,6 +178,9 @@ record StoredState(
       int length,
       long crc32c,
       WhenLost whenLost) {
+
+    /** It is below every version, so a client's own vector holds for any version of the model. */
+    static final long BEFORE_RESTORE = -1;
 
     /**
      * @throws StateException if the store does not have what was written

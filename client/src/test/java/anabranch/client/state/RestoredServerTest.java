@@ -28,7 +28,8 @@ class RestoredServerTest {
       List.of(
           new KeptVector("personal", WhenLost.KEEP_PREVIOUS),
           new KeptVector("residual", WhenLost.FORGET),
-          new KeptVector("own-variate", WhenLost.KEEP_PREVIOUS));
+          new KeptVector("own-variate", WhenLost.KEEP_PREVIOUS, true),
+          new KeptVector("variate-of-a-plug-in", WhenLost.KEEP_PREVIOUS, true));
 
   @TempDir Path directory;
 
@@ -55,7 +56,13 @@ class RestoredServerTest {
       state.followRollbacks(restored);
       MethodState methods = state.methodState(restored, TestModel.TINY.manifest());
       assertThat(KEPT.stream().map(kept -> methods.vector(kept, 0, float[]::new)[0]))
-          .containsExactly(7f, 0f, 0f);
+          .containsExactly(7f, 0f, 0f, 0f);
+
+      answer(state, restored);
+      state.folded();
+      MethodState later = state.methodState(restored, TestModel.TINY.manifest());
+      assertThat(KEPT.stream().map(kept -> later.vector(kept, 0, float[]::new)[0]))
+          .containsOnly(7f);
     }
   }
 
