@@ -142,3 +142,12 @@ def test_a_stored_suspended_run_says_until_when_it_can_be_resumed():
     run, = anabranch.Runs(FIXTURE.with_name("suspended-1")).list()
     assert (run.state, run.resumable_until) == ("failed", "2027-01-29T13:55:02Z")
     assert "'anabranch run resume 7' works until" in run.reason
+
+
+def test_a_stored_list_of_sites_and_a_runs_labels_open():
+    runs = anabranch.Runs(FIXTURE.with_name("site-list-1"))
+    run, = runs.list()
+    assert (run.name, run.tags) == ("Sweep 1", {"baseline": "", "study": "sepsis"})
+    with pytest.warns(AnabranchWarning, match="not running"):
+        seen = {row["site"]: row["last_seen"] for row in runs.sites()}
+    assert seen == {"north": "2026-12-30T19:45:35.349Z", "west": "2026-12-30T19:45:35.307Z"}
