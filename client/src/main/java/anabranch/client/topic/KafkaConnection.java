@@ -30,6 +30,12 @@ public record KafkaConnection(String bootstrapServers, Map<String, String> prope
     this(bootstrapServers, Map.of());
   }
 
+  /** Omits the properties, which may hold secrets. */
+  @Override
+  public String toString() {
+    return bootstrapServers;
+  }
+
   /** A cluster that is away must not hold up whoever leaves. */
   static final CloseOptions CLOSE = CloseOptions.timeout(Duration.ofSeconds(2));
 

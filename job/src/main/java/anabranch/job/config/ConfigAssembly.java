@@ -28,6 +28,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /** Puts checked values into the records that the job works with. */
 final class ConfigAssembly {
@@ -109,12 +110,21 @@ final class ConfigAssembly {
             whole(FederationKeys.KAFKA_PARTITIONS_MODEL),
             whole(FederationKeys.KAFKA_PARTITIONS_DELTAS),
             whole(FederationKeys.KAFKA_PARTITIONS_CLIENTS)),
-        TopicKeys.config(values));
+        TopicKeys.config(values),
+        values.get(FederationKeys.KAFKA_PRINCIPALS));
   }
 
   private Map<Party, List<String>> users() {
     Map<Party, List<String>> users = new EnumMap<>(Party.class);
-    values.get(FederationKeys.KAFKA_USERS_CLIENTS).ifPresent(u -> users.put(Party.CLIENT, u));
+    List<String> clients =
+        Stream.concat(
+                values.get(FederationKeys.KAFKA_USERS_CLIENTS).orElse(List.of()).stream(),
+                values.get(FederationKeys.KAFKA_PRINCIPALS).values().stream())
+            .distinct()
+            .toList();
+    if (!clients.isEmpty()) {
+      users.put(Party.CLIENT, clients);
+    }
     values.get(FederationKeys.KAFKA_USERS_JOB).ifPresent(u -> users.put(Party.JOB, u));
     values.get(FederationKeys.KAFKA_USERS_OPERATORS).ifPresent(u -> users.put(Party.OPERATOR, u));
     return users;

@@ -10,7 +10,8 @@ final class ConfigErrors {
   private final List<ConfigError> errors = new ArrayList<>();
 
   void add(String path, String origin, String problem) {
-    errors.add(new ConfigError(path, origin, problem));
+    // A login in the wrong place or syntax would be quoted, in the path or in the problem.
+    errors.add(new ConfigError(Secrets.hideAssigned(path), origin, Secrets.hideAssigned(problem)));
   }
 
   void add(ConfigEntry entry, String problem) {

@@ -110,6 +110,7 @@ final class ConfigValidation {
     contradictions.curriculum();
     contradictions.batchOfCurriculum();
     TopicKeys.validate(values, contradictions.checks, errors);
+    LoginValidation.find(values, errors);
     EncodingValidation.find(contradictions.checks);
     CompatibilityValidation.find(contradictions.checks);
     PrivacyValidation.find(contradictions.checks);

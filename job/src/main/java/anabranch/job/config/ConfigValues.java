@@ -2,9 +2,6 @@
 package anabranch.job.config;
 
 import anabranch.job.config.ConfigKey.Fallback;
-import anabranch.protocol.text.TextFile;
-import java.io.IOException;
-import java.nio.file.Path;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
@@ -12,14 +9,9 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
-import java.util.regex.Matcher;
-import java.util.regex.Pattern;
 
 /** The values of all keys, given or by default. A key whose value is wrong has none. */
 final class ConfigValues {
-
-  /** With a second colon it is for one of Kafka's own providers. */
-  private static final Pattern SECRET = Pattern.compile("\\$\\{(?:file:([^}:]+)|(\\w+))}");
 
   private final Map<String, ConfigEntry> given;
   private final Map<String, Object> values = new HashMap<>();
@@ -162,27 +154,7 @@ final class ConfigValues {
   }
 
   private String withSecrets(ConfigEntry entry) {
-    return SECRET
-        .matcher(entry.text())
-        .replaceAll(
-            found -> {
-              Optional<String> secret =
-                  found.group(1) == null
-                      ? Optional.ofNullable(System.getenv(found.group(2)))
-                      : content(found.group(1));
-              if (secret.isEmpty()) {
-                errors.add(entry, "%s does not exist or is not readable".formatted(found.group()));
-              }
-              return Matcher.quoteReplacement(secret.orElse(""));
-            });
-  }
-
-  private static Optional<String> content(String file) {
-    try {
-      return Optional.of(TextFile.read(Path.of(file), TextFile.SHORT_FILE_MIB).text().strip());
-    } catch (IOException e) {
-      return Optional.empty();
-    }
+    return References.resolve(entry.text(), problem -> errors.add(entry, problem));
   }
 
   /** Adds an entry without a value for each key that an unknown path was probably meant for. */

@@ -10,13 +10,11 @@ import anabranch.protocol.codec.EncodingSettings;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
 /** Lists every key with its value for people. Passwords and their like are hidden. */
 final class EffectiveValues {
 
-  private static final Pattern SECRET = Pattern.compile("password|secret|jaas|[.]key$");
   private static final String HIDDEN = "(hidden)";
 
   private final ConfigValues values;
@@ -57,7 +55,10 @@ final class EffectiveValues {
         .map(
             entry -> {
               String path = key.path() + "." + entry.getKey();
-              String text = SECRET.matcher(path).find() ? HIDDEN : entry.getValue().toString();
+              String text =
+                  key != FederationKeys.KAFKA_PRINCIPALS && Secrets.isSecret(path)
+                      ? HIDDEN
+                      : entry.getValue().toString();
               return new EffectiveValue(path, text, values.origin(path), true);
             });
   }

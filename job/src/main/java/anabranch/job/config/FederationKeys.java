@@ -55,8 +55,8 @@ final class FederationKeys {
           "kafka.properties",
           new TextMap(),
           "{}",
-          "Passed unchanged to every Kafka client, for example `security.protocol:"
-              + " SASL_SSL`.");
+          "Passed to every Kafka client, for example `security.protocol: SASL_SSL`. Values may"
+              + " refer to [secrets](#secrets).");
   static final ConfigKey<Optional<List<String>>> KAFKA_USERS_CLIENTS =
       TABLE.key(
           "kafka.users.clients",
@@ -72,6 +72,13 @@ final class FederationKeys {
           USERS,
           "none",
           "Kafka principals that may initialize and export the model and read reports.");
+  static final ConfigKey<Map<String, String>> KAFKA_PRINCIPALS =
+      TABLE.key(
+          "kafka.principals",
+          new TextMap(),
+          "{}",
+          "[Kafka principals](security.md#principals) of sites and unmasking servers by their"
+              + " names, for example `hospital-1: User:sa-4f7k2`. They count as `kafka.users.clients`.");
   static final ConfigKey<Long> KAFKA_REPLICATION_FACTOR =
       TABLE.key(
           "kafka.replication-factor",

@@ -2,9 +2,11 @@
 package anabranch.job.config;
 
 import anabranch.job.login.OAuthClientHandler;
+import anabranch.protocol.Internal;
 import anabranch.protocol.Topic.Party;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Properties;
 
 /**
@@ -17,6 +19,7 @@ import java.util.Properties;
  * @param replicationFactor copies of every topic, at least 1
  * @param partitions of the topics that have several
  * @param topics their retention and overridden settings
+ * @param principals by the name of a site or unmasking server, where it is not {@code User:name}
  */
 public record KafkaConfig(
     String bootstrapServers,
@@ -24,7 +27,19 @@ public record KafkaConfig(
     Map<Party, List<String>> users,
     int replicationFactor,
     Partitions partitions,
-    TopicsConfig topics) {
+    TopicsConfig topics,
+    Map<String, String> principals) {
+
+  /** The same where each site's principal has the site's name. */
+  public KafkaConfig(
+      String bootstrapServers,
+      Map<String, String> properties,
+      Map<Party, List<String>> users,
+      int replicationFactor,
+      Partitions partitions,
+      TopicsConfig topics) {
+    this(bootstrapServers, properties, users, replicationFactor, partitions, topics, Map.of());
+  }
 
   /** The same with the default retention and no overrides. */
   public KafkaConfig(
@@ -39,6 +54,25 @@ public record KafkaConfig(
   public KafkaConfig {
     properties = Map.copyOf(properties);
     users = Map.copyOf(users);
+    principals = Map.copyOf(principals);
+  }
+
+  /** The principal of a site or unmasking server; empty if the clients do not include it. */
+  @Internal
+  public Optional<String> principalOf(String name) {
+    if (principals.containsKey(name)) {
+      return Optional.of(principals.get(name));
+    }
+    List<String> clients = users.getOrDefault(Party.CLIENT, List.of());
+    return Optional.of("User:" + name)
+        .filter(own -> !principals.containsValue(own))
+        .filter(own -> clients.contains(own) || clients.contains("User:*"));
+  }
+
+  /** Omits the properties, which may hold secrets. */
+  @Override
+  public String toString() {
+    return bootstrapServers;
   }
 
   /** Partitions of the topics whose load grows with the clients or the model, each at least 1. */

@@ -18,7 +18,7 @@ final class PublicSettings {
 
   /** A parameter of a plug-in's method, as in {@code my-rule(api-token=...)}. */
   private static final Pattern SENSITIVE_PARAMETER =
-      Pattern.compile("(?i)(password|secret|token|key|credential)[\\w-]*\\s*=");
+      Pattern.compile("(?i)(password|passphrase|secret|token|key|credential)[\\w-]*\\s*=");
 
   private PublicSettings() {}
 

@@ -26,7 +26,11 @@ final class UnknownKey {
         return Optional.empty();
       }
       if (key.isMap() && here) {
-        return Optional.of("found '%s', expected %s".formatted(entry.text(), key.type().allowed()));
+        // Lines in the syntax of a properties file arrive as one text, and may hold a password.
+        boolean mayBeSecret =
+            key == FederationKeys.KAFKA_PROPERTIES && entry.text().matches("(?s).*[=:].*");
+        String found = mayBeSecret ? "text" : "'" + entry.text() + "'";
+        return Optional.of("found %s, expected %s".formatted(found, key.type().allowed()));
       }
       if (here) {
         return Optional.empty();
