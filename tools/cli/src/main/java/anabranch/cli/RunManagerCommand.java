@@ -6,6 +6,8 @@ import anabranch.client.topic.KafkaConnection;
 import anabranch.client.topic.RosterTopic;
 import anabranch.job.config.ConfigException;
 import anabranch.job.config.FederationConfig;
+import anabranch.job.config.LoginValidation;
+import anabranch.job.config.References;
 import anabranch.protocol.text.TextFile;
 import anabranch.server.dashboard.Dashboard;
 import anabranch.server.flink.FlinkRest;
@@ -127,17 +129,21 @@ final class RunManagerCommand implements Callable<Integer> {
                     new ParameterException(
                         spec.commandLine(),
                         "runs resume from their checkpoints: set checkpoint.dir to a directory that all Flink processes share"));
-    FlinkRest rest = new FlinkRest(URI.create(flink.toString().replaceFirst("/+$", "")));
+    if (checkpoints.matches("[^/]*//[^/@]*:[^@]*@.*")) {
+      throw new ParameterException(
+          spec.commandLine(),
+          "checkpoint.dir contains a password, which Flink would log and display: move it to Flink's own configuration");
+    }
+    // A login in the URL is never sent, and would only appear in messages.
+    FlinkRest rest =
+        new FlinkRest(
+            URI.create(flink.toString().replaceFirst("/+$", "").replaceFirst("//[^/]*@", "//")));
     if (!rest.get("/config").at("/features/web-submit").asBoolean()) {
       throw new IOException(
           "the cluster at %s takes no jars: use a session cluster with web.submit.enable"
-              .formatted(flink));
+              .formatted(rest.address()));
     }
-    return new ClusterJobs(
-        rest,
-        JobJar.require(),
-        checkpoints,
-        Plugins.jars().stream().map(jar -> "--plugin=" + jar.toAbsolutePath()).toList());
+    return new ClusterJobs(rest, JobJar.require(), checkpoints, Plugins.jars());
   }
 
   private KafkaConnection admin(FederationConfig config) throws IOException {
@@ -145,9 +151,19 @@ final class RunManagerCommand implements Callable<Integer> {
     if (adminProperties != null) {
       Properties read = new Properties();
       read.load(new StringReader(TextFile.read(adminProperties, TextFile.SHORT_FILE_MIB).text()));
-      read.forEach((key, value) -> properties.put(key.toString(), value.toString()));
+      for (String name : read.stringPropertyNames()) {
+        properties.put(
+            name, References.resolve(read.getProperty(name), problem -> refuse(name, problem)));
+      }
+      LoginValidation.syntaxError(properties)
+          .ifPresent(problem -> refuse("sasl.jaas.config", problem));
       TokenEndpoints.allow(properties);
     }
     return new KafkaConnection(config.kafka().bootstrapServers(), properties);
+  }
+
+  private void refuse(String property, String problem) {
+    throw new ParameterException(
+        spec.commandLine(), "%s: %s: %s".formatted(adminProperties, property, problem));
   }
 }

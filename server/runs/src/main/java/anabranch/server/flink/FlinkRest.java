@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.server.flink;
 
+import anabranch.job.SubmissionException;
+import anabranch.job.UploadedArguments;
 import anabranch.protocol.Internal;
 import com.fasterxml.jackson.core.JsonProcessingException;
 import com.fasterxml.jackson.databind.JsonNode;
@@ -18,8 +20,11 @@ import java.net.http.HttpResponse;
 import java.net.http.HttpResponse.BodyHandlers;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * The few calls of Flink's REST API that are needed here.
@@ -29,6 +34,7 @@ import java.util.Map;
 @Internal
 public record FlinkRest(URI address) {
 
+  private static final Logger LOG = LoggerFactory.getLogger(FlinkRest.class);
   private static final Duration CONNECT_PATIENCE = Duration.ofSeconds(5);
   private static final Duration PATIENCE = Duration.ofSeconds(20);
 
@@ -75,39 +81,65 @@ public record FlinkRest(URI address) {
 
   /** Uploads a jar and returns its id. */
   public String upload(Path jar) throws IOException {
+    return idOf(upload(jar.getFileName().toString(), BodyPublishers.ofFile(jar)));
+  }
+
+  /** Returns the file's path on the JobManager. */
+  private String upload(String name, BodyPublisher content) throws IOException {
     String head =
         "--%s\r\nContent-Disposition: form-data; name=\"jarfile\"; filename=\"%s\"\r\n"
-                .formatted(BOUNDARY, jar.getFileName())
+                .formatted(BOUNDARY, name)
             + "Content-Type: application/x-java-archive\r\n\r\n";
     BodyPublisher body =
         BodyPublishers.concat(
             BodyPublishers.ofString(head),
-            BodyPublishers.ofFile(jar),
+            content,
             BodyPublishers.ofString("\r\n--%s--\r\n".formatted(BOUNDARY)));
     JsonNode answer =
         send(
             request("/jars/upload", LONG_PATIENCE)
                 .header("Content-Type", "multipart/form-data; boundary=" + BOUNDARY)
                 .POST(body));
-    String stored = answer.path("filename").asText();
+    return answer.path("filename").asText();
+  }
+
+  private static String idOf(String stored) {
     return stored.substring(stored.lastIndexOf('/') + 1);
   }
 
   /** Runs a class of an uploaded jar and returns the job's id. */
   public String run(String jar, String entryClass, int parallelism, List<String> arguments)
       throws IOException {
-    return run(
-        jar,
-        Map.of("entryClass", entryClass, "parallelism", parallelism, "programArgsList", arguments));
+    return run(jar, entryClass, arguments, Map.of("parallelism", parallelism));
   }
 
-  /** Runs an uploaded jar with this request body and returns the job's id. */
-  public String run(String jar, Map<String, Object> body) throws IOException {
-    return send(request("/jars/" + jar + "/run", LONG_PATIENCE)
-            .header("Content-Type", "application/json")
-            .POST(BodyPublishers.ofString(JSON.writeValueAsString(body))))
-        .path("jobid")
-        .asText();
+  /**
+   * The same with further members of the request. The arguments may hold secrets, so they travel as
+   * an upload of their own.
+   */
+  public String run(
+      String jar, String entryClass, List<String> arguments, Map<String, Object> options)
+      throws IOException {
+    String stored =
+        upload(
+            "anabranch-arguments.jar",
+            BodyPublishers.ofByteArray(UploadedArguments.pack(entryClass, arguments)));
+    Map<String, Object> body = new HashMap<>(options);
+    body.put("entryClass", UploadedArguments.class.getName());
+    body.put("programArgsList", List.of(stored));
+    try {
+      return send(request("/jars/" + jar + "/run", LONG_PATIENCE)
+              .header("Content-Type", "application/json")
+              .POST(BodyPublishers.ofString(JSON.writeValueAsString(body))))
+          .path("jobid")
+          .asText();
+    } finally {
+      try {
+        delete(idOf(stored));
+      } catch (IOException e) {
+        LOG.warn("{} stays on Flink's JobManager: {}", stored, e.getMessage());
+      }
+    }
   }
 
   /** Removes an uploaded jar. */
@@ -154,13 +186,31 @@ public record FlinkRest(URI address) {
     return all.toString();
   }
 
-  /** The message of the last cause in a stack trace, with all its lines joined into one. */
+  /**
+   * The message of the last cause in a stack trace, with all its lines joined into one. The job's
+   * own explanation precedes it, if there is one.
+   */
   public static String rootCause(String trace) {
     List<String> lines = trace.lines().filter(line -> !line.isBlank()).toList();
-    int start = 0;
+    int last = 0;
+    int own = -1;
     for (int i = 0; i < lines.size(); i++) {
-      start = lines.get(i).startsWith(CAUSED_BY) ? i : start;
+      if (lines.get(i).startsWith(CAUSED_BY)) {
+        last = i;
+        own = lines.get(i).contains(SubmissionException.class.getName() + ": ") ? i : own;
+      }
     }
+    String root = message(lines, last);
+    if (own < 0) {
+      return root;
+    }
+    String explanation = message(lines, own).split("SubmissionException: ", 2)[1];
+    return explanation.contains(root.replaceFirst("^([\\w.$]+Exception: )+", ""))
+        ? explanation
+        : "%s (%s)".formatted(explanation, root);
+  }
+
+  private static String message(List<String> lines, int start) {
     return lines.stream()
         .skip(start)
         .takeWhile(line -> !line.matches("\\t+(at |\\.\\.\\. \\d+ |Suppressed: ).*"))

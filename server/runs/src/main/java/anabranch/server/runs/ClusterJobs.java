@@ -2,6 +2,11 @@
 package anabranch.server.runs;
 
 import anabranch.job.FlinkPaths;
+import anabranch.job.JobBundle;
+import anabranch.job.Main;
+import anabranch.job.config.ConfigException;
+import anabranch.job.config.References;
+import anabranch.job.config.Secrets;
 import anabranch.protocol.Internal;
 import anabranch.server.flink.FlinkRest;
 import com.fasterxml.jackson.databind.JsonNode;
@@ -17,6 +22,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.TreeMap;
 import java.util.regex.Pattern;
 import org.apache.flink.util.FileUtils;
 
@@ -25,10 +31,10 @@ import org.apache.flink.util.FileUtils;
  * restarted manager never submits a second one.
  *
  * @param checkpointRoot below which each run has a directory
- * @param arguments further arguments of every job
+ * @param plugins jars that are uploaded with the job jar
  */
 @Internal
-public record ClusterJobs(FlinkRest flink, Path jar, String checkpointRoot, List<String> arguments)
+public record ClusterJobs(FlinkRest flink, Path jar, String checkpointRoot, List<Path> plugins)
     implements RunJobs {
   private static final Duration CANCEL_PATIENCE = Duration.ofMinutes(1);
   private static final Duration SLOT_PATIENCE = Duration.ofSeconds(10);
@@ -42,17 +48,19 @@ public record ClusterJobs(FlinkRest flink, Path jar, String checkpointRoot, List
   public Job start(Map<String, String> settings, Path checkpoints, boolean hasBegun)
       throws IOException, InterruptedException {
     String federation = settings.get("federation");
+    Map<String, String> login = login(settings);
+    Secrets secrets = new Secrets(login);
     Optional<String> job = newestJob(federation);
     String id =
         job.isPresent() && !hasEnded(job.get())
             ? job.get()
-            : submit(settings, newestCheckpoint(federation, checkpoints), hasBegun);
+            : submit(settings, login, newestCheckpoint(federation, checkpoints), hasBegun);
     return new Job() {
       private FlinkStatus last = FlinkStatus.of("INITIALIZING");
 
       @Override
       public FlinkStatus status() throws IOException, InterruptedException {
-        last = statusOf(id, new ClusterCheckpoints(checkpoints));
+        last = statusOf(id, new ClusterCheckpoints(checkpoints), secrets);
         return last;
       }
 
@@ -78,13 +86,23 @@ public record ClusterJobs(FlinkRest flink, Path jar, String checkpointRoot, List
     };
   }
 
+  /** The Kafka client properties, with the values that their references have here and now. */
+  private static Map<String, String> login(Map<String, String> settings) throws IOException {
+    try {
+      return RunSettings.load(settings).kafka().properties();
+    } catch (ConfigException e) {
+      // A file with a secret may be being replaced, and the run can wait for it.
+      throw new IOException(e.getMessage(), e);
+    }
+  }
+
   private static void throwIfOutage(String trace) throws IOException {
     if (OUTAGE.matcher(trace).find()) {
       throw new IOException("the job cannot reach a service: " + FlinkRest.rootCause(trace));
     }
   }
 
-  private FlinkStatus statusOf(String job, ClusterCheckpoints notes)
+  private FlinkStatus statusOf(String job, ClusterCheckpoints notes, Secrets secrets)
       throws IOException, InterruptedException {
     String state = stateOf(job);
     if (state.equals("INITIALIZING")) {
@@ -101,7 +119,7 @@ public record ClusterJobs(FlinkRest flink, Path jar, String checkpointRoot, List
     FlinkStatus status =
         FlinkStatus.of(
             state,
-            newest.path("stacktrace").asText(),
+            secrets.hideIn(newest.path("stacktrace").asText()),
             newest.path("timestamp").asLong(),
             statistics.at("/latest/completed/latest_ack_timestamp").asLong());
     boolean lacksSlots =
@@ -117,17 +135,27 @@ public record ClusterJobs(FlinkRest flink, Path jar, String checkpointRoot, List
         : status;
   }
 
-  private String submit(Map<String, String> settings, Optional<String> checkpoint, boolean hasBegun)
+  private String submit(
+      Map<String, String> settings,
+      Map<String, String> login,
+      Optional<String> checkpoint,
+      boolean hasBegun)
       throws IOException {
     RunJobs.requireState(checkpoint, hasBegun);
-    List<String> all = new ArrayList<>(arguments);
-    RunSettings.lines(settings).forEach(line -> all.add("--set=" + line));
+    List<String> all = new ArrayList<>();
+    Map<String, String> resolved = new TreeMap<>(settings);
+    login.forEach(
+        (name, value) -> resolved.put("kafka.properties." + name, References.quote(value)));
+    RunSettings.lines(resolved).forEach(line -> all.add("--set=" + line));
     all.add("--set=checkpoint.dir=" + directory(settings.get("federation")) + "/checkpoints");
-    Map<String, Object> body = new HashMap<>(Map.of("programArgsList", all));
+    Map<String, Object> body = new HashMap<>();
     checkpoint.ifPresent(path -> body.put("savepointPath", path));
-    String uploaded = flink.upload(jar);
+    String uploaded;
+    try (JobBundle bundle = JobBundle.of(jar, plugins)) {
+      uploaded = flink.upload(bundle.path());
+    }
     try {
-      return flink.run(uploaded, body);
+      return flink.run(uploaded, Main.class.getName(), all, body);
     } catch (FlinkRest.RefusedException e) {
       if (e.isBadRequest() && !OUTAGE.matcher(e.trace()).find()) {
         throw new IllegalStateException(e.getMessage(), e);

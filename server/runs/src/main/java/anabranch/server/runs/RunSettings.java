@@ -5,6 +5,7 @@ import anabranch.job.config.ConfigException;
 import anabranch.job.config.ConvergenceCheck;
 import anabranch.job.config.FederationConfig;
 import anabranch.job.config.FederationConfigLoader;
+import anabranch.job.config.Secrets;
 import anabranch.protocol.message.Openers;
 import anabranch.protocol.message.Protection;
 import anabranch.protocol.privacy.ExchangeKey;
@@ -73,6 +74,7 @@ final class RunSettings {
       all.keySet().retainAll(List.of("round.deadline", "round.max-deadline"));
       all.put("protection.kind", protection(server).name().toLowerCase(Locale.ROOT));
     }
+    all.replaceAll((key, value) -> isForSites(key) ? value : Secrets.hideParameters(value));
     all.putAll(own);
     if (all.putIfAbsent(SIZE, Integer.toString(sites)) == null) {
       // Either key alone says how many of the sites are enough.
@@ -133,7 +135,8 @@ final class RunSettings {
     Map<String, String> all = new TreeMap<>(server);
     all.keySet().removeIf(OF_SERVER.asMatchPredicate().negate());
     all.keySet().removeAll(List.of(JOB_KEY, KEY_FILE, OPENERS, "checkpoint.dir"));
-    all.putAll(settings);
+    settings.forEach(
+        (key, value) -> all.put(key, isForSites(key) ? value : withSecrets(key, value)));
     all.put("federation", federation);
     Protection.Kind kind = protection(settings);
     if (kind != Protection.Kind.PLAIN) {
@@ -144,6 +147,20 @@ final class RunSettings {
       all.put(OPENERS, openers.toString());
     }
     return all;
+  }
+
+  private static boolean isForSites(String key) {
+    return key.startsWith("training.");
+  }
+
+  /** A run stores an inherited method without its secret parameters. */
+  private String withSecrets(String key, String stored) {
+    return Secrets.restoreParameters(stored, server.getOrDefault(key, ""))
+        .orElseThrow(
+            () ->
+                new IllegalArgumentException(
+                    "the run has %s: %s, and takes the hidden values from the server's configuration: set them there"
+                        .formatted(key, stored)));
   }
 
   private boolean hasKey() {
