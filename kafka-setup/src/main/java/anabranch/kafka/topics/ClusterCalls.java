@@ -2,6 +2,7 @@
 package anabranch.kafka.topics;
 
 import java.time.Duration;
+import java.util.Optional;
 import java.util.concurrent.ExecutionException;
 import java.util.function.BooleanSupplier;
 import org.apache.kafka.common.KafkaFuture;
@@ -41,15 +42,34 @@ record ClusterCalls(String servers) {
     }
   }
 
+  /** Empty if the cluster has obeyed. Throws any failure other than a refusal of settings. */
+  Optional<TopicSetupException> refusal(KafkaFuture<?> answer, String doing) {
+    try {
+      await(answer, doing);
+      return Optional.empty();
+    } catch (TopicSetupException e) {
+      if (!RefusedTuning.isRefusal(e)) {
+        throw e;
+      }
+      return Optional.of(e);
+    }
+  }
+
   /** Returns when the cluster has got there, or throws after half a minute. */
   void awaitUntil(BooleanSupplier reached, String doing) {
-    long deadline = System.nanoTime() + PATIENCE.toNanos();
+    if (!isReachedWithin(PATIENCE, reached)) {
+      throw new TopicSetupException(
+          "the cluster at %s is not ready after %d s of %s; check the brokers' logs"
+              .formatted(servers, PATIENCE.toSeconds(), doing),
+          null);
+    }
+  }
+
+  boolean isReachedWithin(Duration patience, BooleanSupplier reached) {
+    long deadline = System.nanoTime() + patience.toNanos();
     while (!reached.getAsBoolean()) {
       if (System.nanoTime() > deadline) {
-        throw new TopicSetupException(
-            "the cluster at %s is not ready after %d s of %s; check the brokers' logs"
-                .formatted(servers, PATIENCE.toSeconds(), doing),
-            null);
+        return false;
       }
       try {
         Thread.sleep(POLL_MILLIS);
@@ -57,6 +77,7 @@ record ClusterCalls(String servers) {
         throw new InterruptException(e);
       }
     }
+    return true;
   }
 
   TopicSetupException failure(String doing, Throwable cause) {

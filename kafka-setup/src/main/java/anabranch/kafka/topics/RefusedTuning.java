@@ -3,20 +3,25 @@ package anabranch.kafka.topics;
 
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.stream.Collectors;
 import org.apache.kafka.clients.admin.Admin;
+import org.apache.kafka.clients.admin.Config;
 import org.apache.kafka.clients.admin.CreateTopicsOptions;
+import org.apache.kafka.clients.admin.CreateTopicsResult;
 import org.apache.kafka.clients.admin.NewTopic;
+import org.apache.kafka.common.KafkaFuture;
 import org.apache.kafka.common.errors.AuthorizationException;
 import org.apache.kafka.common.errors.InvalidConfigurationException;
 import org.apache.kafka.common.errors.InvalidReplicationFactorException;
 import org.apache.kafka.common.errors.InvalidRequestException;
 import org.apache.kafka.common.errors.PolicyViolationException;
 import org.apache.kafka.common.errors.TopicExistsException;
+import org.apache.kafka.common.errors.UnsupportedVersionException;
 
 /**
- * Finds the tuning settings that a cluster refuses. Vendors word their errors differently, so it
- * sends validate-only requests instead of parsing the message.
+ * Finds the tuning settings that a cluster refuses or ignores. Vendors word their errors
+ * differently, so it sends validate-only requests instead of parsing the message.
  */
 record RefusedTuning(Admin admin, ClusterCalls calls) {
 
@@ -27,6 +32,7 @@ record RefusedTuning(Admin admin, ClusterCalls calls) {
   static boolean isRefusal(TopicSetupException failure) {
     return failure.getCause() instanceof PolicyViolationException
         || failure.getCause() instanceof InvalidRequestException
+        || failure.getCause() instanceof UnsupportedVersionException
         // Some errors about other things are subclasses of this one.
         || failure.getCause() != null
             && failure.getCause().getClass() == InvalidConfigurationException.class;
@@ -43,8 +49,7 @@ record RefusedTuning(Admin admin, ClusterCalls calls) {
   }
 
   private List<Setting> accepted(String name, TopicSettings topic) {
-    List<Setting> accepted =
-        new ArrayList<>(topic.settings().stream().filter(Setting::required).toList());
+    List<Setting> accepted = new ArrayList<>(topic.required());
     for (int pass = 0; pass < PASSES; pass++) {
       for (Setting setting : topic.settings()) {
         if (!accepted.contains(setting)) {
@@ -58,21 +63,35 @@ record RefusedTuning(Admin admin, ClusterCalls calls) {
     return accepted;
   }
 
-  /** The keys that the cluster would refuse for an existing topic; none if it does not tell. */
+  /** The required setting without which the cluster would create a missing topic. */
+  Optional<Setting> refusedRequirement(TopicSettings topic) {
+    if (isValid(topic.name(), topic, accepted(topic))) {
+      return Optional.empty();
+    }
+    return topic.required().stream()
+        .filter(setting -> isValid(topic.name(), topic, accepted(topic.without(setting))))
+        .findFirst();
+  }
+
+  /**
+   * The keys that the cluster would refuse or ignore for an existing topic; none if it does not
+   * tell.
+   */
   List<String> refusedKeys(TopicSettings topic) {
     // An existing name is rejected before any policy sees it. The job's user may create this one.
     String name = topic.name().substring(0, topic.name().lastIndexOf('.') + 1) + "doctor";
     try {
-      if (isValid(name, topic, topic.settings())) {
+      List<Setting> accepted =
+          isValid(name, topic, topic.settings()) ? topic.settings() : accepted(name, topic);
+      CreateTopicsResult answer = validate(name, topic, accepted);
+      if (calls.refusal(answer.all(), doing(topic)).isPresent()) {
         return List.of();
       }
-      List<Setting> accepted = accepted(name, topic);
-      return isValid(name, topic, accepted)
-          ? topic.settings().stream()
-              .filter(setting -> !accepted.contains(setting))
-              .map(Setting::key)
-              .toList()
-          : List.of();
+      List<Setting> ignored = ignored(answer.config(name), topic);
+      return topic.settings().stream()
+          .filter(setting -> !accepted.contains(setting) || ignored.contains(setting))
+          .map(Setting::key)
+          .toList();
     } catch (TopicSetupException e) {
       if (e.getCause() instanceof AuthorizationException
           || e.getCause() instanceof TopicExistsException
@@ -83,21 +102,33 @@ record RefusedTuning(Admin admin, ClusterCalls calls) {
     }
   }
 
-  private boolean isValid(String name, TopicSettings topic, List<Setting> settings) {
+  /** The answer has the settings that the topic would get, unless the cluster leaves them out. */
+  private List<Setting> ignored(KafkaFuture<Config> answer, TopicSettings topic) {
+    Config given;
     try {
-      calls.await(
-          admin
-              .createTopics(
-                  List.of(request(name, topic, settings)),
-                  new CreateTopicsOptions().validateOnly(true))
-              .all(),
-          "validating the settings of " + topic.name());
-      return true;
+      given = calls.await(answer, doing(topic));
     } catch (TopicSetupException e) {
-      if (!isRefusal(e)) {
-        throw e;
-      }
-      return false;
+      return List.of();
     }
+    List<Setting> others =
+        topic.settings().stream()
+            .filter(
+                s -> given.get(s.key()) == null || !s.value().equals(given.get(s.key()).value()))
+            .toList();
+    // If even the required ones differ, the answer may only show the cluster's defaults.
+    return others.stream().anyMatch(Setting::required) ? List.of() : others;
+  }
+
+  private boolean isValid(String name, TopicSettings topic, List<Setting> settings) {
+    return calls.refusal(validate(name, topic, settings).all(), doing(topic)).isEmpty();
+  }
+
+  private CreateTopicsResult validate(String name, TopicSettings topic, List<Setting> settings) {
+    return admin.createTopics(
+        List.of(request(name, topic, settings)), new CreateTopicsOptions().validateOnly(true));
+  }
+
+  private static String doing(TopicSettings topic) {
+    return "validating the settings of " + topic.name();
   }
 }

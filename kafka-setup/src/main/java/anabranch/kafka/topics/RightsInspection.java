@@ -40,8 +40,7 @@ final class RightsInspection {
 
   RightsState compare(Topics topics, Map<Party, List<String>> users) {
     Set<AclBinding> wanted = wanted(topics, users);
-    Collection<AclBinding> found =
-        calls.await(admin.describeAcls(AclBindingFilter.ANY).values(), "listing ACLs");
+    Collection<AclBinding> found = new AclListing(admin, calls).all(wanted);
     Set<AclBinding> there = new HashSet<>(found);
     Set<ResourcePattern> ours = resources(topics);
     return new RightsState(
@@ -105,7 +104,7 @@ final class RightsInspection {
   void set(Set<ResourcePattern> resources, Map<String, List<Right>> byUser) {
     Set<AclBinding> wanted = new HashSet<>();
     byUser.forEach((user, rights) -> rights.forEach(right -> wanted.add(right.ruleFor(user))));
-    Set<AclBinding> found = allowedOn(resources);
+    Set<AclBinding> found = allowedOn(resources, wanted);
     List<AclBindingFilter> excess =
         found.stream().filter(rule -> !wanted.contains(rule)).map(AclBinding::toFilter).toList();
     if (!excess.isEmpty()) {
@@ -113,14 +112,15 @@ final class RightsInspection {
     }
     if (!found.containsAll(wanted)) {
       calls.await(admin.createAcls(wanted).all(), "creating ACLs");
-      calls.awaitUntil(() -> allowedOn(resources).containsAll(wanted), "creating ACLs");
+      calls.awaitUntil(() -> allowedOn(resources, wanted).containsAll(wanted), "creating ACLs");
     }
   }
 
-  private Set<AclBinding> allowedOn(Set<ResourcePattern> resources) {
-    return calls.await(admin.describeAcls(AclBindingFilter.ANY).values(), "listing ACLs").stream()
-        .filter(rule -> rule.entry().permissionType() == AclPermissionType.ALLOW)
-        .filter(rule -> resources.contains(rule.pattern()))
-        .collect(Collectors.toSet());
+  private Set<AclBinding> allowedOn(Set<ResourcePattern> resources, Set<AclBinding> wanted) {
+    return new AclListing(admin, calls)
+        .all(wanted).stream()
+            .filter(rule -> rule.entry().permissionType() == AclPermissionType.ALLOW)
+            .filter(rule -> resources.contains(rule.pattern()))
+            .collect(Collectors.toSet());
   }
 }

@@ -19,6 +19,9 @@ import org.apache.kafka.common.errors.UnknownTopicOrPartitionException;
 /** Reads topics from a cluster and compares them with the table. */
 final class TopicInspection {
 
+  /** What is found for a setting that the cluster does not report. */
+  static final String UNKNOWN = "unknown to the broker";
+
   private static final String READING = "reading the topics";
 
   private final Admin admin;
@@ -72,7 +75,7 @@ final class TopicInspection {
     }
     for (Setting setting : wanted.settings()) {
       ConfigEntry entry = config.get(setting.key());
-      String found = entry == null ? "unknown to the broker" : entry.value();
+      String found = entry == null || entry.value() == null ? UNKNOWN : entry.value();
       if (!setting.value().equals(found)) {
         differences.add(new Difference(setting.key(), setting.value(), found));
       }
@@ -96,7 +99,18 @@ final class TopicInspection {
         .describeConfigs(
             names.stream().map(n -> new ConfigResource(ConfigResource.Type.TOPIC, n)).toList())
         .values()
-        .forEach((resource, answer) -> putIfKnown(found, resource.name(), answer));
+        .forEach(
+            (resource, answer) -> {
+              try {
+                putIfKnown(found, resource.name(), answer);
+              } catch (TopicSetupException e) {
+                if (!RefusedTuning.isRefusal(e)) {
+                  throw e;
+                }
+                // The cluster reports no settings at all.
+                found.put(resource.name(), new Config(List.of()));
+              }
+            });
     return found;
   }
 

@@ -20,4 +20,17 @@ public record TopicSettings(
   public TopicSettings {
     settings = List.copyOf(settings);
   }
+
+  List<Setting> required() {
+    return settings.stream().filter(Setting::required).toList();
+  }
+
+  List<String> tuningKeys() {
+    return settings.stream().filter(setting -> !setting.required()).map(Setting::key).toList();
+  }
+
+  TopicSettings without(Setting setting) {
+    List<Setting> rest = settings.stream().filter(other -> !other.equals(setting)).toList();
+    return new TopicSettings(topic, name, partitions, replicationFactor, rest);
+  }
 }

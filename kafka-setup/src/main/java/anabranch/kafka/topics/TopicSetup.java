@@ -7,27 +7,23 @@ import anabranch.protocol.Topic.Party;
 import anabranch.protocol.Topics;
 import java.util.HashMap;
 import java.util.HashSet;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.stream.Collectors;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.stream.IntStream;
 import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.AdminClientConfig;
-import org.apache.kafka.clients.admin.AlterConfigOp;
-import org.apache.kafka.clients.admin.ConfigEntry;
-import org.apache.kafka.clients.admin.NewTopic;
 import org.apache.kafka.clients.admin.OffsetSpec;
 import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.KafkaFuture;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.acl.AclBinding;
-import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.errors.ApiException;
-import org.apache.kafka.common.errors.TopicExistsException;
 import org.apache.kafka.common.errors.UnknownTopicOrPartitionException;
 import org.apache.kafka.common.resource.ResourcePattern;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Creates a federation's topics on a cluster, compares those that exist with the {@link
@@ -43,6 +39,7 @@ import org.apache.kafka.common.resource.ResourcePattern;
  */
 public final class TopicSetup implements AutoCloseable {
 
+  private static final Logger LOG = LoggerFactory.getLogger(TopicSetup.class);
   private static final int ANSWER_MILLIS = 10_000;
   private static final int REQUEST_MILLIS = 5_000;
 
@@ -52,7 +49,10 @@ public final class TopicSetup implements AutoCloseable {
   private final RightsInspection rights;
   private final RefusedTuning tuning;
 
-  private TopicSetup(Admin admin, ClusterCalls calls) {
+  /** The settings about which {@link #createMissing} has warned. */
+  private final Set<String> reported = ConcurrentHashMap.newKeySet();
+
+  TopicSetup(Admin admin, ClusterCalls calls) {
     this.admin = admin;
     this.calls = calls;
     this.inspection = new TopicInspection(admin, calls);
@@ -89,15 +89,23 @@ public final class TopicSetup implements AutoCloseable {
 
   /**
    * Creates what is missing and changes nothing that exists: where that differs from the table, the
-   * state says so. Tuning that the cluster refuses is left out and reported. Returns when the new
+   * state says so. Tuning that the cluster refuses or ignores is reported. Returns when the new
    * topics can be written to.
    */
   public List<TopicState> create(List<TopicSettings> table) {
     Set<String> existing = inspection.existing(table.stream().map(TopicSettings::name).toList());
     Set<String> created =
         createAll(table.stream().filter(t -> !existing.contains(t.name())).toList());
-    return describe(table).stream()
-        .map(s -> created.contains(s.name()) ? s.as(Condition.CREATED, List.of()) : s)
+    List<TopicState> states = inspection.states(table);
+    return IntStream.range(0, table.size())
+        .mapToObj(
+            i ->
+                created.contains(table.get(i).name())
+                    ? states
+                        .get(i)
+                        .refusing(table.get(i).tuningKeys())
+                        .as(Condition.CREATED, List.of())
+                    : withRefusals(states.get(i), table.get(i)))
         .toList();
   }
 
@@ -106,13 +114,7 @@ public final class TopicSetup implements AutoCloseable {
    * copies stay as they are, see {@link Difference#correctable}.
    */
   public List<TopicState> createAndCorrect(List<TopicSettings> table) {
-    Map<String, TopicState> before =
-        create(table).stream().collect(Collectors.toMap(TopicState::name, s -> s));
-    before.values().forEach(this::correct);
-    calls.awaitUntil(
-        () -> describe(table).stream().allMatch(s -> corrections(s).isEmpty()),
-        "changing configurations");
-    return describe(table).stream().map(s -> corrected(before.get(s.name()), s)).toList();
+    return new TopicCorrection(admin, calls, inspection).correct(table, create(table));
   }
 
   /** Compares the cluster with the table and changes nothing. */
@@ -150,11 +152,33 @@ public final class TopicSetup implements AutoCloseable {
             > 0;
   }
 
-  /** Creates the topics that are missing, without comparing the others. */
+  /** Creates the topics that are missing, and warns once of each setting that they do not get. */
   @Internal
   public void createMissing(List<TopicSettings> table) {
     Set<String> existing = existing(table.stream().map(TopicSettings::name).toList());
-    createAll(table.stream().filter(topic -> !existing.contains(topic.name())).toList());
+    List<TopicSettings> missing = table.stream().filter(t -> !existing.contains(t.name())).toList();
+    createAll(missing);
+    try {
+      for (TopicState state : inspection.states(missing)) {
+        state.differences().forEach(difference -> warnOnce(state.name(), difference));
+      }
+    } catch (TopicSetupException e) {
+      if (reported.add("")) {
+        LOG.warn("cannot check the settings of new topics: {}", e.getMessage());
+      }
+    }
+  }
+
+  private void warnOnce(String topic, Difference difference) {
+    if (reported.add(difference.what())) {
+      LOG.warn(
+          "{}: the broker refuses or ignores {}={} and uses {}. Other new topics may differ too;"
+              + " see 'Managed brokers' in docs/topics.md",
+          topic,
+          difference.what(),
+          difference.wanted(),
+          difference.found());
+    }
   }
 
   /**
@@ -228,42 +252,27 @@ public final class TopicSetup implements AutoCloseable {
   }
 
   private Set<String> createAll(List<TopicSettings> missing) {
-    Map<String, KafkaFuture<Void>> answers =
-        new LinkedHashMap<>(
-            admin
-                .createTopics(
-                    missing.stream()
-                        .map(t -> RefusedTuning.request(t.name(), t, t.settings()))
-                        .toList())
-                .values());
-    for (TopicSettings topic : missing) {
-      if (isRefused(answers.get(topic.name()), "creating topics: " + topic.name())) {
-        NewTopic reduced = RefusedTuning.request(topic.name(), topic, tuning.accepted(topic));
-        answers.putAll(admin.createTopics(List.of(reduced)).values());
-      }
-    }
-    Set<String> created = obeyed(answers, TopicExistsException.class, "creating topics");
+    Set<String> created = new TopicCreation(admin, calls, tuning).create(missing);
     calls.awaitUntil(() -> inspection.ready(created), "creating topics");
     return created;
   }
 
-  private boolean isRefused(KafkaFuture<Void> answer, String doing) {
-    try {
-      calls.await(answer, doing);
-      return false;
-    } catch (TopicSetupException e) {
-      return RefusedTuning.isRefusal(e);
-    }
-  }
-
   private TopicState withRefusals(TopicState state, TopicSettings wanted) {
-    boolean tuningDiffers =
-        wanted.settings().stream()
-            .filter(setting -> !setting.required())
-            .anyMatch(
-                setting ->
-                    state.differences().stream().anyMatch(d -> d.what().equals(setting.key())));
-    return tuningDiffers ? state.refusing(tuning.refusedKeys(wanted)) : state;
+    Set<String> keys = new HashSet<>();
+    boolean mayBeDrift = false;
+    for (Difference difference : state.differences()) {
+      if (wanted.tuningKeys().contains(difference.what())) {
+        if (difference.found().equals(TopicInspection.UNKNOWN)) {
+          keys.add(difference.what());
+        } else {
+          mayBeDrift = true;
+        }
+      }
+    }
+    if (mayBeDrift) {
+      keys.addAll(tuning.refusedKeys(wanted));
+    }
+    return state.refusing(keys);
   }
 
   /**
@@ -286,31 +295,5 @@ public final class TopicSetup implements AutoCloseable {
           }
         });
     return done;
-  }
-
-  private void correct(TopicState topic) {
-    List<AlterConfigOp> changes =
-        corrections(topic).stream()
-            .map(
-                d ->
-                    new AlterConfigOp(
-                        new ConfigEntry(d.what(), d.wanted()), AlterConfigOp.OpType.SET))
-            .toList();
-    if (!changes.isEmpty()) {
-      ConfigResource resource = new ConfigResource(ConfigResource.Type.TOPIC, topic.name());
-      calls.await(
-          admin.incrementalAlterConfigs(Map.of(resource, changes)).all(),
-          "changing the configuration of " + topic.name());
-    }
-  }
-
-  private static List<Difference> corrections(TopicState topic) {
-    return topic.differences().stream().filter(Difference::correctable).toList();
-  }
-
-  private static TopicState corrected(TopicState before, TopicState after) {
-    List<Difference> corrections = corrections(before);
-    boolean changed = before.condition() == Condition.PRESENT && !corrections.isEmpty();
-    return after.as(changed ? Condition.CORRECTED : before.condition(), corrections);
   }
 }

@@ -109,9 +109,10 @@ public final class TopicTable {
               segmentBytes(64, "the active log segment is never compacted"),
               compactionLag(HOUR),
               millis(
-                  "delete.retention.ms",
-                  parameters.updatesRetention(),
-                  "same as updates, so a restarted job learns which clients left"));
+                      "delete.retention.ms",
+                      parameters.updatesRetention(),
+                      "same as updates, so a restarted job learns which clients left")
+                  .asTuning());
       case UPDATES ->
           List.of(
               retention(

@@ -53,7 +53,7 @@ final class FederationTopics {
           .forEach(
               refused ->
                   out.printf(
-                      "%s: the broker refuses the optional %s=%s and uses %s%n",
+                      "%s: the broker refuses or ignores the optional %s=%s and uses %s%n",
                       state.name(), refused.what(), refused.wanted(), refused.found()));
     }
   }

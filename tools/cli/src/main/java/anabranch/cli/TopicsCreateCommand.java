@@ -3,6 +3,7 @@ package anabranch.cli;
 
 import anabranch.job.config.ConfigException;
 import anabranch.job.config.FederationConfig;
+import anabranch.kafka.topics.Difference;
 import anabranch.kafka.topics.RightsState;
 import anabranch.kafka.topics.TopicSettings;
 import anabranch.kafka.topics.TopicSetup;
@@ -57,6 +58,15 @@ final class TopicsCreateCommand implements Callable<Integer> {
     try (TopicSetup setup = FederationTopics.connect(config)) {
       List<TopicState> states = correct ? setup.createAndCorrect(table) : setup.create(table);
       FederationTopics.print(states, spec.commandLine().getOut());
+      if (correct
+          && states.stream()
+              .flatMap(s -> s.differences().stream())
+              .anyMatch(Difference::correctable)) {
+        spec.commandLine()
+            .getOut()
+            .println(
+                "the brokers ignore the settings that still differ: see 'Managed brokers' in docs/topics.md");
+      }
       if (acls) {
         allow(setup, config);
       }

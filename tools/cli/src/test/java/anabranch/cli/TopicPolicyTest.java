@@ -72,8 +72,9 @@ class TopicPolicyTest {
 
     assertThat(created.exitCode()).as(created.err()).isZero();
     assertThat(created.out())
-        .contains("managed.plans: the broker refuses the optional segment.bytes=16777216")
-        .contains("managed.updates: the broker refuses the optional compression.type")
+        .contains(
+            "managed.plans: the broker refuses or ignores the optional segment.bytes=16777216")
+        .contains("managed.updates: the broker refuses or ignores the optional compression.type")
         .doesNotContain("differs");
     assertThat(setting("managed.model", "segment.bytes")).isEqualTo("67108864");
     assertThat(setting("managed.model", "cleanup.policy")).isEqualTo("compact");
@@ -81,7 +82,22 @@ class TopicPolicyTest {
     assertThat(setting("managed.updates", "compression.type")).isEqualTo("producer");
     assertThat(doctor(broker, "managed").line("topics"))
         .startsWith("ok")
-        .contains("refuse: compression.type, min.cleanable.dirty.ratio, segment.bytes");
+        .contains("refuse or ignore: compression.type, min.cleanable.dirty.ratio, segment.bytes");
+  }
+
+  @Test
+  void doctorFindsOutWhetherCompressedBatchesAreLimited() {
+    run(broker, "packed", "topics", "create");
+
+    assertThat(doctor(broker, "packed").line("record size"))
+        .startsWith("warning")
+        .contains("accept a compressed batch");
+
+    run(LocalBroker.shared(), "unpacked", "topics", "create");
+
+    assertThat(doctor(LocalBroker.shared(), "unpacked").line("record size"))
+        .startsWith("ok")
+        .doesNotContain("not tried");
   }
 
   @Test

@@ -133,7 +133,11 @@ final class PermissionsCheck implements Check {
       String name,
       Set<AclOperation> needed,
       Set<AclOperation> allowed,
-      Problems problems) {
+      Problems problems)
+      throws NotCheckedException {
+    if (allowed == null) {
+      throw new NotCheckedException("the cluster does not report what a user may do");
+    }
     Set<AclOperation> missing = EnumSet.copyOf(needed);
     missing.removeAll(allowed);
     if (!missing.isEmpty()) {

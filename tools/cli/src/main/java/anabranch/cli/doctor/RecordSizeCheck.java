@@ -2,6 +2,7 @@
 package anabranch.cli.doctor;
 
 import anabranch.client.link.StoredRecord;
+import anabranch.protocol.Topics;
 import anabranch.protocol.avro.Records;
 import java.util.Map;
 import org.apache.kafka.clients.admin.Config;
@@ -44,8 +45,21 @@ final class RecordSizeCheck implements Check {
         compare("broker " + broker.getKey(), BROKER_LIMIT, limit, problems);
       }
     }
+    String untried = "";
+    Topics names = examination.config().topics();
+    try {
+      if (topics.containsKey(names.updates())
+          && CompressionTrial.acceptsExcess(examination.kafka(), names.updates(), names.doctor())) {
+        problems.warning(
+            "the brokers accept a compressed batch that exceeds %s once decompressed, so a client can fill the job's heap"
+                .formatted(TOPIC_LIMIT),
+            "they refuse or ignore compression.type=uncompressed: admit only sites that you trust, see docs/topics.md");
+      }
+    } catch (NotCheckedException e) {
+      untried = "; compressed batches were not tried: " + e.getMessage();
+    }
     return problems.orOk(
-        name(), "records of %,d bytes fit all limits".formatted(Records.MAX_BYTES));
+        name(), "records of %,d bytes fit all limits%s".formatted(Records.MAX_BYTES, untried));
   }
 
   private static void compare(String where, String key, long limit, Problems problems) {

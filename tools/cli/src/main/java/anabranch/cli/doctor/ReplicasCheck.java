@@ -32,7 +32,9 @@ final class ReplicasCheck implements Check {
     Problems problems = new Problems();
     int partitions = 0;
     for (TopicDescription topic : topics.values()) {
-      long minimum = KafkaProbe.number(settings.get(topic.name()), MINIMUM);
+      // Some services have no such setting, and their leaders and replicas still matter.
+      Config own = settings.get(topic.name());
+      long minimum = own.get(MINIMUM) == null ? 1 : KafkaProbe.number(own, MINIMUM);
       for (TopicPartitionInfo partition : topic.partitions()) {
         partitions++;
         examine(topic.name() + "-" + partition.partition(), partition, minimum, problems);

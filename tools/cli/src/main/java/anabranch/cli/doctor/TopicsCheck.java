@@ -63,7 +63,7 @@ final class TopicsCheck implements Check {
                 states.size(),
                 refused.isEmpty()
                     ? ""
-                    : ", except optional ones that the brokers refuse: " + refused));
+                    : ", except optional ones that the brokers refuse or ignore: " + refused));
   }
 
   private static boolean isDecisive(Difference difference) {
