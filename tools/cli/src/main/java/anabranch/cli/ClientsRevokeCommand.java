@@ -5,8 +5,10 @@ import anabranch.client.invitation.LocalLogin;
 import anabranch.client.topic.RosterTopic;
 import anabranch.job.config.ConfigException;
 import anabranch.job.config.FederationConfig;
+import anabranch.protocol.Topic.Party;
 import anabranch.protocol.message.Enrolment;
 import java.time.Instant;
+import java.util.List;
 import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.ExecutionException;
@@ -53,6 +55,11 @@ final class ClientsRevokeCommand implements Callable<Integer> {
     spec.commandLine()
         .getOut()
         .printf("%s is revoked%s%n", id, hadLogin ? ", and its login has lost all access" : "");
+    config
+        .kafka()
+        .principalOf(id)
+        .filter(principal -> !hadLogin)
+        .ifPresent(principal -> tellAcls(config, principal));
     if (hadLogin) {
       Set<String> active =
           roster.read().values().stream()
@@ -62,5 +69,21 @@ final class ClientsRevokeCommand implements Callable<Integer> {
       StrayCheckIns.remove(config.kafka().clientProperties(), config.topics().clients(), active);
     }
     return 0;
+  }
+
+  private void tellAcls(FederationConfig config, String principal) {
+    List<String> clients = config.kafka().users().get(Party.CLIENT);
+    String key =
+        config.kafka().principals().containsKey(id) ? "kafka.principals" : "kafka.users.clients";
+    spec.commandLine()
+        .getOut()
+        .printf(
+            "A running run-manager removes the ACLs of %s on runs. To remove those on '%s', %s%n",
+            principal,
+            config.federation(),
+            clients.contains("User:*")
+                ? "which every user has, delete its login at the brokers"
+                : "delete it from %s and run 'anabranch topics create --acls --correct'"
+                    .formatted(key));
   }
 }

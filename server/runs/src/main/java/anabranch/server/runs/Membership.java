@@ -6,7 +6,6 @@ import anabranch.job.config.FederationConfig;
 import anabranch.kafka.security.Logins;
 import anabranch.kafka.security.Role;
 import anabranch.protocol.Bytes;
-import anabranch.protocol.Topic.Party;
 import anabranch.protocol.message.Enrolment;
 import anabranch.protocol.privacy.KeyGroup;
 import java.time.Duration;
@@ -104,10 +103,7 @@ final class Membership implements AutoCloseable {
           .map(login -> "User:" + login.user())
           .toList();
     }
-    List<String> clients = server.kafka().users().getOrDefault(Party.CLIENT, List.of());
-    return clients.contains("User:" + name) || clients.contains("User:*")
-        ? List.of("User:" + name)
-        : List.of();
+    return server.kafka().principalOf(name).stream().toList();
   }
 
   /**

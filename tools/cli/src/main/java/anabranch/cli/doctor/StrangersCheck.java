@@ -2,13 +2,21 @@
 package anabranch.cli.doctor;
 
 import anabranch.client.invitation.LocalLogin;
+import anabranch.client.topic.KafkaConnection;
+import anabranch.client.topic.RosterTopic;
+import anabranch.job.config.FederationConfig;
 import anabranch.kafka.topics.RightsState;
+import anabranch.protocol.message.Enrolment;
+import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
+import java.util.stream.Collectors;
 import org.apache.kafka.clients.admin.Config;
 import org.apache.kafka.clients.admin.ConfigEntry;
 import org.apache.kafka.common.acl.AclBinding;
+import org.apache.kafka.common.errors.AuthorizationException;
 
 /**
  * What others could do to the federation. Who may write where only the job writes, or has its
@@ -63,7 +71,41 @@ final class StrangersCheck implements Check {
     if (!rights.beyond().isEmpty()) {
       problems.warning(
           "excess ACLs: " + words(rights.beyond()),
-          "remove them with kafka-acls.sh --remove, or add the user to kafka.users.*");
+          "remove them with kafka-acls.sh --remove, or add the user to kafka.users.* or kafka.principals");
+    }
+    examineRevoked(examination, rights, problems);
+  }
+
+  private static void examineRevoked(Examination examination, RightsState rights, Problems problems)
+      throws NotCheckedException {
+    FederationConfig config = examination.config();
+    if (!config.signed()
+        || !examination.kafka().descriptions().containsKey(config.topics().roster())) {
+      return;
+    }
+    KafkaConnection connection =
+        new KafkaConnection(config.kafka().bootstrapServers(), config.kafka().properties());
+    Collection<Enrolment> roster;
+    try {
+      roster = new RosterTopic(connection, config.topics()).read().values();
+    } catch (AuthorizationException e) {
+      return; // the check of permissions reports it
+    }
+    Set<String> granted =
+        rights.wanted().stream()
+            .filter(rule -> !rights.missing().contains(rule))
+            .map(rule -> rule.entry().principal())
+            .collect(Collectors.toSet());
+    for (Enrolment site : roster) {
+      config
+          .kafka()
+          .principalOf(site.clientId())
+          .filter(principal -> site.revokedAt() != null && granted.contains(principal))
+          .ifPresent(
+              principal ->
+                  problems.warning(
+                      "%s is revoked, but %s still has ACLs".formatted(site.clientId(), principal),
+                      "delete it from kafka.principals or kafka.users.clients, and run 'anabranch topics create --acls --correct'"));
     }
   }
 
