@@ -27,6 +27,12 @@ public record KafkaAccess(Map<String, String> settings) {
   static final String KEY = "ssl.key.pem";
   static final String HOST_CHECK = "ssl.endpoint.identification.algorithm";
   static final String UNCHECKED = "none";
+  static final String MSK_IAM = "AWS_MSK_IAM";
+
+  /** The site's properties for a login with a token callback. */
+  @Internal
+  public static final Map<String, String> TOKEN_CALLBACK =
+      Map.of(MECHANISM, OAuthSettings.MECHANISM, OAuthSettings.METHOD, OAuthSettings.CALLBACK);
 
   private static final String PEM = "PEM";
 
@@ -93,6 +99,10 @@ public record KafkaAccess(Map<String, String> settings) {
   static void requireMechanism(String mechanism) {
     Set<String> all = new TreeSet<>(MECHANISMS.keySet());
     all.add(OAuthSettings.MECHANISM);
+    require(
+        !MSK_IAM.equals(mechanism),
+        "only Java clients have the mechanism %s: invite sites with --token-callback",
+        MSK_IAM);
     requireOneOf(MECHANISM, mechanism, all);
   }
 

@@ -30,7 +30,11 @@ final class OAuthSettings {
 
   static final Set<String> NAMES = Set.of(METHOD, ENDPOINT, CLIENT_ID, SECRET, SCOPE, EXTENSIONS);
 
+  /** The site gets its tokens with code of its own, which an invitation never names. */
+  static final String CALLBACK = "default";
+
   private static final String OIDC = "oidc";
+  private static final String HANDLER_VARIABLE = "ANABRANCH_TOKEN_HANDLER";
   private static final String EXTENSION_PREFIX = "extension_";
   private static final Pattern PAIRS = Pattern.compile("[A-Za-z]+=[^,]+(,[A-Za-z]+=[^,]+)*");
 
@@ -40,18 +44,44 @@ final class OAuthSettings {
    * @throws IllegalArgumentException if a setting is missing or invalid
    */
   static void validate(Map<String, String> settings) {
-    for (String name : List.of(ENDPOINT, CLIENT_ID, SECRET)) {
-      KafkaAccess.require(settings.containsKey(name), "%s is missing", name);
+    if (usesCallback(settings)) {
+      for (String name : List.of(ENDPOINT, CLIENT_ID, SECRET, SCOPE)) {
+        KafkaAccess.require(
+            !settings.containsKey(name),
+            "%s cannot be used with a token callback (%s is %s)",
+            name,
+            METHOD,
+            CALLBACK);
+      }
+    } else {
+      for (String name : List.of(ENDPOINT, CLIENT_ID, SECRET)) {
+        KafkaAccess.require(settings.containsKey(name), "%s is missing", name);
+      }
+      KafkaAccess.require(
+          OIDC.equals(settings.get(METHOD)), "%s must be %s or %s", METHOD, OIDC, CALLBACK);
+      KafkaAccess.require(
+          TokenEndpoints.isSafe(settings.get(ENDPOINT)),
+          "%s must be one https URL, or an http URL on localhost",
+          ENDPOINT);
     }
-    KafkaAccess.require(OIDC.equals(settings.get(METHOD)), "%s must be %s", METHOD, OIDC);
-    KafkaAccess.require(
-        TokenEndpoints.isSafe(settings.get(ENDPOINT)),
-        "%s must be one https URL, or an http URL on localhost",
-        ENDPOINT);
     KafkaAccess.require(
         !settings.containsKey(EXTENSIONS) || PAIRS.matcher(settings.get(EXTENSIONS)).matches(),
         "%s must be name=value pairs, separated by commas",
         EXTENSIONS);
+  }
+
+  static boolean usesCallback(Map<String, String> settings) {
+    return CALLBACK.equals(settings.get(METHOD));
+  }
+
+  /** Whether a Java client logs in with a library, for which other clients need a callback. */
+  static boolean needsCallback(Map<String, String> java) {
+    boolean hasSecret =
+        java.containsKey(JAVA_SECRET)
+            || java.getOrDefault(SaslConfigs.SASL_JAAS_CONFIG, "").contains("clientSecret");
+    String mechanism = java.get(SaslConfigs.SASL_MECHANISM);
+    return KafkaAccess.MSK_IAM.equals(mechanism)
+        || MECHANISM.equals(mechanism) && !(hasSecret && java.containsKey(ENDPOINT));
   }
 
   /**
@@ -69,9 +99,9 @@ final class OAuthSettings {
     copy(properties, JAVA_SECRET, found, SECRET);
     NAMES.forEach(name -> copy(properties, name, found, name));
     KafkaAccess.require(
-        found.containsKey(CLIENT_ID) && found.containsKey(SECRET),
+        usesCallback(found) || found.containsKey(CLIENT_ID) && found.containsKey(SECRET),
         "the brokers require an OAuth token, and your credentials are not shared: pass the site's"
-            + " own as %s and %s",
+            + " own as %s and %s, or use --token-callback",
         CLIENT_ID,
         SECRET);
     return found;
@@ -105,11 +135,21 @@ final class OAuthSettings {
     java.put(SaslConfigs.SASL_JAAS_CONFIG, jaas + ";");
     java.put(
         SaslConfigs.SASL_LOGIN_CALLBACK_HANDLER_CLASS,
-        OAuthBearerLoginCallbackHandler.class.getName());
+        usesCallback(settings) ? ownHandler() : OAuthBearerLoginCallbackHandler.class.getName());
     copy(settings, ENDPOINT, java, ENDPOINT);
     copy(settings, SCOPE, java, SCOPE);
     copy(settings, CLIENT_ID, java, JAVA_CLIENT_ID);
     copy(settings, SECRET, java, JAVA_SECRET);
     return java;
+  }
+
+  private static String ownHandler() {
+    String handler = System.getenv().getOrDefault(HANDLER_VARIABLE, "");
+    KafkaAccess.require(
+        !handler.isBlank(),
+        "the brokers require a token from code of your own: set %s to the class of a Kafka login"
+            + " callback handler. See docs/security.md",
+        HANDLER_VARIABLE);
+    return handler.strip();
   }
 }

@@ -27,6 +27,7 @@ import java.util.Set;
 import java.util.TreeSet;
 import javax.security.auth.login.AppConfigurationEntry;
 import org.apache.kafka.common.KafkaException;
+import org.apache.kafka.common.config.AbstractConfig;
 import org.apache.kafka.common.config.ConfigDef;
 import org.apache.kafka.common.config.SaslConfigs;
 import org.apache.kafka.common.config.SslConfigs;
@@ -91,12 +92,18 @@ final class SiteAccess {
     if (site.keySet().stream().anyMatch(AUTHORITIES_OF_JAVA::contains)) {
       all.keySet().removeAll(AUTHORITIES_OF_JAVA);
     }
+    if (OAuthSettings.usesCallback(site)) {
+      all.remove(OAuthSettings.ENDPOINT);
+    }
     all.putAll(site);
     SiteAccess access = new SiteAccess(all);
     String protocol = all.getOrDefault(PROTOCOL, "PLAINTEXT").toUpperCase(Locale.ROOT);
     access.found.put(PROTOCOL, protocol);
     if (KafkaAccess.isSasl(protocol)) {
       access.findPassword();
+    } else if (OAuthSettings.usesCallback(site)) {
+      throw new IllegalArgumentException(
+          "a token callback needs the security.protocol SASL_SSL, not " + protocol);
     }
     if (KafkaAccess.isTls(protocol)) {
       // In Java nothing is what switches it off.
@@ -115,9 +122,17 @@ final class SiteAccess {
     return new KafkaAccess(access.found);
   }
 
-  static KafkaAccess own(Map<String, String> properties) {
+  static KafkaAccess own(Map<String, String> given) {
+    // This applies the config providers.
+    Map<String, String> properties =
+        new AbstractConfig(new ConfigDef(), given, /* doLog= */ false).originalsStrings();
     Map<String, String> login = new HashMap<>(properties);
     login.keySet().retainAll(LOGIN);
+    if (OAuthSettings.needsCallback(properties)
+        && properties.getOrDefault(PROTOCOL, "").toUpperCase(Locale.ROOT).startsWith("SASL")) {
+      login.keySet().removeIf(name -> name.startsWith("sasl."));
+      login.putAll(KafkaAccess.TOKEN_CALLBACK);
+    }
     return find(properties, login);
   }
 
@@ -195,7 +210,10 @@ final class SiteAccess {
   }
 
   private Map<String, Object> parsed() {
-    return new ConfigDef().withClientSslSupport().withClientSaslSupport().parse(java);
+    // The classes of a login library are not passed on, so they need not be here.
+    Map<String, String> values = new HashMap<>(java);
+    values.keySet().removeIf(name -> name.startsWith("sasl.") && name.endsWith(".class"));
+    return new ConfigDef().withClientSslSupport().withClientSaslSupport().parse(values);
   }
 
   private static String authorities(KeyStore store) throws GeneralSecurityException {

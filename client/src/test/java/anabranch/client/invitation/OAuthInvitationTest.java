@@ -55,7 +55,8 @@ class OAuthInvitationTest {
     "sasl.oauthbearer.token.endpoint.url, http://localhost.example.org/, must be one https URL",
     "sasl.oauthbearer.token.endpoint.url, file:///token, must be one https URL",
     "sasl.oauthbearer.extensions, a b=c, must be name=value pairs",
-    "sasl.oauthbearer.method, default, must be oidc",
+    "sasl.oauthbearer.method, default, cannot be used with a token callback",
+    "sasl.oauthbearer.method, my.module:function, must be oidc",
     "sasl.password, any, cannot be used with sasl.mechanism OAUTHBEARER"
   })
   void unusableSettingIsNamed(String name, String value, String message) throws IOException {

@@ -101,6 +101,13 @@ final class InviteCommand implements Callable<Integer> {
   private Map<String, String> property = Map.of();
 
   @Option(
+      names = "--token-callback",
+      description =
+          "Include no login. The site gets OAuth tokens with a function of its own, as for Amazon"
+              + " MSK with IAM.")
+  private boolean tokenCallback;
+
+  @Option(
       names = "--without-key",
       description =
           "Include no key. The site generates its own with 'clients key', and you enroll"
@@ -175,8 +182,9 @@ final class InviteCommand implements Callable<Integer> {
           "--max-upload requires a running 'serve --address'. On other brokers, set a quota as"
               + " described in docs/security.md");
     }
-    if (serve != null && (properties != null || !property.isEmpty())) {
-      throw usage("serve creates the site's login itself: remove --properties and --property");
+    if (serve != null && (properties != null || !property.isEmpty() || tokenCallback)) {
+      throw usage(
+          "serve creates the site's login itself: remove --properties and --property, and use no --token-callback");
     }
   }
 
@@ -226,6 +234,12 @@ final class InviteCommand implements Callable<Integer> {
       read.forEach((key, value) -> site.put(key.toString(), value.toString()));
     }
     site.putAll(property);
+    if (tokenCallback) {
+      if (site.containsKey("sasl.username") || site.containsKey("sasl.password")) {
+        throw usage("--token-callback replaces the site's user name and password: remove them");
+      }
+      site.putAll(KafkaAccess.TOKEN_CALLBACK);
+    }
     String servers = serve == null ? config.kafka().bootstrapServers() : serve.address();
     try {
       return new Invitation(
@@ -274,6 +288,14 @@ final class InviteCommand implements Callable<Integer> {
           name);
     }
     tellUse(file.getFileName(), config, out);
+    if (tokenCallback) {
+      out.printf(
+          "%s also needs its own source of tokens: %s. See docs/security.md%n",
+          name,
+          role == Role.OPENER
+              ? "ANABRANCH_TOKEN_HANDLER=CLASS"
+              : "ANABRANCH_TOKEN_CALLBACK=FILE.py:FUNCTION");
+    }
     if (serve != null) {
       if (!serve.open()) {
         out.printf("The port is closed: restart serve with --address %s%n", serve.address());
@@ -289,15 +311,15 @@ final class InviteCommand implements Callable<Integer> {
       out.println("--role only omits the key here: the brokers' ACLs decide what it may do");
     }
     List<String> clients = config.kafka().users().get(Party.CLIENT);
-    String user = "User:" + invitation.access().settings().get("sasl.username");
+    String user = "User:" + invitation.access().settings().getOrDefault("sasl.username", name);
     if (clients != null
-        && invitation.access().settings().containsKey("sasl.username")
+        && !config.kafka().principals().containsKey(name)
         && !clients.contains(user)
         && !clients.contains("User:*")) {
       out.printf(
-          "%s has no ACLs yet: add it to kafka.users.clients and run './anabranch topics"
-              + " create --acls'%n",
-          user);
+          "%s has no ACLs yet: add it to kafka.users.clients, or map %s to another principal in"
+              + " kafka.principals, and run 'anabranch topics create --acls'%n",
+          user, name);
     }
   }
 
