@@ -19,6 +19,7 @@ RUN_ELSEWHERE = [
     ("docs/protocol.md", "tools/quickstart/src/test/java/anabranch/quickstart/PlainProducerITCase.java",
      ["import avro.io"]),
     ("docs/runs.md", "python/tests/test_study.py", ["anabranch.Runs("]),
+    ("docs/security.md", "python/tests/test_token_callback.py", ["MSKAuthTokenProvider"]),
     ("docs/tables.md", "python/tests/test_statistics.py", ["def features("]),
     ("docs/your-own-model.md", ".ci/test_install.py",
      ["class Readmission(", "HEADER =", "anabranch.join(", "model.npz", "anabranch.simulate("]),

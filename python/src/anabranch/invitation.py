@@ -7,7 +7,7 @@ import json
 import os
 import pathlib
 import re
-from typing import Any, Mapping, Sequence
+from typing import Any, Callable, Mapping, Sequence
 
 from anabranch.errors import AnabranchError
 from anabranch._wire.signing_key import read_signing_key
@@ -22,6 +22,7 @@ KAFKA = {"security.protocol", "sasl.mechanism", "sasl.username", "sasl.password"
 TOKEN_ENDPOINT = "sasl.oauthbearer.token.endpoint.url"
 # The client secret is sent in the request.
 SAFE_ENDPOINT = r"https://[^\s,]+|http://(localhost|127\.0\.0\.1|\[::1])(:\d+)?(/[^\s,]*)?"
+TokenCallback = Callable[[], tuple[str, float]]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -34,6 +35,9 @@ class Invitation:
         client: The site's name. An operator needs none.
         kafka: The connection settings listed in docs/invitation.md. The default is plaintext without a login.
         key: The site's private key (PKCS#8 PEM), which `auth: signed` requires.
+        token_callback: Returns an OAuth token and its expiry in seconds since 1970, for an invitation that
+            was created with `--token-callback`. The default is the function that the environment variable
+            `ANABRANCH_TOKEN_CALLBACK` names.
     """
 
     federation: str
@@ -42,6 +46,7 @@ class Invitation:
     kafka: Mapping[str, str] = dataclasses.field(
         default_factory=lambda: {"security.protocol": "PLAINTEXT"}, repr=False)
     key: str | None = dataclasses.field(default=None, repr=False)
+    token_callback: Callable[[], tuple[str, float]] | None = dataclasses.field(default=None, repr=False)
 
     def __post_init__(self) -> None:
         if not re.fullmatch(r"[A-Za-z0-9_-]{1,100}", self.federation):
@@ -58,9 +63,14 @@ class Invitation:
                                  "newer release wrote the invitation, upgrade the anabranch package")
         if self.kafka.get("security.protocol", "PLAINTEXT") not in PROTOCOLS:
             raise AnabranchError(f"security.protocol must be one of {', '.join(PROTOCOLS)}")
-        if self.kafka.get("sasl.mechanism") == "OAUTHBEARER":
+        if self.kafka.get("sasl.oauthbearer.method") == "default":
+            _check_callback_login(self.kafka, self.token_callback)
+        elif self.token_callback is not None:
+            raise AnabranchError("this invitation does not log in with a token callback: remove "
+                                 "token_callback, or ask for one that was created with --token-callback")
+        elif self.kafka.get("sasl.mechanism") == "OAUTHBEARER":
             if self.kafka.get("sasl.oauthbearer.method") != "oidc":
-                raise AnabranchError("sasl.oauthbearer.method must be oidc")
+                raise AnabranchError("sasl.oauthbearer.method must be oidc or default")
             for name in TOKEN_ENDPOINT, "sasl.oauthbearer.client.id", "sasl.oauthbearer.client.secret":
                 if name not in self.kafka:
                     raise AnabranchError(f"{name} is missing")
@@ -68,13 +78,16 @@ class Invitation:
                 raise AnabranchError(f"{TOKEN_ENDPOINT} must be one https URL, or an http URL on localhost")
 
     @staticmethod
-    def read(file: str | os.PathLike[str], *, key: str | os.PathLike[str] | None = None) -> Invitation:
+    def read(file: str | os.PathLike[str], *, key: str | os.PathLike[str] | None = None,
+             token_callback: Callable[[], tuple[str, float]] | None = None) -> Invitation:
         """Reads a file written by `anabranch invite`.
 
         Args:
             file: The invitation's path.
             key: The file from `anabranch clients key`, for an invitation that was created with
                 `--without-key`.
+            token_callback: Returns an OAuth token and its expiry in seconds since 1970, for an invitation
+                that was created with `--token-callback`.
         """
         path = pathlib.Path(file)
         try:
@@ -101,12 +114,26 @@ class Invitation:
             return Invitation(
                 federation=str(content["federation"]), client=str(content["client"]),
                 brokers=tuple(map(str, content["brokers"])), kafka=dict(content["kafka"]),
-                key=pem)
+                key=pem, token_callback=token_callback)
         except (KeyError, TypeError, ValueError) as missing:
             if isinstance(missing, AnabranchError):
                 raise AnabranchError(f"{path}: {missing}") from None
             raise AnabranchError(
                 f"the invitation {path} is damaged ({missing}): ask for it again") from None
+
+
+def _check_callback_login(kafka: Mapping[str, str], callback: object) -> None:
+    if kafka.get("sasl.mechanism") != "OAUTHBEARER" or "SASL" not in kafka.get("security.protocol", ""):
+        raise AnabranchError("sasl.oauthbearer.method needs SASL with the mechanism OAUTHBEARER")
+    for name in "token.endpoint.url", "client.id", "client.secret", "scope":
+        if f"sasl.oauthbearer.{name}" in kafka:
+            raise AnabranchError(f"sasl.oauthbearer.{name} cannot be used with a token callback")
+    extensions = str(kafka.get("sasl.oauthbearer.extensions", ""))
+    pairs = extensions.split(",") if extensions else []
+    if not all(re.fullmatch("(?!auth=)[A-Za-z]+=[ -~]+", pair) for pair in pairs):
+        raise AnabranchError("sasl.oauthbearer.extensions must be name=value pairs, separated by commas")
+    if callback is not None and not callable(callback):
+        raise AnabranchError("token_callback must be a function that returns (token, expiry)")
 
 
 def invitation(given: str | os.PathLike[str] | Invitation) -> Invitation:

@@ -31,6 +31,7 @@ from anabranch._daemon.run_process import RunProcess
 from anabranch._daemon.site_folder import SiteFolder
 from anabranch._daemon.task_changes import may_continue
 from anabranch._totals.query import Query
+from anabranch._transport.token_source import named_callback
 from anabranch.errors import AnabranchError, Away
 
 PAUSED = Status("waiting", "the site's settings in site.yaml await a correction or a restart")
@@ -198,7 +199,7 @@ class Supervisor:
             "seed": offer.seed, "data": {name: str(path) for name, path in config.data.items()},
             "floor": {**config.privacy, **keys}, "journal": str(self._folder.journal),
             "min_cell": config.min_cell, "needs_masks": config.protection == "masked",
-            "tables": config.tables,
+            "tables": config.tables, "token_callback": named_callback(),
             "max_memory": config.max_memory, "launch": config.launch, "share_errors": config.share_errors}
 
     def close(self) -> None:

@@ -33,6 +33,7 @@ from anabranch._totals.exchange import contribute
 from anabranch._totals.query import Query
 from anabranch._totals.statistics import SiteStatistics, layout_of
 from anabranch._totals.table_format import declare
+from anabranch._transport import token_source
 from anabranch._transport.console import Console
 from anabranch._wire.signing_key import read_signing_key
 from anabranch.errors import AnabranchError
@@ -97,8 +98,11 @@ def _take_part(folder: pathlib.Path, task: documents.Document, saves: bool) -> s
     floor.journal.parent.mkdir(0o700, parents=True, exist_ok=True)
     if (listed := folder / "code" / requirements.FILE).exists():
         requirements.require_installed({listed.name: held_files.read_bytes(listed).decode()})
+    if task.get("token_callback"):  # a launch command may not pass the environment on
+        os.environ[token_source.VARIABLE] = task["token_callback"]
     invitation = dataclasses.replace(Invitation.read(task["invitation"]), federation=task["federation"],
                                      key=read_signing_key(task["key"]))
+    token_source.callback_for(invitation)  # before the app's modules could be taken for those that it imports
     paths, state = {name: pathlib.Path(path) for name, path in task["data"].items()}, folder / "state"
     declare(task["tables"])
     if task["task"] == "statistics":

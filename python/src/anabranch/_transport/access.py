@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from confluent_kafka import KafkaError
 
 from anabranch._transport.local_login import local_login
+from anabranch._transport.tokens import Tokens
 from anabranch.invitation import TOKEN_ENDPOINT, Invitation
 
 NOT_PERMITTED = {KafkaError.TOPIC_AUTHORIZATION_FAILED, KafkaError.CLUSTER_AUTHORIZATION_FAILED,
@@ -21,6 +22,14 @@ TOKEN_REFUSED = re.compile(
 def kafka_settings(invitation: Invitation) -> dict[str, str]:
     """The security settings for librdkafka."""
     return local_login(invitation) or dict(invitation.kafka)
+
+
+def callback_settings(invitation: Invitation, tokens: Tokens) -> dict[str, object]:
+    """The security settings of an invitation that logs in with a token callback."""
+    pairs = invitation.kafka.get("sasl.oauthbearer.extensions", "")
+    extensions = dict(pair.split("=", 1) for pair in pairs.split(",") if pair)
+    own = {name: value for name, value in invitation.kafka.items() if not name.startswith("sasl.oauthbearer")}
+    return {**own, "oauth_cb": lambda _: (*tokens.current(), invitation.client or "anabranch", extensions)}
 
 
 def is_token_outage(error: KafkaError) -> bool:
@@ -51,6 +60,9 @@ def refusal_message(error: KafkaError, brokers: str, settings: Mapping[str, obje
     if NO_TOKEN in error.str():
         return (f"cannot get an OAuth token from {settings.get(TOKEN_ENDPOINT)}: check the client id, secret "
                 f"and scope in the invitation ({error.str()})")
+    if "oauth_cb" in settings:
+        return (f"the server at {brokers} rejected the token from the token callback: its identity, issuer "
+                f"or audience may be wrong, or it expires earlier than the callback says ({error.str()})")
     if TOKEN_ENDPOINT in settings:
         return (f"the server at {brokers} rejected the OAuth token: its issuer, audience or scope may be "
                 f"wrong, or it has expired. Ask the operator for a new invitation ({error.str()})")

@@ -13,13 +13,17 @@ from typing import Any, Callable, Iterable, Iterator, Mapping, NamedTuple, TypeV
 from confluent_kafka import (
     OFFSET_BEGINNING, OFFSET_END, Consumer, KafkaError, KafkaException, Message, Producer, TopicPartition)
 
-from anabranch._transport.access import is_rejected_login, is_token_outage, kafka_settings, refusal_message
+from anabranch._transport.access import (
+    callback_settings, is_rejected_login, is_token_outage, kafka_settings, refusal_message)
 from anabranch._transport.renewal import Renewal, replacement_settings
+from anabranch._transport.token_source import callback_for
+from anabranch._transport.tokens import tokens_of
 from anabranch.errors import AnabranchError, Away
 from anabranch.invitation import TOKEN_ENDPOINT, Invitation
 from anabranch.proxy import Route
 
 T = TypeVar("T")
+KafkaClient = TypeVar("KafkaClient", Consumer, Producer)
 
 LOG = logging.getLogger("anabranch.kafka")
 LOG.addHandler(logging.NullHandler())
@@ -86,9 +90,12 @@ class Cluster:
 
     def __init__(self, invitation: Invitation) -> None:
         self.brokers = ", ".join(invitation.brokers)
+        callback = callback_for(invitation)
+        self._tokens = None if callback is None else tokens_of(callback)
+        login = callback_settings(invitation, self._tokens) if self._tokens else kafka_settings(invitation)
         self._route = Route(invitation)
         self._settings: dict[str, Any] = {
-            **kafka_settings(invitation), "bootstrap.servers": ",".join(invitation.brokers),
+            **login, "bootstrap.servers": ",".join(invitation.brokers),
             "client.id": invitation.client or "anabranch",
             # This includes TLS and the login, about seven round trips.
             "socket.connection.setup.timeout.ms": 1000 * MAX_REQUEST_SECONDS,
@@ -117,6 +124,9 @@ class Cluster:
         return self._has_topics and time.monotonic() - self._unknown_since < BROKER_START
 
     def _is_refusal(self, error: KafkaError) -> bool:
+        if self._tokens and is_rejected_login(error) and is_refusal(error):
+            self._tokens.rejected()
+            return not (self._has_topics or self._tokens.has_just_failed)
         # While the token endpoint is down, librdkafka keeps presenting the token that was once accepted.
         may_be_expired = self._has_topics and TOKEN_ENDPOINT in self._settings and is_rejected_login(error)
         return is_refusal(error) and not may_be_expired
@@ -138,6 +148,8 @@ class Cluster:
         """What to raise where no answer has come."""
         self.require_access()
         self._trouble = self._route.trouble or self._trouble
+        if self._tokens and self._tokens.has_just_failed:
+            self._trouble = "the token callback gives no valid token"
         return Away(what or f"no answer from {self.brokers}"
                     + (f" ({self._trouble})" if self._trouble else ""))
 
@@ -187,14 +199,21 @@ class Cluster:
 
     def producer(self, **more: Any) -> Producer:
         """One that loses and repeats nothing while it lives, and tries until it is flushed."""
-        return Producer({
+        return _connected(Producer, {
             **self._settings, "acks": "all", "enable.idempotence": True, "message.timeout.ms": 0,
             "partitioner": "murmur2_random", "linger.ms": 0,
             # A batch is repeated as a whole after a cut, so large records travel alone.
             "batch.size": 1 << 19,
             # One record of 900 kB has to get through within the timeout, or begins anew for ever.
             "max.in.flight.requests.per.connection": 1, "socket.timeout.ms": 1000 * MAX_TRANSFER_SECONDS,
-            **more}, logger=LOG)
+            **more})
+
+
+def _connected(kind: type[KafkaClient], settings: dict[str, Any]) -> KafkaClient:
+    client = kind(settings, logger=LOG)
+    if "oauth_cb" in settings:
+        client.poll(0)  # older releases of confluent-kafka ask for the first token only then
+    return client
 
 
 class Resumable(NamedTuple):
@@ -241,7 +260,7 @@ class Reader:
             "max.partition.fetch.bytes": (4 if download else 1) * ABOUT_TWO_SEGMENTS,
             "fetch.max.bytes": 4 * ABOUT_TWO_SEGMENTS, "max.poll.interval.ms": A_DAY,
             "queued.max.messages.kbytes": 16_384, "stats_cb": self._activity, **(queue or {})}
-        self._consumer = Consumer(self._settings, logger=LOG)
+        self._consumer = _connected(Consumer, self._settings)
         self._read: set[int] = set()  # partitions that are read to their end
         self._assigned: set[int] = set()
 
@@ -445,8 +464,8 @@ class Follower(Reader):
         self._next.update((record.partition, record.offset + 1) for record in records)
         if self.renewal.is_due(self._has_answer):
             self._consumer.close()
-            self._consumer = Consumer(
-                {**self._settings, **replacement_settings(self.renewal.count)}, logger=LOG)
+            self._consumer = _connected(
+                Consumer, {**self._settings, **replacement_settings(self.renewal.count)})
             self._read = set()
             self._consumer.assign([TopicPartition(self.topic, *place) for place in self._next.items()])
         if self._reports_stalls and self.renewal.is_stalled:
