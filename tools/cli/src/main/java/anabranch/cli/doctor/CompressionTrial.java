@@ -11,6 +11,7 @@ import org.apache.kafka.clients.admin.NewTopic;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerConfig;
 import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.common.InvalidRecordException;
 import org.apache.kafka.common.errors.InterruptException;
 import org.apache.kafka.common.errors.RecordTooLargeException;
 import org.apache.kafka.common.errors.UnsupportedCompressionTypeException;
@@ -76,6 +77,7 @@ final class CompressionTrial {
       return true;
     } catch (ExecutionException e) {
       if (e.getCause() instanceof RecordTooLargeException
+          || e.getCause() instanceof InvalidRecordException
           || e.getCause() instanceof UnsupportedCompressionTypeException) {
         return false;
       }
