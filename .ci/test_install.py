@@ -193,7 +193,7 @@ class InstallationTest(unittest.TestCase):
         operator.run("anabranch jar")
         job = ROOT / "job/target/anabranch-job.jar"
         self.assertTrue((operator.folder / "anabranch-job.jar").read_bytes() == job.read_bytes())
-        self.assertIn("See 'anabranch jar --help'", operator.run("python -m anabranch jar", 2))
+        self.assertIn("See 'python -m anabranch jar --help'", operator.run("python -m anabranch jar", 2))
         self.assertIn("in a source checkout", operator.run("anabranch quickstart", 1))
         self.assertIn("install a JDK 17, 21 or 25", operator.run("anabranch serve", 1, JAVA_HOME="nowhere"))
         self.assertIn("pip install ./python/simulate", self.direct.run("anabranch serve", 1))

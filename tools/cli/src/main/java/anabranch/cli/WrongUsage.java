@@ -20,7 +20,8 @@ final class WrongUsage implements IParameterExceptionHandler {
     err.println("anabranch: " + failure.getMessage());
     if (command.getSubcommands().isEmpty()) {
       UnmatchedArgumentException.printSuggestions(failure, err);
-      err.printf("See '%s --help'.%n", command.getCommandSpec().qualifiedName());
+      // The writer substitutes the typed command only within one write, and printf makes several.
+      err.println("See '%s --help'.".formatted(command.getCommandSpec().qualifiedName()));
     } else if (!UnmatchedArgumentException.printSuggestions(failure, err)) {
       command.usage(err);
     }
