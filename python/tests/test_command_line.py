@@ -12,7 +12,7 @@ from manual import ROOT, needs_manual
 
 import anabranch
 from anabranch import launcher
-from anabranch._commands import dispatch
+from anabranch._commands import dispatch, run_command
 from anabranch._commands.command_line import command_names, overview
 from anabranch._server import jvm
 from anabranch.launcher import MAIN, java_command
@@ -120,6 +120,11 @@ def test_a_site_is_told_of_a_typing_error_and_not_of_jars(command):
     assert command("sit", "status", jars=False) == (
         2, "", "anabranch: unknown command 'sit'. Did you mean 'anabranch site'?\n")
     assert "need the server's jars" in command("--verbose", "serve", jars=False)[0]
+
+
+def test_an_abbreviation_of_release_0_3_keeps_its_meaning():
+    given = run_command._parser().parse_args("statistics visits --n age --numeric dose".split())
+    assert (given.numeric, given.name) == ([("age", None), ("dose", None)], None)
 
 
 def test_the_help_loads_no_command():

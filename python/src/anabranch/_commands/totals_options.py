@@ -17,6 +17,9 @@ def add_columns(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("dataset", metavar="DATASET", help="the table's name under `data` in each site.yaml")
     parser.add_argument("--numeric", metavar="COLUMN[=LOW:HIGH[:BINS]]", type=_numeric, nargs="+",
                         action="extend", default=[], help="columns of numbers, and their histograms' ranges")
+    # Release 0.3 had no --name, so it took this for an abbreviation.
+    parser.add_argument("--n", dest="numeric", type=_numeric, nargs="+", action="extend",
+                        help=argparse.SUPPRESS)
     parser.add_argument("--category", metavar="COLUMN=VALUE,...", type=_category, nargs="+", action="extend",
                         default=[], help="columns with the categories or labels to count")
 
