@@ -130,9 +130,10 @@ final class RunManagerCommand implements Callable<Integer> {
                         spec.commandLine(),
                         "runs resume from their checkpoints: set checkpoint.dir to a directory that all Flink processes share"));
     if (checkpoints.matches("[^/]*//[^/@]*:[^@]*@.*")) {
-      throw new ParameterException(
-          spec.commandLine(),
-          "checkpoint.dir contains a password, which Flink would log and display: move it to Flink's own configuration");
+      spec.commandLine()
+          .getErr()
+          .println(
+              "warning  checkpoint.dir contains a password, which Flink logs and displays, and which the run store keeps in the paths of checkpoints: move it to Flink's own configuration");
     }
     // A login in the URL is never sent, and would only appear in messages.
     FlinkRest rest =
