@@ -33,6 +33,7 @@ from anabranch._apps.folder import AppFolder  # noqa: E402
 SITES = "site-1", "site-2", "site-3"
 REPEATS = 5  # after one that warms up
 RUNS = 5, 50
+IDLE_CORES = 0.4
 Submit = Callable[[], object]  # submits a run of one round, and returns when it has ended
 
 NOTE = """
@@ -186,6 +187,19 @@ def flare(folder: pathlib.Path, note: str, venv: pathlib.Path) -> Iterator[Submi
         yield lambda: peer.run("python", "job.py", kits / "admin@example.org")
 
 
+def await_idle_machine() -> None:
+    def busy_seconds() -> float:
+        user, nice, system = pathlib.Path("/proc/stat").read_text().split()[1:4]
+        return (int(user) + int(nice) + int(system)) / os.sysconf("SC_CLK_TCK")
+
+    for _ in range(20):
+        before = busy_seconds()
+        time.sleep(3)
+        if busy_seconds() - before < 3 * IDLE_CORES:
+            return
+    print("the machine is not idle", flush=True)
+
+
 def start(folder: pathlib.Path, peers: argparse.Namespace) -> None:
     """Prints the seconds from starting the submit command to the first call of `fit` at any site."""
     pauses = random.Random(1)
@@ -196,6 +210,7 @@ def start(folder: pathlib.Path, peers: argparse.Namespace) -> None:
         own.mkdir()
         with system(own, NOTE.format(file=str(own / "fits")), venv) as submit:
             for _ in range(1 + REPEATS):
+                await_idle_machine()
                 time.sleep(pauses.uniform(1, 4))  # so that no polling interval is always hit or missed
                 (own / "fits").write_text("")
                 began = time.time()

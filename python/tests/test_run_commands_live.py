@@ -7,7 +7,7 @@ import subprocess
 import sys
 
 import pytest
-from consortium import Consortium, write_app
+from consortium import Consortium, get_json, write_app
 from safetensors.numpy import load_file
 
 from anabranch._apps.folder import AppFolder
@@ -46,6 +46,17 @@ def held_by_west(study, *options):
                               "--format", "json"))["id"]
     study.until((study.home("west") / "holding").exists)
     return run
+
+
+def test_an_idle_server_warms_up_and_leaves_nothing_behind(study):
+    study.said("operator", "web UI")
+    study.until(lambda: not (study.home("operator") / "runs/default/run-store/warm-up").exists())
+
+    jobs = get_json(f"http://localhost:{study.web}/jobs/overview")["jobs"]
+    assert [(job["name"], job["state"]) for job in jobs] == [("anabranch: default-runs-warm-up", "CANCELED")]
+    study.until(lambda: all(folder.name.endswith("-delete")
+                            for folder in study.home("operator").rglob("default-runs-warm-up.*")))
+    assert not study.runs.list() and "warning" not in study.output("operator")
 
 
 def test_single_run_commands_steer_a_submitted_run(study, tmp_path):

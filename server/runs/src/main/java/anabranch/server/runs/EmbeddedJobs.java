@@ -79,6 +79,11 @@ public final class EmbeddedJobs implements RunJobs {
     };
   }
 
+  @Override
+  public void warmUp(Map<String, String> settings, Path folder) throws Exception {
+    WarmUpJob.run(this, settings, folder);
+  }
+
   private static void requireSpace(DiskSpace disk) throws IOException {
     Optional<String> shortage = disk.shortage();
     if (shortage.isPresent()) {

@@ -43,6 +43,15 @@ public interface RunJobs {
         "--savepoint is for run-manager: serve keeps a run's checkpoint in " + checkpoints);
   }
 
+  /**
+   * Shortens the start of the first run, if that is possible. Called once, while the server is
+   * idle.
+   *
+   * @param settings of a job that has no sites
+   * @param folder for temporary files
+   */
+  default void warmUp(Map<String, String> settings, Path folder) throws Exception {}
+
   /** Deletes the checkpoints that are not in the run's own folder. */
   default void deleteCheckpoints(String federation) throws IOException {}
 

@@ -17,8 +17,11 @@ import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import org.apache.flink.util.FileUtils;
 
@@ -54,6 +57,9 @@ public final class RunManager implements AutoCloseable {
 
   /** Null until it is needed, so that a server without enrolled sites opens no connection. */
   private RunTopics topics;
+
+  /** Null until a run has started or the warm-up has. */
+  private volatile Future<?> warmUp;
 
   private List<String> crowding = List.of();
   private volatile boolean closed;
@@ -268,6 +274,7 @@ public final class RunManager implements AutoCloseable {
           showOutage(warned);
         }
         followSites();
+        warmUpIfIdle();
         // One change usually leads to the next, whereas a run may wait or train for days.
         wait(
             System.nanoTime() - changedAt < BUSY_AFTER_CHANGE.toNanos()
@@ -282,6 +289,21 @@ public final class RunManager implements AutoCloseable {
       if (topics != null) {
         topics.close();
       }
+    }
+  }
+
+  private void warmUpIfIdle() {
+    if (warmUp == null && !closed && active.isEmpty() && sites.hasStandingSite()) {
+      // Its outcome is of no interest: whatever it fails on, the first run reports.
+      warmUp =
+          context
+              .threads()
+              .submit(
+                  () -> {
+                    host.jobs()
+                        .warmUp(context.settings().ofWarmUp(), store.folder().resolve("warm-up"));
+                    return null;
+                  });
     }
   }
 
@@ -413,6 +435,7 @@ public final class RunManager implements AutoCloseable {
       if (running.size() < host.maxRuns()
           && willing.size() - busy.size() >= next.run().current().neededSites()) {
         next.start();
+        warmUp = Objects.requireNonNullElse(warmUp, CompletableFuture.completedFuture(null));
         wake();
         continue;
       }
@@ -484,6 +507,9 @@ public final class RunManager implements AutoCloseable {
     try (lock) {
       Files.deleteIfExists(store.folder().resolve(RunRoutes.ENDPOINT));
       thread.join(TimeUnit.SECONDS.toMillis(STOP_SECONDS));
+      if (warmUp != null) {
+        warmUp.cancel(true);
+      }
       context.threads().shutdown();
       context.threads().awaitTermination(STOP_SECONDS, TimeUnit.SECONDS);
     } catch (InterruptedException e) {

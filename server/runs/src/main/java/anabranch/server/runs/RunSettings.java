@@ -130,6 +130,11 @@ final class RunSettings {
     return all;
   }
 
+  /** Returns all keys of the job that {@link RunJobs#warmUp} may start. */
+  Map<String, String> ofWarmUp() throws IOException {
+    return complete(Map.of(), serverConfig.federation() + "-runs-warm-up", null);
+  }
+
   private Map<String, String> complete(
       Map<String, String> settings, String federation, Openers openers) throws IOException {
     Map<String, String> all = new TreeMap<>(server);
