@@ -144,6 +144,11 @@ def test_a_stored_suspended_run_says_until_when_it_can_be_resumed():
     assert "'anabranch run resume 7' works until" in run.reason
 
 
+def test_a_stored_run_has_flinks_newest_exception_in_full():
+    run, = anabranch.Runs(FIXTURE.with_name("cluster-run-1")).list()
+    assert run.flink["state"] == "CANCELED" and run.flink["exception"].endswith("Call: listNodes")
+
+
 def test_a_stored_list_of_sites_and_a_runs_labels_open():
     runs = anabranch.Runs(FIXTURE.with_name("site-list-1"))
     run, = runs.list()

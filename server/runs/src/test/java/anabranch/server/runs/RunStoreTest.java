@@ -50,6 +50,19 @@ class RunStoreTest {
   }
 
   @Test
+  void drainedStoreOfAClusterKeepsFlinksStatusAndTheNewestCheckpoint() throws IOException {
+    RunStore store = new RunStore(FIXTURE.resolveSibling("cluster-run-1").resolve(RunStore.NAME));
+    Run run = store.get(14);
+
+    assertThat(store.isDrained()).isTrue();
+    assertThat(run.status().flink.exception()).contains("Timed out waiting for a node assignment");
+    assertThat(Documents.JSON.readTree(Documents.encode(run.status())))
+        .isEqualTo(Documents.JSON.readTree(run.folder().resolve(Run.STATUS).toFile()));
+    assertThat(new ClusterCheckpoints(run.checkpoints()).newest(Optional.empty()).orElseThrow())
+        .endsWith("/chk-30");
+  }
+
+  @Test
   void unfinishedMaskedRunKeepsItsKeysAndFollowsTheServersAddress() throws Exception {
     Run run = copy().get(10);
     RunSettings settings =
