@@ -97,8 +97,9 @@ def approval_and_hanging_site(operator, study):
     operator.look(operator.page, "run")
 
     operator.click("Pause")
-    expect(operator.state(run)).to_have_text("paused")
+    expect(operator.page.locator("#reason")).to_contain_text("it pauses after this round")
     (study.home("east") / "go").touch()
+    expect(operator.state(run)).to_have_text("paused")
     expect(operator.page.locator("#open")).to_be_hidden()
     expect(operator.page.locator("#rounds summary")).to_have_count(4)
     operator.click("Resume")

@@ -53,15 +53,24 @@ globalThis.runPage = {
   },
 
   drawReason() {
-    if (this.run) setText(d3.select("#reason"), view.trouble ?? details(this.run));
+    if (!this.run) return;
+    const parts = [details(this.run), this.outlook(this.run)];
+    setText(d3.select("#reason"), view.trouble ?? parts.filter(Boolean).join("; "));
+  },
+
+  /** What follows the open round. A hanging site can delay that for long. */
+  outlook(run) {
+    const reason = run.state === "RUNNING" && view.now?.state === "RUNNING" && view.now.reason || "";
+    return reason.includes("paused after this round") ? "it pauses after this round"
+      : reason.includes("this round is the last") ? "it finishes after this round" : "";
   },
 
   drawButtons(run) {
     const isRunning = run.state === "RUNNING", trains = run.task === "training";
     // A paused run may have given its slot to another, and then waits in the queue.
-    const isPaused = !hasEnded(run) && view.now?.state === "PAUSED";
-    d3.select("#pause").property("disabled", !isRunning || view.now?.state !== "RUNNING");
-    d3.select("#resume").property("disabled", !isPaused && !isSuspended(run));
+    const isPaused = !hasEnded(run) && view.now?.state === "PAUSED", isEnding = Boolean(this.outlook(run));
+    d3.select("#pause").property("disabled", !isRunning || view.now?.state !== "RUNNING" || isEnding);
+    d3.select("#resume").property("disabled", !isPaused && !isEnding && !isSuspended(run));
     d3.selectAll("#rollback, #finish").property("hidden", !trains).property("disabled", !isRunning);
     d3.select("#stop").property("hidden", false).property("disabled", hasEnded(run) && !isSuspended(run));
     d3.select("#download").property("hidden", !trains)
