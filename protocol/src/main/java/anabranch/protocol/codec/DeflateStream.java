@@ -2,6 +2,7 @@
 package anabranch.protocol.codec;
 
 import anabranch.protocol.Bytes;
+import anabranch.protocol.Internal;
 import anabranch.protocol.codec.MalformedUpdateException.Reason;
 import java.io.ByteArrayOutputStream;
 import java.nio.ByteBuffer;
@@ -12,7 +13,8 @@ import java.util.zip.Deflater;
 import java.util.zip.Inflater;
 
 /** One raw DEFLATE stream of several sections, each with its own Huffman codes. */
-final class DeflateStream {
+@Internal
+public final class DeflateStream {
 
   /** Below this many bytes, separate codes cost more than they save. */
   private static final int SHORT = 256;
@@ -22,7 +24,7 @@ final class DeflateStream {
   private DeflateStream() {}
 
   /** Appends the compressed concatenation of the sections. */
-  static void deflate(List<byte[]> sections, ByteArrayOutputStream out) {
+  public static void deflate(List<byte[]> sections, ByteArrayOutputStream out) {
     List<byte[]> parts = sections.stream().filter(section -> section.length > 0).toList();
     if (size(parts) < SHORT) {
       ByteBuffer joined = ByteBuffer.allocate(size(parts));

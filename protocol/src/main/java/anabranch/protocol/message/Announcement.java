@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.protocol.message;
 
+import anabranch.protocol.Internal;
 import anabranch.protocol.model.Digest;
 import java.util.List;
 import java.util.Set;
@@ -113,6 +114,37 @@ public record Announcement(
         state,
         stateReason,
         plan,
+        receipts,
+        opening);
+  }
+
+  /** The same announcement with an entry added to its plan's {@link TrainingSettings#extra}. */
+  @Internal
+  public Announcement withPlanExtra(String key, String value) {
+    return new Announcement(
+        federation,
+        incarnation,
+        sequence,
+        modelVersion,
+        manifest,
+        blocks,
+        state,
+        stateReason,
+        new Plan(
+            plan.planId(),
+            plan.previousPlanId(),
+            plan.round(),
+            plan.cohort(),
+            plan.assignment(),
+            plan.seed(),
+            plan.durationMillis(),
+            plan.training().withExtra(key, value),
+            plan.encoding(),
+            plan.grids(),
+            plan.maxSamples(),
+            plan.draw(),
+            plan.restMillis(),
+            plan.protection()),
         receipts,
         opening);
   }

@@ -36,33 +36,7 @@ public final class ElectedGroups {
         bySegment.entrySet().stream()
             .map(e -> e.getKey() + ":" + Base64.getEncoder().encodeToString(e.getValue().toArray()))
             .collect(Collectors.joining(","));
-    Plan plan = open.plan();
-    return new Announcement(
-        open.federation(),
-        open.incarnation(),
-        open.sequence(),
-        open.modelVersion(),
-        open.manifest(),
-        open.blocks(),
-        open.state(),
-        open.stateReason(),
-        new Plan(
-            plan.planId(),
-            plan.previousPlanId(),
-            plan.round(),
-            plan.cohort(),
-            plan.assignment(),
-            plan.seed(),
-            plan.durationMillis(),
-            plan.training().withExtra(KEY, text),
-            plan.encoding(),
-            plan.grids(),
-            plan.maxSamples(),
-            plan.draw(),
-            plan.restMillis(),
-            plan.protection()),
-        open.receipts(),
-        open.opening());
+    return open.withPlanExtra(KEY, text);
   }
 
   /**
