@@ -7,6 +7,7 @@ import anabranch.protocol.codec.Hidden;
 import anabranch.protocol.codec.Reference;
 import anabranch.protocol.codec.SegmentUpdate;
 import anabranch.protocol.codec.TransformCode;
+import anabranch.protocol.lowrank.LowRankSum;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.ClientUpdate;
 import anabranch.protocol.message.Noise;
@@ -28,6 +29,7 @@ import java.util.HashMap;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.function.BiFunction;
 import java.util.function.Supplier;
 
@@ -84,6 +86,7 @@ public final class Opener {
     long planId;
     try {
       MaskedBuffers.Terms.of(plan);
+      LowRankSum.of(plan);
       uploaded = UploadTerms.segments(plan, manifest);
       planId = UploadTerms.firstPlanId(plan);
     } catch (IllegalArgumentException e) {
@@ -115,7 +118,9 @@ public final class Opener {
             0,
             1,
             1,
-            Map.of(MaskedBuffers.SUPPORT_METRIC, 1.0),
+            LowRankSum.of(plan).isEmpty()
+                ? Map.of(MaskedBuffers.SUPPORT_METRIC, 1.0)
+                : Map.of(MaskedBuffers.SUPPORT_METRIC, 1.0, LowRankSum.SUPPORT_METRIC, 1.0),
             List.of());
     return ProtectedUpdate.sealed(asking.federation(), plan.protection(), head, segments)
         .map(key::sign)
@@ -150,14 +155,16 @@ public final class Opener {
   private SegmentUpdate share(
       Plan plan, ModelManifest manifest, Segment segment, List<Map<Integer, byte[]>> seeds) {
     Positions positions = Positions.of(manifest, segment, plan.encoding(), plan.seed());
-    int bits = plan.protection().bits();
     BiFunction<Masks, Integer, long[]> share =
         (masks, count) -> key.share(masks, seeds, plan.planId(), segment.index(), count);
     boolean buffer = segment.role() == Role.BUFFER;
+    Optional<LowRankSum> lowRank = LowRankSum.of(plan).filter(sum -> !buffer);
+    int bits = lowRank.map(LowRankSum::bits).orElse(plan.protection().bits());
     int words =
         SparseSum.of(plan, manifest, segment.block())
             .filter(sparse -> !buffer)
             .map(sparse -> sparse.maxWords(segment.length()))
+            .or(() -> lowRank.map(sum -> sum.words(manifest, segment)))
             .orElseGet(positions::count);
     Bytes values =
         MaskedBuffers.of(plan, manifest, segment)

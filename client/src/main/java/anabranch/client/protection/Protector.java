@@ -3,6 +3,7 @@ package anabranch.client.protection;
 
 import anabranch.client.train.TrainingResult;
 import anabranch.protocol.codec.Sparsification;
+import anabranch.protocol.lowrank.SharedLowRank;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.ClientUpdate;
 import anabranch.protocol.message.InnovationTerms;
@@ -111,6 +112,9 @@ public final class Protector {
     Refused.unless(
         noise == null || !plan.evaluates(),
         "the plan asks for an evaluation, which differential privacy does not cover");
+    Refused.unless(
+        plan.evaluates() || SharedLowRank.of(plan.encoding()).isEmpty(),
+        "only Python sites support shared-low-rank: use the Python package, or another encoding.preset");
     Optional<SparseSum.Mode> sparse = SparseSum.modeOf(plan);
     sparse.ifPresent(mode -> admitSparse(plan, mode));
     Refused.unless(
@@ -129,6 +133,7 @@ public final class Protector {
       // With slices it cannot read that sum, but client-level noise would not cover the residual.
       Refused.unless(
           !plan.encoding().errorFeedback()
+              || plan.evaluates() && SharedLowRank.of(plan.encoding()).isPresent()
               || EncryptedSlices.of(plan).isPresent()
                   && (noise == null || !noise.protectsClients()),
           "the plan has error feedback");

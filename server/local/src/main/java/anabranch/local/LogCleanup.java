@@ -11,7 +11,9 @@ import anabranch.kafka.broker.BrokerLogs;
 import anabranch.local.NeededVersions.Needed;
 import anabranch.protocol.Topic;
 import anabranch.protocol.Topics;
+import anabranch.protocol.lowrank.SharedLowRank;
 import anabranch.protocol.message.Announcement;
+import anabranch.protocol.message.BlockVersion;
 import anabranch.protocol.model.ModelManifest;
 import java.io.IOException;
 import java.time.Duration;
@@ -60,6 +62,9 @@ final class LogCleanup implements AutoCloseable {
   private final Thread thread = new Thread(this::run, "log-cleanup");
   private ModelManifest manifest;
 
+  /** A block needs its newest directions whenever it is trained next. */
+  private long directionsSince;
+
   private LogCleanup(BrokerLogs logs, FederationConfig config, KafkaConnection connection) {
     this.logs = logs;
     this.config = config;
@@ -100,6 +105,12 @@ final class LogCleanup implements AutoCloseable {
   private void take(Announcement announcement) {
     long now = System.currentTimeMillis();
     sites.take(announcement, now);
+    directionsSince =
+        announcement.blocks().stream()
+            .filter(block -> block.version() > 0)
+            .mapToLong(BlockVersion::publishedAt)
+            .min()
+            .orElse(now);
     ring.add(Needed.of(announcement, now));
     if (ring.size() > Announcement.RING) {
       ring.remove();
@@ -122,6 +133,9 @@ final class LogCleanup implements AutoCloseable {
             ring.stream().mapToLong(Needed::deltasSince).min().orElseThrow(),
             // A site that is further behind is better off with the snapshot.
             Math.min(versions, logs.timeOfNewest(topics.deltas(), modelBytes)));
+    if (SharedLowRank.of(config.encoding()).isPresent()) {
+      deltas = Math.min(deltas, directionsSince);
+    }
     Duration delay = FAST_FETCH;
     // Nothing replaces the newest version, so sites that were given it need no hold yet.
     long newest = ring.getLast().publishedAt();

@@ -60,7 +60,8 @@ public final class OrderBook {
                 buffer ? terms.wideBuffers() : null,
                 buffer ? null : terms.uplink(),
                 buffer ? null : terms.sparse(),
-                terms.dampedDownlink())));
+                terms.dampedDownlink(),
+                buffer ? null : terms.lowRank())));
   }
 
   /**

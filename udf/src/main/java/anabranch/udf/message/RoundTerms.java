@@ -5,6 +5,7 @@ import anabranch.protocol.codec.EncodingSettings;
 import anabranch.protocol.codec.Reference;
 import anabranch.protocol.codec.Sparsification;
 import anabranch.protocol.codec.TransformCode;
+import anabranch.protocol.lowrank.LowRankSum;
 import anabranch.protocol.privacy.MaskedBuffers;
 import anabranch.protocol.privacy.SparseSum;
 import anabranch.udf.aggregation.Bands;
@@ -28,6 +29,7 @@ import anabranch.udf.aggregation.rule.AggregationRule;
  * @param uplink which elements clients send, for the segments that they leave out; null for all
  * @param sparse layout of a masked parameter segment with a sparse encoding; else null
  * @param dampedDownlink whether the downlink has damped feedback; plain in rounds of older releases
+ * @param lowRank of a parameter segment under {@code shared-low-rank}; else null
  */
 public record RoundTerms(
     AggregationRule rule,
@@ -42,7 +44,39 @@ public record RoundTerms(
     MaskedBuffers.Terms wideBuffers,
     Sparsification uplink,
     SparseSum sparse,
-    boolean dampedDownlink) {
+    boolean dampedDownlink,
+    LowRankSum lowRank) {
+
+  public RoundTerms(
+      AggregationRule rule,
+      ServerOptimizer optimizer,
+      Reference reference,
+      TransformCode transform,
+      int unitExponent,
+      EncodingSettings downlink,
+      Probe probe,
+      int maskBits,
+      Bands bands,
+      MaskedBuffers.Terms wideBuffers,
+      Sparsification uplink,
+      SparseSum sparse,
+      boolean dampedDownlink) {
+    this(
+        rule,
+        optimizer,
+        reference,
+        transform,
+        unitExponent,
+        downlink,
+        probe,
+        maskBits,
+        bands,
+        wideBuffers,
+        uplink,
+        sparse,
+        dampedDownlink,
+        null);
+  }
 
   public RoundTerms(
       AggregationRule rule,

@@ -17,6 +17,8 @@ import anabranch.udf.stage.freezing.Movement;
  * @param spoiled whether it stayed as it was since the sum of its round could not be had
  * @param elected the encoded groups that its masked round voted for; null without a vote
  * @param residualGrew whether its downlink residual was found to grow in this version
+ * @param directions digest of those that were published with it; null without any
+ * @param saturated whether clients keep exceeding the ranges of those
  */
 public record Sealed(
     int segment,
@@ -27,7 +29,33 @@ public record Sealed(
     Movement movement,
     boolean spoiled,
     Bytes elected,
-    boolean residualGrew) {
+    boolean residualGrew,
+    Digest directions,
+    boolean saturated) {
+
+  public Sealed(
+      int segment,
+      long sequence,
+      long version,
+      Digest digest,
+      double squaredChange,
+      Movement movement,
+      boolean spoiled,
+      Bytes elected,
+      boolean residualGrew) {
+    this(
+        segment,
+        sequence,
+        version,
+        digest,
+        squaredChange,
+        movement,
+        spoiled,
+        elected,
+        residualGrew,
+        null,
+        false);
+  }
 
   public Sealed(
       int segment,

@@ -58,6 +58,10 @@ public final class ValidateDeltasFunction extends ProcessFunction<ConsumedRecord
       out.collect(RecordHeader.Unusable.of(record, Reason.UNREADABLE, e.getMessage()));
       return;
     }
+    if (read.version() < 0) {
+      // Directions of shared-low-rank. A job without state starts from random ones.
+      return;
+    }
     if (read.segment() < 0 || read.segment() >= manifest.segments().size()) {
       out.collect(
           RecordHeader.Unusable.of(

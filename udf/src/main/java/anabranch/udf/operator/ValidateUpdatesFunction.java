@@ -182,7 +182,7 @@ public final class ValidateUpdatesFunction extends ProcessFunction<ConsumedRecor
       reader.check(part, segment, update.round());
       payloadBytes += (long) part.index().length() + part.values().length();
       denseBytes += (long) Float.BYTES * segment.length();
-      if (reader.hides()) {
+      if (reader.hides(segment)) {
         continue;
       }
       boolean buffer = segment.role() == Role.BUFFER;

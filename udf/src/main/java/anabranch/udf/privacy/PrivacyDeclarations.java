@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.privacy;
 
+import anabranch.protocol.Internal;
 import anabranch.protocol.message.Noise;
 import anabranch.protocol.message.Protection;
 import anabranch.udf.choice.Capability;
@@ -40,6 +41,23 @@ public final class PrivacyDeclarations {
               Capability.WEIGHTED_MEAN,
               Capability.SAMPLE_WEIGHTS,
               Capability.FIXED_NORM_LIMIT)
+          .rulingOut(
+              Capability.INDEPENDENT_UPDATES,
+              Capability.INDIVIDUAL_UPDATES,
+              Capability.SCALABLE_UPDATES,
+              Capability.READABLE_UPDATES);
+
+  /** The preset {@code shared-low-rank}, whose words mean something only in their sum. */
+  @Internal
+  public static final Declaration LOW_RANK_SUM =
+      Declaration.NONE
+          .needing(
+              Capability.SYNCHRONOUS,
+              Capability.PLAIN_TRAINING,
+              Capability.LINEAR_SUM,
+              Capability.WEIGHTED_MEAN,
+              Capability.SAMPLE_WEIGHTS,
+              Capability.READABLE_MODEL)
           .rulingOut(
               Capability.INDEPENDENT_UPDATES,
               Capability.INDIVIDUAL_UPDATES,

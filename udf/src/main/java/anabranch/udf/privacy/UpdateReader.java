@@ -2,6 +2,7 @@
 package anabranch.udf.privacy;
 
 import anabranch.protocol.Bytes;
+import anabranch.protocol.Internal;
 import anabranch.protocol.avro.Records;
 import anabranch.protocol.codec.Dense;
 import anabranch.protocol.codec.EncodingSettings;
@@ -11,6 +12,7 @@ import anabranch.protocol.codec.MalformedUpdateException.Reason;
 import anabranch.protocol.codec.Seeded;
 import anabranch.protocol.codec.SegmentUpdate;
 import anabranch.protocol.codec.SplitMix64;
+import anabranch.protocol.lowrank.SharedLowRank;
 import anabranch.protocol.message.ClientUpdate;
 import anabranch.protocol.message.Envelope;
 import anabranch.protocol.message.Protection;
@@ -33,6 +35,7 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.util.Arrays;
 import java.util.Optional;
+import java.util.stream.IntStream;
 
 /**
  * Takes updates out of their envelopes, and checks what can be checked of values that are hidden.
@@ -71,12 +74,14 @@ public final class UpdateReader {
   private final ModelManifest manifest;
   private final ExchangeKey key;
   private final EncodingSettings common;
+  private final SharedLowRank lowRank;
 
   private UpdateReader(Source source, ModelManifest manifest) {
     this.source = source;
     this.protection = source.privacy().protection();
     this.manifest = manifest;
     this.common = source.common() == null ? null : source.common().withoutFrozenBlocks(manifest);
+    this.lowRank = common == null ? null : SharedLowRank.of(common).orElse(null);
     this.key = protection.kind().seals() ? readKey(source.privacy()) : null;
   }
 
@@ -165,6 +170,16 @@ public final class UpdateReader {
     return protection.kind().hides();
   }
 
+  /** Whether a segment has words that mean something only in the round's sum. */
+  @Internal
+  public boolean hides(Segment segment) {
+    return hides() || isLowRank(segment);
+  }
+
+  private boolean isLowRank(Segment segment) {
+    return lowRank != null && segment.role() != Role.BUFFER;
+  }
+
   /**
    * Refuses a segment with other positions than all have, and hidden values that could not be
    * added.
@@ -179,6 +194,10 @@ public final class UpdateReader {
     if (manifest.encryption() != null
         && segment.role() != Role.BUFFER
         && EncryptedSlices.isUnchanged(part)) {
+      return;
+    }
+    if (isLowRank(segment)) {
+      checkLowRank(part, segment);
       return;
     }
     if (isSparseSum(segment)) {
@@ -203,6 +222,23 @@ public final class UpdateReader {
           Reason.WRONG_PROTECTION,
           "segment %d does not have %d %s values"
               .formatted(segment.index(), part.count(), protection.kind().keyword()));
+    }
+  }
+
+  /** The width of the words depends on the plan, and is checked when they are added. */
+  private void checkLowRank(SegmentUpdate part, Segment segment) throws MalformedUpdateException {
+    int words = lowRank.words(manifest, segment);
+    boolean fits =
+        IntStream.rangeClosed(SharedLowRank.bits(1), SharedLowRank.bits(SharedLowRank.MAX_SITES))
+            .anyMatch(bits -> part.values().length() == Hidden.packedBytes(words, bits));
+    if (!fits
+        || !(part.valueCode() instanceof Hidden)
+        || !(part.indexCode() instanceof Dense)
+        || part.index().length() > 0) {
+      throw new MalformedUpdateException(
+          Reason.WRONG_PROTECTION,
+          "segment %d does not have the %d words of %s, which needs a Python site of release 0.4 or later: upgrade it"
+              .formatted(segment.index(), words, common.preset()));
     }
   }
 

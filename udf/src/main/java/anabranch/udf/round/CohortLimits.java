@@ -37,7 +37,7 @@ public final class CohortLimits {
   public static boolean isNamed(FederationPolicy policy, int cohort) {
     return cohort <= MOST_NAMED
         || policy.training().noise() != null
-        || policy.privacy().kind().hides()
+        || policy.clientsWeigh()
         || policy.round().trigger().mostStaleness() > 0
         || policy.aggregation().selection().isOn();
   }

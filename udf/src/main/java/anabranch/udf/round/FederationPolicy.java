@@ -3,6 +3,7 @@ package anabranch.udf.round;
 
 import anabranch.protocol.Internal;
 import anabranch.protocol.codec.EncodingSettings;
+import anabranch.protocol.lowrank.SharedLowRank;
 import anabranch.protocol.message.MethodTerms;
 import anabranch.protocol.message.Protection;
 import anabranch.protocol.message.Span;
@@ -129,6 +130,15 @@ public record FederationPolicy(
         encoding.reference());
   }
 
+  /** Whether the job gets integers that clients have already multiplied by their weights. */
+  boolean clientsWeigh() {
+    return privacy.kind().hides() || isLowRank();
+  }
+
+  boolean isLowRank() {
+    return SharedLowRank.of(encoding).isPresent();
+  }
+
   private boolean noisesClients() {
     return training.noise() != null && training.noise().protectsClients();
   }
@@ -138,7 +148,9 @@ public record FederationPolicy(
     return new UpdateReader.Source(
         federation,
         privacy,
-        privacy.protection().needsCommonPositions(training.noise()) ? encoding : null,
+        isLowRank() || privacy.protection().needsCommonPositions(training.noise())
+            ? encoding
+            : null,
         seed);
   }
 
@@ -210,6 +222,7 @@ public record FederationPolicy(
         cohort.sampling() instanceof Uniform || cohort.sampling() instanceof OrnsteinUhlenbeck;
     return Stream.of(
             Map.entry("protection.kind", privacy.kind().hides()),
+            Map.entry("encoding.preset", isLowRank()),
             Map.entry("protection.bits", privacy.protection().bits() > 0),
             Map.entry("noise.by", training.noise() != null),
             Map.entry("cohort.sampling", !ignoresSize),

@@ -2,6 +2,8 @@
 package anabranch.udf.round;
 
 import anabranch.protocol.codec.SplitMix64;
+import anabranch.protocol.lowrank.LowRankSum;
+import anabranch.protocol.lowrank.SharedLowRank;
 import anabranch.protocol.message.Assignment;
 import anabranch.protocol.message.BlockGrid;
 import anabranch.protocol.message.ClientCheckIn;
@@ -100,6 +102,15 @@ final class RoundOpening {
                     policy.round().maxDeadline())),
             policy,
             contributions);
+    if (policy.isLowRank()) {
+      training =
+          LowRankSum.declare(
+              training,
+              totalWeight(cohort, maxWeight, cohort.size()),
+              policy.bounds().parameters(),
+              // A round may have failed because the directions are no longer on their topic.
+              state.backoff.failuresInRow() == 0);
+    }
     Plan plan =
         new Plan(
             state.rounds.planId(state.incarnation(), round, policy.settings()),
@@ -129,7 +140,7 @@ final class RoundOpening {
                             manifest.blocks().get(b), policy, greatest, contributions, ranges))
                 .toList(),
             // Who hides an update weighs it, and has to come to the weight that it has here.
-            policy.privacy().kind().hides() ? maxWeight : policy.round().maxSamples(),
+            policy.clientsWeigh() ? maxWeight : policy.round().maxSamples(),
             drawn.draw(),
             policy.cohort().restMillis(eligible.size(), state.rounds.lastRoundMillis()),
             policy.privacy().forPlan(totalWeight(cohort, maxWeight)));
@@ -194,7 +205,9 @@ final class RoundOpening {
     return Math.max(
         policy.round().quorum(),
         Math.min(
-            CohortLimits.comparable(manifest, policy.aggregation()),
+            policy.isLowRank()
+                ? SharedLowRank.MAX_SITES
+                : CohortLimits.comparable(manifest, policy.aggregation()),
             Math.min(
                 Math.min(announceable(fit.eligible()), ProtectedRanges.maxUpdates(manifest)),
                 PrivacyPolicy.mostContributors(policy.privacy().protection().bits()))));
@@ -233,7 +246,8 @@ final class RoundOpening {
                   ? null
                   : plan.encoding().ofBlock(manifest, grid.block()).sparsification(),
               SparseSum.of(plan, manifest, grid.block()).orElse(null),
-              downlink != null && downlink.feedback() == DownlinkFeedback.DAMPED);
+              downlink != null && downlink.feedback() == DownlinkFeedback.DAMPED,
+              LowRankSum.of(plan).orElse(null));
       manifest
           .segmentsOf(grid.block())
           .forEach(
@@ -276,16 +290,19 @@ final class RoundOpening {
     if (manifest.encryption() == null) {
       return 0;
     }
-    Stream<String> awaited = state.earlier.awaited().stream();
     long doubled =
         (long) policy.updatesOfVersion()
             << (policy.round().trigger().mostStaleness() == 0 ? state.backoff.doublings() : 0);
-    return Stream.concat(cohort.stream(), awaited)
+    return totalWeight(cohort, maxWeight, doubled);
+  }
+
+  private long totalWeight(List<String> cohort, long maxWeight, long updates) {
+    return Stream.concat(cohort.stream(), state.earlier.awaited().stream())
         .map(state.registry::get)
         .filter(Objects::nonNull)
         .map(client -> Math.min(maxWeight, state.registry.samplesOf(client)))
         .sorted(Comparator.reverseOrder())
-        .limit(doubled)
+        .limit(updates)
         .reduce(0L, (sum, weight) -> sum + Math.min(weight, Long.MAX_VALUE - sum));
   }
 

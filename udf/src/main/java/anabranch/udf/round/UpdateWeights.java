@@ -63,7 +63,7 @@ final class UpdateWeights {
 
   /** A hidden update is already multiplied by its weight, so the job cannot lower that. */
   boolean isOverweight(RecordHeader.Update update, ClientCheckIn client, OpenRound round) {
-    return policy.privacy().kind().hides()
+    return policy.clientsWeigh()
         && !round.plan().evaluates()
         && capped(update, client, round).value()
             < Math.min(update.samples(), round.plan().maxSamples());

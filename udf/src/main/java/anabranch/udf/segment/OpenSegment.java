@@ -9,6 +9,7 @@ import anabranch.protocol.codec.EncodingSettings;
 import anabranch.protocol.codec.InfiniteBuffers;
 import anabranch.protocol.codec.Reference;
 import anabranch.protocol.codec.SegmentUpdate;
+import anabranch.protocol.lowrank.Directions;
 import anabranch.protocol.message.ControlRecord;
 import anabranch.protocol.message.GramMatrix;
 import anabranch.protocol.message.Mixing;
@@ -240,6 +241,7 @@ final class OpenSegment {
       }
       residual.set(null);
       downlink.reset();
+      store.directions.put(null);
       if (store.average.get() != null) {
         store.average.put(model.get().clone());
       }
@@ -292,6 +294,10 @@ final class OpenSegment {
     return ((Order.Begin) begin.get()).terms();
   }
 
+  private LowRankSegment lowRank(int segment) {
+    return new LowRankSegment(terms().lowRank(), manifest, manifest.segments().get(segment));
+  }
+
   private BandSums bands(long[][] stored) {
     return new BandSums(terms().bands() == null ? Bands.OF_OLDER_ROUND : terms().bands(), stored);
   }
@@ -300,6 +306,9 @@ final class OpenSegment {
     if (terms().wideBuffers() != null) {
       return new WideBufferSum(manifest, fold.segment(), terms().wideBuffers())
           .add(before, fold, payload.update().values());
+    }
+    if (terms().lowRank() != null) {
+      return lowRank(fold.segment()).add(before, fold, payload.update());
     }
     if (terms().sparse() != null) {
       return new SparseMaskedSum(terms().sparse(), manifest.segments().get(fold.segment()))
@@ -375,6 +384,9 @@ final class OpenSegment {
     }
     sums.set(together(sums.get(), gathering == null ? null : gathering.sums));
     ServerStep.Mean wide = null;
+    if (terms().lowRank() == null && store.directions.get() != null) {
+      store.directions.put(null);
+    }
     if (weight > 0 && !lost && terms().wideBuffers() != null) {
       wide =
           new WideBufferSum(manifest, segment.index(), terms().wideBuffers())
@@ -386,6 +398,9 @@ final class OpenSegment {
           new SparseMaskedSum(terms().sparse(), segment)
               .open(sums.get(), model.get(), weight, terms().unitExponent(), store.elected::put)
               .orElse(null);
+      lost = wide == null;
+    } else if (weight > 0 && !lost && terms().lowRank() != null) {
+      wide = lowRank(segment.index()).open(sums.get(), weight, store.directions).orElse(null);
       lost = wide == null;
     } else if (weight > 0 && !lost && terms().maskBits() > 0) {
       lost = !new Masks(terms().maskBits()).centre(sums.get()[0]);
@@ -505,6 +520,10 @@ final class OpenSegment {
   }
 
   private void publish(Order.Publish order, Segment segment) {
+    if (store.directions.get() != null) {
+      // Before the delta, so that a client has them when its download ends.
+      out.publish(publisher.directions(segment, order, store.directions.get()));
+    }
     if (!unpublished) {
       Bytes values = cipher == null ? Bytes.ofFloats(model.get()) : store.ciphertext.get();
       spoiled &= !isUntouched(order.untrained(), segment);
@@ -569,6 +588,7 @@ final class OpenSegment {
   private void seal(
       Order.Publish order, Bytes values, double squaredChange, Movement movement, boolean grew) {
     Digest digest = Digest.ofContent(values.array(), 0, values.length());
+    Bytes directions = store.directions.get();
     out.seal(
         new Sealed(
             order.segment(),
@@ -579,7 +599,11 @@ final class OpenSegment {
             movement,
             spoiled,
             store.elected.get(),
-            grew));
+            grew,
+            directions == null
+                ? null
+                : Digest.ofContent(directions.array(), directions.offset(), directions.length()),
+            directions != null && squaredChange > 0 && Directions.isSaturated(directions)));
     store.elected.put(null);
   }
 

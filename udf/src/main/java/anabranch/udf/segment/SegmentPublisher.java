@@ -5,6 +5,7 @@ import anabranch.protocol.Bytes;
 import anabranch.protocol.Topic;
 import anabranch.protocol.avro.Records;
 import anabranch.protocol.codec.SegmentUpdate;
+import anabranch.protocol.lowrank.Directions;
 import anabranch.protocol.message.ModelDelta;
 import anabranch.protocol.message.ModelSegment;
 import anabranch.protocol.model.ModelManifest;
@@ -47,6 +48,15 @@ final class SegmentPublisher {
         null,
         Records.encode(new ModelDelta(segment.block(), version, fromVersion, change)),
         timestamp);
+  }
+
+  OutputRecord directions(Segment segment, Order.Publish order, Bytes directions) {
+    return new OutputRecord(
+        Topic.DELTAS,
+        segment.index() % deltasPartitions,
+        null,
+        Records.encode(Directions.record(segment, order.version(), directions)),
+        order.timestamp());
   }
 
   OutputRecord average(Order.PublishAverage order, float[] values) {

@@ -49,6 +49,9 @@ public final class SegmentStore {
   /** The groups that a masked round voted for, from its step until the version is published. */
   final Value<Bytes> elected;
 
+  /** What clients project onto under {@code shared-low-rank}, as it is published. */
+  final Value<Bytes> directions;
+
   /** Where a sample was in the newest versions, if movement is measured. */
   final Value<MovementTrace> trace;
 
@@ -68,6 +71,7 @@ public final class SegmentStore {
     sums = places.value("sums", long[][].class);
     bandSums = places.value("band-sums", long[][].class);
     elected = places.value("elected", Bytes.class);
+    directions = places.value("directions", Bytes.class);
     trace = places.value("trace", MovementTrace.class);
     orders = places.entries("orders", Long.class, Order.class);
   }

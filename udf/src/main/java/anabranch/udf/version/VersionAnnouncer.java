@@ -34,6 +34,8 @@ import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
 import java.util.function.Consumer;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /**
  * Announces a version once every segment of it has left its aggregator: fills the digests into the
@@ -62,6 +64,7 @@ public final class VersionAnnouncer {
 
   private final CommitProofs proofs;
   private final Elections elections;
+  private final PublishedDirections directions;
 
   /** What {@link #first} found, so that not every sealed segment reads all drafts anew. */
   private PendingAnnouncement first;
@@ -78,6 +81,7 @@ public final class VersionAnnouncer {
     digests = places.entries("digests", Integer.class, Digest.class);
     course = places.value("course", StageHistory.class);
     elections = new Elections(manifest, places.entries("elections", Integer.class, Bytes.class));
+    directions = new PublishedDirections(places.entries("directions", Integer.class, String.class));
     proofs = new CommitProofs(places.entries("transactions", Long.class, Integer.class));
   }
 
@@ -147,23 +151,28 @@ public final class VersionAnnouncer {
     Movement moved = null;
     int spoiled = 0;
     Set<String> growing = new LinkedHashSet<>();
+    Set<String> saturated = new LinkedHashSet<>();
     for (int block : draft.awaited()) {
-      List<Digest> ofBlock = new ArrayList<>();
+      List<Sealed> parts = new ArrayList<>();
       for (Segment segment : manifest.segmentsOf(block)) {
         Sealed part = sealed.get(slot(sequence, segment.index()));
         sealed.remove(slot(sequence, segment.index()));
-        ofBlock.add(part.digest());
+        parts.add(part);
         elections.record(part);
         spoiled += part.spoiled() ? 1 : 0;
         if (part.residualGrew()) {
           growing.add(manifest.blocks().get(block).name());
+        }
+        if (part.saturated()) {
+          saturated.add(manifest.blocks().get(block).name());
         }
         squaredChange += part.squaredChange();
         if (part.movement() != null) {
           moved = moved == null ? part.movement() : moved.plus(part.movement());
         }
       }
-      Digest digest = Digest.ofBlock(ofBlock);
+      directions.record(block, parts);
+      Digest digest = Digest.ofBlock(parts.stream().map(Sealed::digest).toList());
       if (draft.rebuilt().contains(block)) {
         requireAnnounced(draft.announcement().blocks().get(block), digest);
       }
@@ -171,7 +180,8 @@ public final class VersionAnnouncer {
     }
     sealedCounts.remove(sequence);
     Announcement announcement =
-        elections.complete(draft.announcement().withBlocks(complete(draft.announcement())));
+        directions.complete(
+            elections.complete(draft.announcement().withBlocks(complete(draft.announcement()))));
     if (announcement.receipts() != null && announcement.receipts().apart()) {
       tellClients(announcement.receipts(), now, out);
       announcement = announcement.withReceipts(announcement.receipts().announced());
@@ -202,7 +212,7 @@ public final class VersionAnnouncer {
                   Instant.ofEpochMilli(now),
                   deltaNorm,
                   movement,
-                  GrowingResiduals.addTo(note(draft.report(), spoiled), growing));
+                  GrowingResiduals.addTo(note(draft.report(), spoiled, saturated), growing));
       out.accept(
           new OutputRecord(
               Topic.ROUNDS,
@@ -216,11 +226,11 @@ public final class VersionAnnouncer {
     }
   }
 
-  private static String note(RoundReport report, int spoiled) {
-    return spoiled == 0
-        ? report.note()
-        : "%s%d segments stay as they were: a mask was wrong, or a record is gone"
-            .formatted(report.note().isEmpty() ? "" : report.note() + "; ", spoiled);
+  private static String note(RoundReport report, int spoiled, Set<String> saturated) {
+    String lost = spoiled + " segments stay as they were: a mask was wrong, or a record is gone";
+    return Stream.of(report.note(), spoiled == 0 ? "" : lost, PublishedDirections.note(saturated))
+        .filter(text -> !text.isEmpty())
+        .collect(Collectors.joining("; "));
   }
 
   /** Gives each client its receipt under its own key. */

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.round.feature;
 
+import anabranch.protocol.lowrank.LowRankSum;
 import anabranch.protocol.message.Outcome;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.Ticket;
@@ -101,13 +102,19 @@ final class Unmasking {
     return MaskedBuffers.Terms.of(round.plan()).isPresent();
   }
 
-  /** The servers with a complete answer that does, or does not, declare the wide encoding. */
+  private boolean needsUpgrade() {
+    return hasWideBuffers() || LowRankSum.of(round.plan()).isPresent();
+  }
+
+  /** The servers with a complete answer that does, or does not, declare the round's encoding. */
   private List<Integer> answered(boolean upgraded) {
+    String support =
+        LowRankSum.of(round.plan()).isPresent()
+            ? LowRankSum.SUPPORT_METRIC
+            : MaskedBuffers.SUPPORT_METRIC;
     return answers.keySet().stream()
         .filter(opener -> isWhole(answers.get(opener)))
-        .filter(
-            opener ->
-                answers.get(opener).metrics().containsKey(MaskedBuffers.SUPPORT_METRIC) == upgraded)
+        .filter(opener -> answers.get(opener).metrics().containsKey(support) == upgraded)
         .toList();
   }
 
@@ -118,14 +125,14 @@ final class Unmasking {
   }
 
   List<Integer> answered() {
-    return hasWideBuffers()
+    return needsUpgrade()
         ? answered(true)
         : Stream.concat(answered(true).stream(), answered(false).stream()).sorted().toList();
   }
 
   /** The servers whose answers are useless because they do not know the round's encoding. */
   private List<Integer> outdated() {
-    return hasWideBuffers() ? answered(false) : List.of();
+    return needsUpgrade() ? answered(false) : List.of();
   }
 
   private int threshold() {
@@ -153,6 +160,10 @@ final class Unmasking {
 
   /** Why the sum was not opened. */
   String note() {
+    if (!outdated().isEmpty() && LowRankSum.of(round.plan()).isPresent()) {
+      return "unmasking servers %s do not support shared-low-rank: upgrade them"
+          .formatted(outdated());
+    }
     return outdated().isEmpty()
         ? ("%d unmasking servers are needed, and %d answered within protection.opening-deadline"
                 + " (numbers %s): check the logs of the others")
@@ -167,9 +178,11 @@ final class Unmasking {
     List<Integer> used = isOpened() ? answered() : List.of();
     boolean wide = hasWideBuffers();
     Masks masks = new Masks(round.plan().protection().bits());
+    Masks ofParameters =
+        LowRankSum.of(round.plan()).map(sum -> new Masks(sum.bits())).orElse(masks);
     for (int opener : used) {
-      long factor = masks.factor(opener, used);
-      long ofBuffers = wide ? MaskedBuffers.answerCode(opener, used) : factor;
+      long factor = ofParameters.factor(opener, used);
+      long ofBuffers = wide ? MaskedBuffers.answerCode(opener, used) : masks.factor(opener, used);
       IntToLongFunction scale =
           segment -> manifest.segments().get(segment).role() == Role.BUFFER ? ofBuffers : factor;
       answers

@@ -2,6 +2,7 @@
 package anabranch.udf.round.lifecycle;
 
 import anabranch.protocol.codec.TransformCode;
+import anabranch.protocol.lowrank.SharedLowRank;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.Span;
 import anabranch.protocol.message.UploadTerms;
@@ -109,7 +110,10 @@ public final class OpenRound implements RoundView {
       }
     }
     // Hidden values have one length, which was checked with their record.
-    this.maxUpdateBytes = plan.protectionOrPlain().kind().hides() ? Long.MAX_VALUE : bytes;
+    this.maxUpdateBytes =
+        plan.protectionOrPlain().kind().hides() || SharedLowRank.of(plan.encoding()).isPresent()
+            ? Long.MAX_VALUE
+            : bytes;
     uploaded = UploadTerms.segments(plan, manifest);
     answers.add(segments);
     for (Span span : plan.assignment().spans()) {

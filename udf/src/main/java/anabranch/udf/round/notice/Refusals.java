@@ -4,6 +4,7 @@ package anabranch.udf.round.notice;
 import anabranch.protocol.Bytes;
 import anabranch.protocol.Topic;
 import anabranch.protocol.Topics;
+import anabranch.protocol.lowrank.SharedLowRank;
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.Deliveries;
 import anabranch.protocol.message.MissingRecord;
@@ -135,6 +136,11 @@ public record Refusals(
     }
     long number = round.plan().round();
     String cause = detail.isBlank() ? "" : ": " + detail;
+    // This is all that a site of release 0.3 or earlier says about a masked plan with that preset.
+    if (detail.equals("the plan has error feedback")
+        && SharedLowRank.of(round.plan().encoding()).isPresent()) {
+      cause = ": shared-low-rank needs a Python site of release 0.4 or later, so upgrade it";
+    }
     notices.add(
         skipped
             ? new SiteNotice(number, clientId, SiteNotice.Kind.SKIPPED, "skipped the round" + cause)
