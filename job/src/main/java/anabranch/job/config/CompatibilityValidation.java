@@ -3,6 +3,7 @@ package anabranch.job.config;
 
 import static anabranch.job.config.ClientKeys.TRAINING_METHOD;
 
+import anabranch.protocol.codec.BoundedError;
 import anabranch.protocol.message.Protection;
 import anabranch.udf.choice.Capability;
 import anabranch.udf.round.method.TrainingMethod;
@@ -31,6 +32,7 @@ final class CompatibilityValidation {
     validation.requiredSettings();
     validation.capabilities();
     SparseMaskingValidation.find(checks);
+    LowRankValidation.find(checks);
   }
 
   private void capabilities() {
@@ -78,8 +80,14 @@ final class CompatibilityValidation {
   /** A user who asked for a sparse preset wants less traffic, which the remedies would give up. */
   private String sparseAlternative(Conflict conflict) {
     if (conflict.first().key() != EncodingKeys.ENCODING_PRESET
-        || conflict.second().key() != PrivacyKeys.KIND
-        || checks.get(EncodingKeys.ENCODING_PRESET).sparsification().fraction() == 1) {
+        || conflict.second().key() != PrivacyKeys.KIND) {
+      return "";
+    }
+    if (checks.get(PrivacyKeys.KIND) == Protection.Kind.MASKED
+        && BoundedError.of(checks.get(EncodingKeys.ENCODING_PRESET)).isPresent()) {
+      return ". For slow links under secure aggregation, use the preset shared-low-rank";
+    }
+    if (checks.get(EncodingKeys.ENCODING_PRESET).sparsification().fraction() == 1) {
       return "";
     }
     return checks.get(PrivacyKeys.KIND) == Protection.Kind.MASKED

@@ -2,6 +2,7 @@
 package anabranch.job.config;
 
 import anabranch.protocol.Internal;
+import anabranch.protocol.lowrank.SharedLowRank;
 import anabranch.protocol.message.Protection;
 import anabranch.protocol.privacy.Masks;
 import anabranch.udf.round.StopPolicy;
@@ -60,7 +61,8 @@ public final class ConfigWarnings {
                               + " Set training.memory to 'whole' to confirm this")
                           .formatted(key)));
     }
-    if (config.privacy().kind() == Protection.Kind.MASKED) {
+    if (config.privacy().kind() == Protection.Kind.MASKED
+        && SharedLowRank.of(config.encoding()).isEmpty()) {
       double bound = Math.scalb(1.0, config.bounds().parameters());
       long numbers = new Masks(config.privacy().protection().bits()).bound(config.cohort().size());
       warnings.add(

@@ -5,6 +5,7 @@ import anabranch.protocol.codec.BoundedError;
 import anabranch.protocol.codec.EncodingSettings;
 import anabranch.protocol.codec.Sparsification;
 import anabranch.protocol.codec.Transformation;
+import anabranch.protocol.lowrank.SharedLowRank;
 import anabranch.protocol.message.PlanExtras;
 import anabranch.udf.aggregation.optimizer.Adam;
 import anabranch.udf.aggregation.optimizer.ControlVariate;
@@ -214,6 +215,8 @@ public final class ConvergenceCheck {
       cause = "the stale updates of round.trigger";
     } else if (delaysUpdates()) {
       cause = "error feedback, which delays most of an update";
+    } else if (SharedLowRank.of(encoding).isPresent()) {
+      cause = "shared-low-rank, which delays most of an update";
     } else if (hasSparseDownlink()) {
       cause = "a sparse downlink, which delays most of a step";
     } else if (method.continuity() == TrainingMethod.Continuity.SUMMED) {

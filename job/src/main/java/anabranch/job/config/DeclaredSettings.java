@@ -16,6 +16,7 @@ import anabranch.protocol.codec.Quantization.Value;
 import anabranch.protocol.codec.Reference;
 import anabranch.protocol.codec.Sparsification.Index;
 import anabranch.protocol.codec.Transformation.Transform;
+import anabranch.protocol.lowrank.SharedLowRank;
 import anabranch.protocol.message.Protection;
 import anabranch.udf.aggregation.optimizer.ServerOptimizer;
 import anabranch.udf.aggregation.rule.AggregationRule;
@@ -139,7 +140,7 @@ final class DeclaredSettings {
         preset ->
             BoundedError.of(preset).isPresent()
                 ? NONE.rulingOut(Capability.FLOAT32, Capability.COMMON_POSITIONS)
-                : NONE);
+                : SharedLowRank.of(preset).isPresent() ? PrivacyDeclarations.LOW_RANK_SUM : NONE);
     axis(ENCODING_TRANSFORM, () -> declarationOf(checks.axis(ENCODING_TRANSFORM)));
     axis(
         ENCODING_UNBIASED,

@@ -3,8 +3,10 @@ package anabranch.job.config;
 
 import anabranch.protocol.codec.BoundedError;
 import anabranch.protocol.codec.EncodingSettings;
+import anabranch.protocol.lowrank.SharedLowRank;
 import anabranch.protocol.message.Noise;
 import anabranch.protocol.message.Protection;
+import anabranch.udf.aggregation.MagnitudeBounds;
 import anabranch.udf.choice.Capability;
 import anabranch.udf.choice.Choice;
 import anabranch.udf.choice.Declaration;
@@ -95,6 +97,14 @@ final class ImpliedKeys {
     }
     if (preset != null && BoundedError.of(preset).isPresent()) {
       all.imply(EncodingKeys.ENCODING_PRESET, List.of("downlink.preset=" + preset.preset()));
+    }
+    if (preset != null && SharedLowRank.of(preset).isPresent()) {
+      all.imply(
+          EncodingKeys.ENCODING_PRESET,
+          List.of(
+              "downlink.preset=bounded-error(0.3)",
+              // Its ranges follow the updates, so masks need not narrow them.
+              "model.max-exponent.parameters=" + MagnitudeBounds.DEFAULT_PARAMETERS));
     }
     all.noise();
     all.protection();

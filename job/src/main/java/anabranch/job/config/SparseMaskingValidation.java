@@ -8,6 +8,7 @@ import anabranch.protocol.codec.Transformation;
 import anabranch.protocol.message.Protection;
 import anabranch.protocol.privacy.SparseSum;
 import anabranch.protocol.privacy.SparseSum.Mode;
+import anabranch.udf.choice.Capability;
 import anabranch.udf.choice.Declaration;
 import anabranch.udf.privacy.PrivacyDeclarations;
 import anabranch.udf.round.method.Admm;
@@ -22,6 +23,10 @@ final class SparseMaskingValidation {
 
   /** What a protection needs and rules out, given the configured encoding. */
   static Declaration declarationOf(Protection.Kind kind, Checks checks) {
+    if (kind == Protection.Kind.MASKED && LowRankValidation.isChosen(checks)) {
+      // The preset declares the rest.
+      return Declaration.NONE.needing(Capability.SAME_BLOCKS);
+    }
     return kind == Protection.Kind.MASKED && modeOf(checks).isPresent()
         ? PrivacyDeclarations.SPARSE_MASKED
         : PrivacyDeclarations.of(kind);

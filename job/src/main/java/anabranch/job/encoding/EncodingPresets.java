@@ -11,6 +11,7 @@ import anabranch.protocol.codec.Sparsification.Allocation;
 import anabranch.protocol.codec.Sparsification.Index;
 import anabranch.protocol.codec.Sparsification.Selection;
 import anabranch.protocol.codec.Transformation;
+import anabranch.protocol.lowrank.SharedLowRank;
 import java.util.Arrays;
 import java.util.List;
 import java.util.regex.Matcher;
@@ -205,7 +206,16 @@ public final class EncodingPresets {
               "Depends on the update",
               "**Recommended** for [slow links](#bounded-error)",
               "After Vogels et al., arXiv 1905.13727",
-              given -> new BoundedError(given.share()).settings()));
+              given -> new BoundedError(given.share()).settings()),
+          new EncodingPreset(
+              SharedLowRank.NAME,
+              List.of(new PresetParameter.SharedRank()),
+              "shared-low-rank(14)",
+              "Projections onto directions from the previous sum, on a common grid; Python sites only",
+              "About rank/13 at four sites",
+              "**Recommended** for [slow links under secure aggregation](#shared-low-rank)",
+              "After Vogels et al., arXiv 1905.13727",
+              given -> new SharedLowRank(given.whole()).settings()));
 
   private EncodingPresets() {}
 

@@ -2,6 +2,7 @@
 package anabranch.job.encoding;
 
 import anabranch.protocol.codec.BoundedError;
+import anabranch.protocol.lowrank.SharedLowRank;
 import java.util.List;
 
 /**
@@ -102,6 +103,24 @@ sealed interface PresetParameter<T> {
         throw new IllegalArgumentException("one of " + String.join(", ", words));
       }
       return text;
+    }
+  }
+
+  /** The directions of {@code shared-low-rank}. */
+  record SharedRank() implements PresetParameter<Integer> {
+    @Override
+    public String name() {
+      return "rank";
+    }
+
+    @Override
+    public Integer fallback() {
+      return SharedLowRank.DEFAULT_RANK;
+    }
+
+    @Override
+    public Integer parse(String text) {
+      return new Whole(name(), 1, SharedLowRank.MAX_RANK).parse(text);
     }
   }
 

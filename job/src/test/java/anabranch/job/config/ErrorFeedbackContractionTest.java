@@ -35,6 +35,8 @@ class ErrorFeedbackContractionTest {
             IntStream.rangeClosed(2, 16).mapToObj("qsgd(%d)"::formatted))
         .flatMap(each -> each)
         .distinct()
+        // The Java encoder does not have it.
+        .filter(preset -> !preset.startsWith("shared-low-rank"))
         .filter(preset -> fedBackByClients(preset) || fedBackByTheJob(preset));
   }
 

@@ -6,6 +6,7 @@ import anabranch.bench.testbed.Median;
 import anabranch.job.encoding.EncodingPreset;
 import anabranch.job.encoding.EncodingPresets;
 import anabranch.protocol.codec.EncodingSettings;
+import anabranch.protocol.lowrank.SharedLowRank;
 import anabranch.protocol.model.ModelManifest;
 import com.fasterxml.jackson.core.JsonProcessingException;
 import com.fasterxml.jackson.databind.JsonNode;
@@ -66,6 +67,8 @@ public final class EncoderBenchmark {
         EncodingPresets.all().stream()
             .map(EncodingPreset::example)
             .map(EncodingPresets::parse)
+            // Only Python sites have it.
+            .filter(encoding -> SharedLowRank.of(encoding).isEmpty())
             .toList();
     List<EncodedRounds> java =
         encodings.stream().map(encoding -> EncodedRounds.of(manifest, encoding, rounds)).toList();

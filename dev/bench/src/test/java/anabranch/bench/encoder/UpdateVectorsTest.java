@@ -12,6 +12,7 @@ import anabranch.protocol.codec.Quantization.Rounding;
 import anabranch.protocol.codec.Sparsification;
 import anabranch.protocol.codec.Sparsification.Index;
 import anabranch.protocol.codec.Transformation;
+import anabranch.protocol.lowrank.SharedLowRank;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Role;
 import anabranch.protocol.model.Segmenter;
@@ -57,12 +58,13 @@ class UpdateVectorsTest {
     return new TensorShape(name, List.of(shape), Role.PARAMETER);
   }
 
-  /** Every preset, and what presets leave out of the axes. */
+  /** Every preset that both clients have, and what presets leave out of the axes. */
   private static final List<EncodingSettings> ENCODINGS =
       Stream.concat(
               EncodingPresets.all().stream()
                   .map(EncodingPreset::example)
-                  .map(EncodingPresets::parse),
+                  .map(EncodingPresets::parse)
+                  .filter(encoding -> SharedLowRank.of(encoding).isEmpty()),
               Stream.of(
                   EncodingPresets.parse("top-k(0.1, f32)"),
                   EncodingPresets.parse("top-k(0.01, int8)"),

@@ -6,6 +6,7 @@ import anabranch.job.config.ConfigWarnings;
 import anabranch.job.config.FederationConfig;
 import anabranch.kafka.security.Role;
 import anabranch.protocol.Bytes;
+import anabranch.protocol.lowrank.SharedLowRank;
 import anabranch.protocol.message.Openers;
 import anabranch.protocol.message.Protection;
 import anabranch.protocol.model.Digest;
@@ -53,6 +54,13 @@ record RunAdmission(RunStore store, RunSettings settings, RunTopics topics) {
     Map<String, String> resolved =
         RunPatience.ofRounds(given, settings.validate(given, sites.size()), sites.size());
     FederationConfig config = settings.validate(resolved, sites.size());
+    if (SharedLowRank.of(config.encoding()).isPresent()) {
+      List<String> older = sites.stream().filter(site -> lacks(site, SharedLowRank.NAME)).toList();
+      require(
+          older.isEmpty(),
+          "shared-low-rank needs release 0.4 or later at %s: upgrade there, or choose other sites or another encoding.preset",
+          String.join(", ", older));
+    }
     int offered =
         Documents.JSON.writeValueAsBytes(
                 List.of(request.app(), request.signatures(), RunDefinition.extraOf(resolved)))
@@ -96,6 +104,12 @@ record RunAdmission(RunStore store, RunSettings settings, RunTopics topics) {
     FederationConfig ofTopics =
         settings.validate(RunPatience.ofTopics(resolved, config), sites.size());
     return new Admitted(store.create(definition, request), ofTopics, warnings);
+  }
+
+  /** A site that has never reported is assumed to have every feature. */
+  private boolean lacks(String site, String feature) {
+    Outbox report = topics.mailboxes().report(site);
+    return report != Outbox.EMPTY && !report.features().contains(feature);
   }
 
   private static String sha256(byte[] content) {

@@ -7,13 +7,16 @@ import anabranch.protocol.Bytes;
 import anabranch.protocol.avro.Records;
 import anabranch.protocol.avro.UpdateParts;
 import anabranch.protocol.codec.BoundedError;
+import anabranch.protocol.codec.Dense;
 import anabranch.protocol.codec.EncodingSettings;
+import anabranch.protocol.codec.Hidden;
 import anabranch.protocol.codec.Reference;
 import anabranch.protocol.codec.SegmentEncoder;
 import anabranch.protocol.codec.SegmentTransform;
 import anabranch.protocol.codec.SegmentUpdate;
 import anabranch.protocol.codec.TransformCode;
 import anabranch.protocol.json.JsonRecords;
+import anabranch.protocol.lowrank.SharedLowRank;
 import anabranch.protocol.message.AggregationSummary;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.Assignment;
@@ -136,6 +139,19 @@ final class SampleRecords {
         buffer ? EncodingSettings.DENSE_F32 : asked.ofBlock(manifest, segment.block());
     TransformCode transform = encoding.transformation().code(IDENTITY);
     int coefficients = SegmentTransform.of(transform, manifest, segment).coefficients();
+    Optional<SharedLowRank> lowRank = SharedLowRank.of(encoding);
+    if (lowRank.isPresent()) {
+      int bits = SharedLowRank.bits(config.cohort().size());
+      Bytes words = Hidden.pack(new long[lowRank.get().words(manifest, segment)], bits);
+      return new SegmentUpdate(
+          segment.index(),
+          Reference.DELTA,
+          segment.length(),
+          new Dense(),
+          Bytes.EMPTY,
+          new Hidden(),
+          words);
+    }
     Optional<BoundedError> bounded = BoundedError.of(encoding);
     return encoded.computeIfAbsent(
         new Shape(coefficients, encoding),
