@@ -12,7 +12,7 @@ import numpy as np
 
 from anabranch._base.vectors import Sliced
 from anabranch._wire.records import Fields
-from anabranch.codec import place
+from anabranch.codec import _shared_low_rank, place
 from anabranch.codec.slices import Slices
 from anabranch.codec.sparse_sum import VOTED, mode_of
 from anabranch.codec.values import Floats
@@ -22,7 +22,7 @@ SHARE = np.float32(0.75)  # a residual then settles at 4/3 of the wanted step; b
 
 
 def looks_ahead(plan: Fields) -> bool:
-    asked = plan["training"]["extra"].get(LOOKAHEAD) == "true"
+    asked = plan["training"]["extra"].get(LOOKAHEAD) == "true" or _shared_low_rank.is_asked(plan)
     return bool((asked or mode_of(plan) == VOTED or Slices.of(plan)) and plan["encoding"]["errorFeedback"])
 
 

@@ -11,6 +11,7 @@ import numpy as np
 import numpy.typing as npt
 
 from anabranch.codec import _bounded_error
+from anabranch.codec._shared_low_rank import LowRankEncoder
 from anabranch.codec.hooks import SegmentHooks
 from anabranch.codec.indices import DENSE, SEEDED
 from anabranch.codec.ranges import require_unclamped, saturated
@@ -28,6 +29,7 @@ Mask = npt.NDArray[np.bool_]
 
 OF_BUFFERS = {"reference": "WEIGHTS", "index": "DENSE", "value": "F32", "fraction": 1.0,
               "selection": "LARGEST", "group": 1, "unbiased": False, "errorFeedback": False}
+HIDDEN = "anabranch.protocol.Hidden"
 OF_NOTHING = {**OF_BUFFERS, "reference": "DELTA", "index": "SMALLEST", "bits": 32}  # leaves out zeros
 
 
@@ -69,6 +71,7 @@ class UpdateEncoder:
         self.sparse = SparseSum(mode, plan, manifest, self.shares) if mode else None
         self.slices = Slices.of(plan)
         self.method: SegmentHooks | None = None
+        self._low_rank: LowRankEncoder | None = None  # set by the client, which has the directions
         self._limits: dict[int, tuple[Fields, Transform, Mask]] = {}
 
     def restrict(self, vectors: Vectors) -> dict[int, Floats]:
@@ -144,6 +147,12 @@ class UpdateEncoder:
             return ({"segment": index, "reference": "DELTA", "transform": transform.code,
                      **encode_segment(limited, OF_BUFFERS, 0).fields},
                     values - self.sparse.sent(segment, limited) if fed_back else None)
+        if self._low_rank and segment["role"] != "BUFFER":  # the words are packed when they are protected
+            require_finite(values)
+            words, sent = self._low_rank.encode(segment, values)
+            return ({"segment": index, "reference": "DELTA", "transform": transform.code,
+                     "count": len(values), "indexCode": (DENSE, {}), "index": b"", "valueCode": (HIDDEN, {}),
+                     "values": words.astype("<i4").tobytes(), "group": 1}, values - sent)
         if self.slices and not self.slices.includes(segment):
             return ({"segment": index, "reference": "DELTA", "transform": transform.code,
                      **encode_segment(values[:0], OF_BUFFERS, 0).fields},
