@@ -203,7 +203,8 @@ def _with_keys(floor: PrivacyFloor, simulated: PrivacyFloor) -> PrivacyFloor:
     if floor.protection != "plain":
         return floor
     return dataclasses.replace(simulated, noise=floor.noise, epsilon=floor.epsilon, delta=floor.delta,
-                               min_rows=floor.min_rows, metrics=floor.metrics)
+                               min_rows=floor.min_rows, metrics=floor.metrics,
+                               allow_shared_low_rank=floor.allow_shared_low_rank)
 
 
 def site_samples(samples: Mapping[str, int] | Sequence[int] | None, sites: Collection[str]) -> dict[str, int]:

@@ -68,6 +68,7 @@ class SiteConfig:
              "epsilon": keys.one("privacy.epsilon", _between(0, math.inf), "a number above 0", 0.0),
              "delta": keys.one("privacy.delta", _between(0, 1), "a number between 0 and 1", 1e-5),
              "min_rows": keys.one("privacy.min_rows", _count, "a whole number from 1", 1),
+             "allow_shared_low_rank": keys.flag("privacy.allow_shared_low_rank", default=True),
              "metrics": metrics if keys.starting_with("privacy.metrics") else None},
             {key.removeprefix("statistics."): keys.many(key, _names)
              for key in keys.starting_with("statistics.")},
@@ -127,8 +128,9 @@ class _Keys:
     def word(self, key: str, allowed: Sequence[str]) -> str | None:
         return self.one(key, lambda text: allowed[allowed.index(text.lower())], " or ".join(allowed), None)
 
-    def flag(self, key: str) -> bool:
-        return self.word(key, ("true", "false", "yes", "no")) in ("true", "yes")
+    def flag(self, key: str, default: bool = False) -> bool:
+        word = self.word(key, ("true", "false", "yes", "no"))
+        return default if word is None else word in ("true", "yes")
 
     def require_all_used(self) -> None:
         """A misspelled key could silently turn a protection off."""

@@ -28,6 +28,7 @@ from anabranch._daemon.supervisor import Supervisor
 from anabranch._site.sent_log import SentLog
 from anabranch._totals.query import LAYOUT_FEATURE
 from anabranch._wire.signature import Signer
+from anabranch.codec import _shared_low_rank
 from anabranch.errors import AnabranchError, Away
 from anabranch.invitation import Invitation
 
@@ -63,7 +64,8 @@ class _Loop:
                  own_key: str, status: StatusFile) -> None:
         self._settings, self._folder, self._mailbox, self._supervisor = settings, folder, mailbox, supervisor
         self._backoff = Backoff()
-        self._identity = {"key": own_key, "features": [LAYOUT_FEATURE], "release": installed_version(),
+        self._identity = {"key": own_key, "features": [LAYOUT_FEATURE, _shared_low_rank.NAME],
+                          "release": installed_version(),
                           "heartbeatSeconds": HEARTBEAT_SECONDS}
         self._offers: list[Offer] | None = None
         self._suspended: list[str] = []

@@ -15,7 +15,8 @@ Rules = Mapping[str, Callable[[Any, Any], bool]]
 _FLOOR: Rules = {
     "min_rows": lambda old, new: new <= old,
     "metrics": lambda old, new: new is None or old is not None and set(old) <= set(new),
-    "allow_signs": lambda old, new: new}
+    "allow_signs": lambda old, new: new,
+    "allow_shared_low_rank": lambda old, new: new}
 _TASK: Rules = {
     "data": lambda old, new: old.items() <= new.items(),
     "floor": lambda old, new: _permits(old, new, _FLOOR),

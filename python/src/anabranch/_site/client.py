@@ -13,6 +13,7 @@ from anabranch._wire._session import OwnSession
 from anabranch._transport.block_cache import BlockCache
 from anabranch._memory.errors import TrainAgain
 from anabranch.codec import UpdateEncoder
+from anabranch.codec._shared_low_rank import LowRankEncoder, Terms
 from anabranch.codec.hooks import SegmentHooks
 from anabranch.errors import AnabranchError, Away, SitOut
 from anabranch._wire.features import _EVALUATOR, PROVISIONAL, declare_all, max_deadline_millis, transferring
@@ -38,7 +39,8 @@ from anabranch._site.trainer import (
     Trained as Trained, Trainer as Trainer, Vectors as Vectors)
 from anabranch._site.update_writer import MOST_BYTES as MOST_BYTES, UpdateWriter, can_be_empty as can_be_empty
 from anabranch._transport.heartbeat import heartbeat
-from anabranch._transport.topics import RING, Receipts, Topics, Vector
+from anabranch._transport.published_directions import PublishedDirections
+from anabranch._transport.topics import PATIENCE, RING, Receipts, Topics, Vector
 from anabranch._transport.transfer import MEASURE_SECONDS, Transfers
 from anabranch._transport.transport_memory import release_buffers
 from anabranch._site.uplink import Uplink
@@ -67,6 +69,7 @@ class _Work(NamedTuple):
     run: MethodRun | None
     hooks: SegmentHooks | None
     tensors: Collection[str] | None  # those that were trained; None for all
+    low_rank: LowRankEncoder | None = None
 
 
 class _MayBeOutdated(Exception):
@@ -112,6 +115,7 @@ class Client:
         self._manifest: Fields | None = None
         self._manifest_digest = b""
         self._blocks = BlockCache(state.folder)
+        self._directions = topics._directions = PublishedDirections(state.folder, PATIENCE)
         self._writer = UpdateWriter(self.me, topics, state, self.uplink.signer, self._protector,
                                     self._method_store)
         self._reusable: _Work | None = None  # kept while the job may reopen its round
@@ -469,7 +473,7 @@ class Client:
                 self._reusable = work if frozen.may_reopen(plan) else None
                 plan = {**plan, "assignment": work.assignment}
                 encoder = UpdateEncoder(self.me, plan, manifest)
-                encoder.method = work.hooks
+                encoder.method, encoder._low_rank = work.hooks, work.low_rank
                 self._prepare(announcement, plan, encoder, work.trained, work.received, work.run,
                               work.tensors)
         except TrainAgain as reason:
@@ -502,6 +506,9 @@ class Client:
         if self.state.follow_rollbacks(announcement):
             self.listener.say("the model was rolled back: residuals of earlier rounds are dropped, "
                               "local tensors are kept")
+        terms = Terms.of(plan)
+        low_rank = (LowRankEncoder(terms, manifest, self._directions_of(announcement, manifest))
+                    if terms else None)
         encoder = UpdateEncoder(self.me, plan, manifest)
         task, run = {**announcement, "plan": plan}, None
         if not needs_run(method, isinstance(self.trainer, MethodTrainer), self.listener.say):
@@ -517,7 +524,10 @@ class Client:
             raise SitOut("the rows that were trained on could not be counted: pass samples=")
         tensors = self.trainer.trained_tensors() if hasattr(self.trainer, "trained_tensors") else None
         return _Work(frozen.first_plan(plan), plan["assignment"], trained, received, run, encoder.method,
-                     tensors)
+                     tensors, low_rank)
+
+    def _directions_of(self, announcement: Fields, manifest: Fields) -> Callable[[int], bytes]:
+        return self._directions.of_plan(self.topics, announcement, manifest, self._protector._warn_once)
 
     def _prepare(self, announcement: Fields, plan: Fields, encoder: UpdateEncoder, trained: Trained,
                  received: Mapping[int, Sliced], run: MethodRun | None = None,

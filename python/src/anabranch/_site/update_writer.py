@@ -15,7 +15,7 @@ from anabranch._site.trainer import Trained
 from anabranch._transport.topics import Topics
 from anabranch._wire.records import Fields
 from anabranch._wire.signature import Signer
-from anabranch.codec import UpdateEncoder, frozen
+from anabranch.codec import UpdateEncoder, _shared_low_rank, frozen
 from anabranch.codec.innovation import Novelty, is_asked
 from anabranch.codec.update import has_common_positions
 from anabranch.privacy.floor import kind_of
@@ -71,6 +71,10 @@ class UpdateWriter:
             self._write_without_values(announcement, self._state.samples, {}, upload.entries)
             return None
         metrics = self._protector.release(plan, self._state.samples, dict(trained.metrics))
+        # A round may have trained on fewer than were checked in, which bound what counts.
+        samples = min(self._state.samples, max(1, int(metrics.pop("samples", self._state.samples))))
+        if encoder._low_rank:
+            encoder._low_rank.weight = min(samples, plan["maxSamples"])
         more: list[int] = []
         rates = self._topics.observer.rates
         lossless = slow_link.compresses(plan, rates)
@@ -86,8 +90,6 @@ class UpdateWriter:
             if run:
                 state = run.after_encoding(outbox.segments, encoder, trained.new)
                 self._method_store.stage(run.method, announcement, state)
-            # A round may have trained on fewer than were checked in, which bound what counts.
-            samples = min(self._state.samples, max(1, int(metrics.pop("samples", self._state.samples))))
             update = self._head(plan, samples, slow_link.with_rates(metrics, plan, rates),
                                 values=sum(segment["length"] for segment in encoder.segments),
                                 encoding=plan["encoding"].get("preset"), noise=plan["training"]["noise"])
@@ -104,4 +106,5 @@ class UpdateWriter:
 
 def can_be_empty(plan: Fields) -> bool:
     """Whether an update without changes may leave out its values. Otherwise it is encoded as usual."""
-    return bool(plan["encoding"]["reference"] == "DELTA") and not has_common_positions(plan)
+    return (bool(plan["encoding"]["reference"] == "DELTA") and not has_common_positions(plan)
+            and not _shared_low_rank.is_asked(plan))

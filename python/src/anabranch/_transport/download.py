@@ -315,6 +315,11 @@ class Download(Generic[Target]):
         for record in self._read("deltas", since, patience):
             if Records.is_marked(record.value):
                 delta = self._topics.records.decode(record.value or b"", branches=True)
+                if delta["version"] < 0:  # directions of shared-low-rank
+                    if self._topics._directions:
+                        self._topics._directions.keep(delta)
+                    self._count(len(delta["change"]["values"]), 0)
+                    continue
                 # Packed deltas invert the block's index, so that older sites skip them.
                 yield {**delta, "block": max(delta["block"], ~delta["block"])}
 

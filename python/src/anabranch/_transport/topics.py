@@ -19,6 +19,7 @@ from anabranch.invitation import Invitation
 from anabranch._wire.notices import Inbox
 from anabranch.privacy.model_key import ModelKey
 from anabranch._wire.records import Fields, Records
+from anabranch._transport.published_directions import PublishedDirections
 from anabranch._transport.runs import RunStart
 from anabranch._transport.transfer import Observer
 
@@ -32,6 +33,7 @@ class Topics:
 
     observer = Observer()  # of downloads
     idle_readers: IdleReaders | None = None  # if set, downloads reuse their connections
+    _directions: PublishedDirections | None = None  # if set, it gets those that downloads come across
 
     def __init__(self, invitation: Invitation, model_key: ModelKey = ModelKey()) -> None:
         self.federation, self.model_key = invitation.federation, model_key

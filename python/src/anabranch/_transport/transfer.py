@@ -15,6 +15,7 @@ from anabranch._wire import block_marks
 from anabranch._wire.features import max_deadline_millis
 from anabranch._wire.records import Fields
 from anabranch.codec._bounded_error import error_of
+from anabranch.codec._shared_low_rank import is_asked as is_low_rank
 from anabranch.errors import Away
 
 LINE_SECONDS = 30  # between two printed lines about one transfer
@@ -235,6 +236,8 @@ def upload_bytes(plan: Fields, manifest: Fields) -> int:
     encoding = plan["encoding"]
     trained = set(plan["assignment"]["trainBlocks"]) - block_marks.marked(manifest)
     elements = sum(segment["length"] for segment in manifest["segments"] if segment["block"] in trained)
+    if is_low_rank(plan):
+        return elements // 8
     if error := error_of(encoding):
         return int(elements * math.log2(1 / error) / 8)
     return int(elements * encoding["fraction"] * VALUE_BITS.get(encoding["value"], encoding["bits"]) / 8)

@@ -7,6 +7,7 @@ import numbers
 import os
 from collections.abc import Collection
 
+from anabranch.codec import _shared_low_rank
 from anabranch.codec.sparse_sum import SIGNS, mode_of
 from anabranch.errors import AnabranchError, SitOut
 from anabranch.privacy.masks import fingerprint
@@ -46,6 +47,8 @@ class PrivacyFloor:
             single sites' values.
         min_rows: The minimum number of rows from which an update or a held-out score may be computed.
         metrics: The names of the only metrics that may be sent, such as `["heldOutAuc"]`. None permits all.
+        allow_shared_low_rank: Whether the site accepts the `shared-low-rank` encoding, in which the job
+            chooses the directions and ranges of the sum.
     """
 
     protection: str = "plain"
@@ -58,6 +61,7 @@ class PrivacyFloor:
     allow_signs: bool = False
     min_rows: int = 1
     metrics: Collection[str] | None = None
+    allow_shared_low_rank: bool = True
 
     def __post_init__(self) -> None:
         if not isinstance(self.min_rows, numbers.Integral) or self.min_rows < 1:
@@ -94,6 +98,9 @@ class PrivacyFloor:
         if self.protection == "masked" and self.allow_signs is not True and mode_of(plan) == SIGNS:
             raise SitOut("the plan's top-binary encoding shows the job single signs of an update, which this "
                          "client's privacy floor excludes: pass allow_signs=True to accept that")
+        if not self.allow_shared_low_rank and _shared_low_rank.is_asked(plan):
+            raise SitOut("the plan's encoding is shared-low-rank, which this site's privacy floor excludes "
+                         "(allow_shared_low_rank)")
         if kind == "encrypted" and not self.model_key:
             raise SitOut("the plan asks for encrypted updates, but this client has no model key")
         if self.job_key and self.job_key.lower() != asked["jobKey"].lower():

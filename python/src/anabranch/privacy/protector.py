@@ -10,6 +10,7 @@ import numpy as np
 
 from anabranch._base._durable import append, writing_to
 from anabranch._base.file_lock import holding
+from anabranch.codec import _shared_low_rank
 from anabranch.codec.slices import Slices
 from anabranch.codec.sparse_sum import SIGNS, mode_of
 from anabranch.codec.update import has_common_positions
@@ -57,7 +58,12 @@ class Protector:
         if sparse == SIGNS:
             self._warn_once("With top-binary, the job sees the sign at each position that only one site chose, "
                             "and every site's sign where all sites agree")
-        common = has_common_positions(plan) and not sparse
+        low_rank = _shared_low_rank.is_asked(plan)
+        if low_rank and (noise and noise["by"] != "TRAINING" or (plan["protection"] or {}).get("clip")
+                         or is_asked(plan) or sparse or kind_of(plan) == "encrypted"):
+            raise SitOut("shared-low-rank carries changes over to later rounds, which rules out clipping, "
+                         "noise on the update, innovations and encryption")
+        common = has_common_positions(plan) and not sparse and not low_rank
         if common and (plan["encoding"]["index"] not in ("DENSE", "SEEDED") or is_asked(plan)):
             raise SitOut("the plan's encoding selects elements based on the data")
         # A job could make one client's residual its whole update, and have that sent beside zeros.

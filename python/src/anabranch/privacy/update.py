@@ -9,7 +9,7 @@ from typing import Callable, Iterable, Iterator, Mapping, Protocol
 import numpy as np
 import numpy.typing as npt
 
-from anabranch.codec import UpdateEncoder, place
+from anabranch.codec import UpdateEncoder, _shared_low_rank, place
 from anabranch.codec.indices import GAP_VARINT
 from anabranch.codec.ranges import saturated
 from anabranch.codec.values import Floats
@@ -74,7 +74,8 @@ class ProtectedUpdate:
     @property
     def changes_segments(self) -> bool:
         """Whether the plan asks for more than sealing."""
-        return self._noise["by"] == "CLIENTS" or self._kind not in ("plain", "sealed")
+        return (self._noise["by"] == "CLIENTS" or self._kind not in ("plain", "sealed")
+                or _shared_low_rank.is_asked(self._plan))
 
     def protect_each(self, coded: Iterable[Fields], encoder: UpdateEncoder, old: Mapping[int, Sliced],
                      untrained: Callable[[Fields], list[slice]] = lambda segment: []) -> Iterator[Fields]:
@@ -84,6 +85,10 @@ class ProtectedUpdate:
         """
         if not self.changes_segments:
             yield from coded
+            return
+        if encoder._low_rank:
+            for part, segment in zip(coded, encoder.segments, strict=True):
+                yield {**part, **self._of_low_rank(part, segment, encoder, encoder._low_rank.terms.bits, old)}
             return
         sparse = SparseUpdate(encoder.sparse, self._announcement, encoder.manifest) if encoder.sparse else None
         if self._plan["encoding"]["value"] != "F32" and not sparse:
@@ -121,6 +126,16 @@ class ProtectedUpdate:
         except OutOfRange as error:
             LOG.warning("round %d: %s (found %g)", self._plan["round"], error, error.found)
             raise
+
+    def _of_low_rank(self, part: Fields, segment: Fields, encoder: UpdateEncoder, bits: int,
+                     old: Mapping[int, Sliced]) -> Fields:
+        if segment["role"] == "BUFFER":
+            return {} if self._kind != "masked" else self._fields(
+                np.frombuffer(part["values"], "<f4").astype(np.float64), segment, encoder, old)
+        words = np.frombuffer(part["values"], "<i4").astype(np.int64)
+        seeds = self._seeds if self._kind == "masked" else ()
+        words = masks.masked(words, seeds, bits, self._plan["planId"], segment["index"])
+        return {"values": pack(words, bits)}
 
     def _noised(self, x: Doubles) -> Doubles:
         """Values are cut towards 0 first, which keeps them within the clip."""

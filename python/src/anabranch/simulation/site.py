@@ -6,7 +6,7 @@ import contextlib
 import contextvars
 import pathlib
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import TYPE_CHECKING, cast
 
 from anabranch._base._durable import without_syncing
@@ -93,6 +93,10 @@ class SimulatedClient(Client):
         named = [announcement["blocks"][block] for block in blocks]
         self.topics.transport.scheduler.require_running()
         return self.topics.transport.downloads.fetch(self.me, self.manifest(announcement), named)
+
+    def _directions_of(self, announcement: Fields, manifest: Fields) -> Callable[[int], bytes]:
+        transport, warn = self.topics.transport, self._protector._warn_once
+        return transport.directions.of_plan(transport.topics, announcement, manifest, warn)
 
     def _take_receipts(self) -> None:
         update = self.state.pending

@@ -13,8 +13,9 @@ from typing import Any
 
 from anabranch._transport.cluster import PIPELINED, Reader, Record
 from anabranch._transport.idle_readers import IdleReaders
+from anabranch._transport.published_directions import PublishedDirections
 from anabranch._transport.send_window import SendWindow
-from anabranch._transport.topics import Announcements, Topics
+from anabranch._transport.topics import PATIENCE, Announcements, Topics
 from anabranch._wire.records import Records
 from anabranch.errors import Away
 from anabranch.invitation import Invitation
@@ -46,6 +47,7 @@ class Transport:
             own = stack.enter_context(
                 tempfile.TemporaryDirectory(prefix="downloads-", dir=folder, ignore_cleanup_errors=True))
             self.downloads = SharedDownloads(self.topics, pathlib.Path(own))
+            self.directions = self.topics._directions = PublishedDirections(pathlib.Path(own), PATIENCE)
             self.topics.idle_readers = IdleReaders(self.topics.cluster)
             stack.callback(self.topics.idle_readers.close)
             self._producer = self.topics.cluster.producer(**PIPELINED)
