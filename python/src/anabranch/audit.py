@@ -22,6 +22,7 @@ import numpy as np
 
 from anabranch._audit.audit_history import History
 from anabranch._audit.audit_lists import TrainedTensors, are_exact, payload
+from anabranch._audit.audit_low_rank import AllDirections, LowRankSum
 from anabranch._audit.audit_methods import OPTIMIZERS, RULES, Choice, Methods, parse
 from anabranch._audit.audit_rules import Fold, combine, unit_exponent
 from anabranch._audit.audit_step import ARRAYS, Mixing, State, Step
@@ -30,6 +31,8 @@ from anabranch._base.printable import encodable
 from anabranch._runs.audited import invitation_to
 from anabranch._transport.cluster import Record
 from anabranch.codec import Transform, UpdateEncoder, changed
+from anabranch.codec._directions import inflated
+from anabranch.codec._shared_low_rank import Terms
 from anabranch.codec.indices import decode_index
 from anabranch.codec.ranges import saturated
 from anabranch.codec.slices import Slices
@@ -81,8 +84,11 @@ class Auditor:
             (s["segment"], s["version"]): np.frombuffer(s["values"], stored)
             for s in segments if s["version"] >= 0}  # not the packed copy of version 0
         self.changes: dict[tuple[int, int, int], Fields] = {}
+        self._directions = AllDirections()
+        has_directions = any(a["plan"] and Terms.of(a["plan"]) for a in announcements)
         # Every version of an encrypted model is published in full, and its deltas only repeat ciphertexts.
-        if not self.manifest["encryption"] and any(b["snapshot"] for a in announcements for b in a["blocks"]):
+        if has_directions or not self.manifest["encryption"] and any(
+                b["snapshot"] for a in announcements for b in a["blocks"]):
             self.replay(topics)
         self.samples: dict[tuple[int, str], int] = {}  # that each update names
         self.mask_keys: dict[tuple[int, str], bytes] = {}
@@ -102,7 +108,10 @@ class Auditor:
         for delta in sorted(deltas, key=lambda delta: delta["version"]):
             segment, version = delta["change"]["segment"], delta["version"]
             old = self.model.get((segment, delta["fromVersion"]))
-            if old is not None:
+            if version < 0:
+                self._directions[segment, -version] = inflated(delta["change"]["values"],
+                                                               self.manifest["segments"][segment])
+            elif old is not None:
                 self.changes[segment, delta["fromVersion"], version] = delta["change"]
                 self.model.setdefault((segment, version), changed(old, delta["change"]))
 
@@ -196,6 +205,8 @@ class Auditor:
         self._history.residual |= encoded > 0
         other = [f"the weight of {c['clientId']}" for c in report["contributions"]
                  if not self.weighs_as_sent(report, c)]
+        other += [f"the directions of block {block}" for block, segments in blocks.items()
+                  if not all(self._has_next_directions(report, each, tensors[False]) for each in segments)]
         certain = [block for block in wrong if not doubts[block]]
         if wrong and not certain and not other:
             self.unconfirmed.append(report["round"])
@@ -228,7 +239,7 @@ class Auditor:
             if self._sealed and missing.startswith("the update") and kind_of(plan) != "plain":
                 return f"updates are {kind_of(plan)}: pass the job's private key with --key"
             if not missing.startswith("the update"):
-                return f"{missing} is no longer available"
+                return f"{missing} {'are' if 'directions' in missing else 'is'} no longer available"
             return (f"{missing} is not on the topic, or {self._unreadable}" if self._unreadable
                     else f"{missing} was deleted: set kafka.keep-updates to true to keep updates")
         if self._uses_updates(report):
@@ -308,7 +319,9 @@ class Auditor:
                 return f"version {old} of block {segment['block']}"
             if self.is_encoded(report, segment) and (index, old, new) not in self.changes:
                 return f"the delta from version {old} of block {segment['block']} to version {new}"
-        if self._uses_updates(report):
+        if (block := self._directions.first_missing(self.opened[plan], self.manifest)) is not None:
+            return f"the directions of block {block}"
+        if self._uses_updates(report) or Terms.of(self.opened[plan]["plan"]):
             for contribution in report["contributions"] + _unselected(report):
                 if answer(report, contribution) not in self.updates:
                     return f"the update of {contribution['clientId']}"
@@ -382,7 +395,7 @@ class Auditor:
         """Hidden values have their weight in them, so the job has no say in it."""
         plan = self.opened[plan_id(report)]["plan"]
         samples = self.samples.get(answer(report, contribution))
-        return kind_of(plan) != "masked" or not samples or bool(
+        return kind_of(plan) != "masked" and not Terms.of(plan) or not samples or bool(
             contribution["weight"] == min(samples, plan["maxSamples"]))
 
     def with_ciphertexts(self, report: Fields, segment: Fields) -> Vector:
@@ -451,7 +464,9 @@ class Auditor:
         if not sent:  # it is in nobody's span
             return old, state
         folds = [_fold(report, c, said, buffer) for c, said in sent]
-        if kind_of(opened["plan"]) == "masked":
+        if Terms.of(opened["plan"]) and not buffer:
+            mean = self._low_rank_sum(report, segment).mean(sum(fold.weight for fold in folds))
+        elif kind_of(opened["plan"]) == "masked":
             mean = self._masked_mean(report, segment, folds)
         else:
             mean = combine(methods.buffer_rule if buffer else methods.rule, folds, opened["plan"],
@@ -462,6 +477,23 @@ class Auditor:
                     mixing.of_buffers() if buffer else mixing, folds[0].update["reference"] != "DELTA",
                     tensors.untouched(segment), partial(tensors.keep, segment))
         return step.apply(old, mean, state)
+
+    def _low_rank_sum(self, report: Fields, segment: Fields) -> LowRankSum:
+        plan, index = self.opened[plan_id(report)]["plan"], segment["index"]
+        parts = [self.updates[answer(report, each)].get(index) for each in report["contributions"]]
+        return LowRankSum(plan, self.manifest, segment, filter(None, parts),
+                          self.answers(report, index) if kind_of(plan) == "masked" else {},
+                          self._directions.of(plan, segment, self.versions(report, segment)[0]))
+
+    def _has_next_directions(self, report: Fields, segment: Fields, tensors: TrainedTensors) -> bool:
+        """Whether the job has published the directions and ranges that follow from the round's sum."""
+        is_sent = any(segment["index"] in self.updates.get(answer(report, each), ())
+                      for each in report["contributions"])
+        if not (Terms.of(self.opened[plan_id(report)]["plan"]) and is_sent) or (
+                segment["role"] == "BUFFER" or tensors.untouched(segment)):
+            return True
+        published = self._directions.get((segment["index"], self.versions(report, segment)[1]))
+        return published == self._low_rank_sum(report, segment).next_content()
 
     def _masked_mean(self, report: Fields, segment: Fields, folds: list[Fold]) -> Doubles:
         one = folds[0].update  # all have its positions and its transform
