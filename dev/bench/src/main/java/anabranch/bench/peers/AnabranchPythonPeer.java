@@ -5,6 +5,7 @@ import anabranch.bench.testbed.ClusterSettings;
 import anabranch.bench.testbed.RunningJob;
 import anabranch.bench.testbed.Testbed;
 import anabranch.job.config.FederationConfig;
+import anabranch.protocol.lowrank.SharedLowRank;
 import java.io.IOException;
 import java.io.PrintStream;
 import java.nio.file.Path;
@@ -101,7 +102,9 @@ final class AnabranchPythonPeer implements PythonPeer {
       settings.add("encoding.lossless=" + (workload.dense() ? "never" : "always"));
     } else {
       settings.add("encoding.preset=" + workload.compression());
-      settings.add("downlink.preset=" + workload.compression());
+      if (!workload.compression().equals(SharedLowRank.NAME)) {
+        settings.add("downlink.preset=" + workload.compression());
+      }
     }
     return settings;
   }

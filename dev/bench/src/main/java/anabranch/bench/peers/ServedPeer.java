@@ -23,8 +23,10 @@ import java.util.Map;
  * site.
  *
  * @param syncs whether the broker syncs every record to disk, as it does outside this benchmark
+ * @param masks whether to use secure aggregation even if the workload does not ask for it
  */
-record ServedPeer(PeerSetup setup, boolean syncs, PrintStream out) implements PythonPeer {
+record ServedPeer(PeerSetup setup, boolean syncs, boolean masks, PrintStream out)
+    implements PythonPeer {
 
   /** The preset for slow links. */
   static final String RECOMMENDED = "bounded-error";
@@ -66,7 +68,7 @@ record ServedPeer(PeerSetup setup, boolean syncs, PrintStream out) implements Py
     LocalBrokerSettings broker = Testbed.behindLinks(links, workload.sites());
     String direct = "localhost:" + broker.port();
     LocalKeys keys =
-        workload.masked()
+        masks || workload.masked()
             ? LocalKeys.generate(Protection.Kind.MASKED, null, folder)
             : LocalKeys.NONE;
     configure(deployment, direct, keys);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.bench.peers;
 
+import anabranch.protocol.lowrank.SharedLowRank;
 import java.io.PrintStream;
 import java.util.Locale;
 
@@ -12,6 +13,9 @@ public enum SuiteRow {
   ANABRANCH(Product.ANABRANCH, ServedPeer.RECOMMENDED),
   ANABRANCH_UNSYNCED(Product.ANABRANCH, ServedPeer.RECOMMENDED),
   ANABRANCH_DENSE(Product.ANABRANCH, Workload.DENSE),
+  /** The preset for slow links under secure aggregation. This row and the next are unsupported. */
+  ANABRANCH_MASKED(Product.ANABRANCH, SharedLowRank.NAME),
+  ANABRANCH_LOW_RANK(Product.ANABRANCH, SharedLowRank.NAME),
   FLARE_ADAQUANT(Product.FLARE, "adaquant"),
   /** Quantizes only the updates coarsely, which spares pretrained weights. */
   FLARE_MIXED(Product.FLARE, "float16/adaquant"),
@@ -46,7 +50,8 @@ public enum SuiteRow {
 
   PythonPeer system(SuiteTask task, PeerSetup setup, PrintStream out) {
     return switch (product) {
-      case ANABRANCH -> new ServedPeer(setup, this != ANABRANCH_UNSYNCED, out);
+      case ANABRANCH ->
+          new ServedPeer(setup, this != ANABRANCH_UNSYNCED, this == ANABRANCH_MASKED, out);
       // FLARE's defaults are faster for a large model.
       case FLARE -> new FlarePeer(task.trains(), setup.torch(), out);
       case FLOWER -> new FlowerPeer(this != FLOWER_SECAGG, setup.torch(), out);

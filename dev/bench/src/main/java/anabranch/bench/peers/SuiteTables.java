@@ -29,6 +29,25 @@ final class SuiteTables {
     StringBuilder table =
         header("Task", "Measure", "Anabranch", "NVIDIA FLARE", "Flower", "Ratio to the best peer");
     for (SuiteTask task : SuiteTask.values()) {
+      List<SeededRuns> masked = of(task, group -> group.row() == SuiteRow.ANABRANCH_MASKED);
+      for (SeededRuns own : masked) {
+        String measure = "Seconds for %d rounds at %s, masked against unprotected";
+        table.append(
+            compare(
+                measure.formatted(own.key().rounds(), own.rate()),
+                own,
+                onSameLink(own),
+                SuiteResult::totalSeconds));
+      }
+      if (!masked.isEmpty()) {
+        SeededRuns own = masked.get(masked.size() - 1);
+        table.append(
+            compare(
+                "MB per site, masked against unprotected",
+                own,
+                onSameLink(own),
+                SuiteResult::megabytes));
+      }
       List<SeededRuns> ours = of(task, group -> group.row() == SuiteRow.ANABRANCH);
       for (SeededRuns own : ours) {
         List<SeededRuns> peers = onSameLink(own);

@@ -41,6 +41,7 @@ public enum SuiteTask {
             SuiteRow.ANABRANCH_LOSSLESS,
             SuiteRow.ANABRANCH,
             SuiteRow.ANABRANCH_UNSYNCED,
+            SuiteRow.ANABRANCH_MASKED,
             SuiteRow.FLARE_ADAQUANT,
             SuiteRow.FLARE_MIXED,
             SuiteRow.FLARE_FLOAT16,

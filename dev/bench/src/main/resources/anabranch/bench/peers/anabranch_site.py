@@ -26,7 +26,7 @@ if __name__ == "__main__":
     federation, broker, action, *number = sys.argv[1:]
     if action == "publish":
         options: dict[str, Any] = {"ring": int(number[0])} if number else {}
-        if workload.COMPRESSION == "bounded-error":
+        if workload.COMPRESSION in ("bounded-error", "shared-low-rank"):
             options["rounding"] = 0.01 if workload.PRETRAINED else 0.07
         anabranch.publish(workload.initial(), anabranch.Invitation(federation, [broker]), **options)
     else:
