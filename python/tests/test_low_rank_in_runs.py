@@ -1,8 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """`shared-low-rank` in masked submitted runs. The tests share a server."""
 
+import contextlib
+
 import pytest
-from consortium import Consortium, write_app
+from consortium import write_app
+from test_site_faults import Study
 
 from anabranch._apps.folder import AppFolder
 
@@ -42,7 +45,7 @@ training.extra: {gated: 'no'}
 
 @pytest.fixture(scope="module")
 def study(tmp_path_factory):
-    with Consortium(tmp_path_factory.mktemp("low-rank")) as study:
+    with Study(tmp_path_factory.mktemp("low-rank")) as study, contextlib.closing(study.relay):
         study.serve()
         study.app = write_app(study.folder / "app", APP, SETTINGS)
         study.invite(OPENER, "--role=opener")
@@ -92,6 +95,18 @@ def test_killed_processes_and_lost_directions_change_no_bit(study):
     train(5)
 
     assert study.ended(run).digest == study.undisturbed.digest
+
+
+def test_a_slow_link_that_is_cut_in_every_round_changes_no_bit(study):
+    study.relay.bytes_per_second = 60_000
+    try:
+        run = study.runs.submit(study.app)
+        for number in range(1, 5):
+            study.until(lambda done=number: len(study.runs.show(run).reports()) >= done)
+            study.relay.cut_all()
+        assert study.ended(run).digest == study.undisturbed.digest
+    finally:
+        study.relay.bytes_per_second = None
 
 
 def test_a_site_can_refuse_the_preset(study):
