@@ -112,7 +112,7 @@ def test_a_slow_link_that_is_cut_in_every_round_changes_no_bit(study):
 def test_a_site_can_refuse_the_preset(study):
     config = study.home("south") / "site.yaml"
     config.write_text(config.read_text() + "privacy:\n  allow_shared_low_rank: false\n")
-    study.said("south", "allow_shared_low_rank")
+    study.said("south", "has changed: privacy")
 
     run = study.runs.submit(study.app)
     report = study.until(lambda: study.runs.show(run).reports())[0]

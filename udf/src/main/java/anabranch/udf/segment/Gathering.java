@@ -77,4 +77,17 @@ final class Gathering {
   boolean isComplete() {
     return awaited.isEmpty();
   }
+
+  /** Some may have been folded before the state moved to a backend where they are gathered. */
+  static long[][] together(long[][] folded, long[][] gathered) {
+    if (folded == null || gathered == null) {
+      return folded == null ? gathered : folded;
+    }
+    for (int sum = 0; sum < gathered.length; sum++) {
+      for (int i = 0; i < gathered[sum].length; i++) {
+        gathered[sum][i] += folded[sum][i];
+      }
+    }
+    return gathered;
+  }
 }

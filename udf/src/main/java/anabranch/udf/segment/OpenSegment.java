@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.segment;
 
+import static anabranch.udf.segment.SegmentDownlink.damped;
+import static anabranch.udf.segment.SegmentDownlink.travelsAsChange;
+
 import anabranch.protocol.Bytes;
 import anabranch.protocol.Topic;
 import anabranch.protocol.avro.Records;
@@ -24,7 +27,6 @@ import anabranch.protocol.privacy.EncryptedSlices;
 import anabranch.protocol.privacy.KeyStream;
 import anabranch.protocol.privacy.Masks;
 import anabranch.udf.aggregation.Bands;
-import anabranch.udf.aggregation.DampedFeedback;
 import anabranch.udf.aggregation.DownlinkEncoder;
 import anabranch.udf.aggregation.FixedPointGrid;
 import anabranch.udf.aggregation.PartialDeltas;
@@ -382,7 +384,7 @@ final class OpenSegment {
       lost |= gathering.lost;
       gathering.folds.forEach(fold -> weight += fold.weight());
     }
-    sums.set(together(sums.get(), gathering == null ? null : gathering.sums));
+    sums.set(Gathering.together(sums.get(), gathering == null ? null : gathering.sums));
     ServerStep.Mean wide = null;
     if (terms().lowRank() == null && store.directions.get() != null) {
       store.directions.put(null);
@@ -485,29 +487,6 @@ final class OpenSegment {
           segment.length());
     }
     return RoundMean.ofAll((GatheringRule) round.rule(), List.of(gathering.elements));
-  }
-
-  /** Some may have been folded before the state moved to a backend where they are gathered. */
-  private static long[][] together(long[][] folded, long[][] gathered) {
-    if (folded == null || gathered == null) {
-      return folded == null ? gathered : folded;
-    }
-    for (int sum = 0; sum < gathered.length; sum++) {
-      for (int i = 0; i < gathered[sum].length; i++) {
-        gathered[sum][i] += folded[sum][i];
-      }
-    }
-    return gathered;
-  }
-
-  private static boolean travelsAsChange(RoundTerms round) {
-    return round.reference() == Reference.DELTA && round.downlink() != null;
-  }
-
-  /** The downlink's encoding if its feedback is damped, else null. */
-  private static EncodingSettings damped(RoundTerms round) {
-    boolean asked = round.dampedDownlink() && travelsAsChange(round);
-    return asked && DampedFeedback.isNeededFor(round.downlink()) ? round.downlink() : null;
   }
 
   private static boolean isUntouched(Untrained untrained, Segment segment) {

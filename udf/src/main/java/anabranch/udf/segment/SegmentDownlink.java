@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.segment;
 
+import anabranch.protocol.codec.BoundedError;
 import anabranch.protocol.codec.EncodingSettings;
 import anabranch.protocol.codec.PackedValues;
 import anabranch.protocol.codec.Reference;
@@ -9,10 +10,14 @@ import anabranch.protocol.model.ModelManifest;
 import anabranch.udf.aggregation.DampedFeedback;
 import anabranch.udf.aggregation.DownlinkEncoder;
 import anabranch.udf.message.Order;
+import anabranch.udf.message.RoundTerms;
 import java.util.function.Function;
 
 /** Turns the steps of the open segment into compressed deltas, with damped or plain feedback. */
 final class SegmentDownlink {
+
+  /** Keeps the residual below half a step, as the backstop of damped feedback would. */
+  private static final double SMALL_ERROR = 1.0 / 3;
 
   private final ModelManifest manifest;
   private final PayloadDecoder decoder;
@@ -26,6 +31,23 @@ final class SegmentDownlink {
   SegmentDownlink(ModelManifest manifest, PayloadDecoder decoder) {
     this.manifest = manifest;
     this.decoder = decoder;
+  }
+
+  static boolean travelsAsChange(RoundTerms round) {
+    return round.reference() == Reference.DELTA && round.downlink() != null;
+  }
+
+  /** The downlink's encoding if its feedback is damped, else null. */
+  static EncodingSettings damped(RoundTerms round) {
+    boolean asked = round.dampedDownlink() && travelsAsChange(round);
+    if (!asked || !DampedFeedback.isNeededFor(round.downlink())) {
+      return null;
+    }
+    // The steps of shared-low-rank grow while its directions settle, which looks like divergence.
+    boolean bounded =
+        round.lowRank() != null
+            && BoundedError.of(round.downlink()).filter(e -> e.error() <= SMALL_ERROR).isPresent();
+    return bounded ? null : round.downlink();
   }
 
   void begin(SegmentStore store) {
