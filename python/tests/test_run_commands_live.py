@@ -62,6 +62,7 @@ def test_an_idle_server_warms_up_and_leaves_nothing_behind(study):
 def test_single_run_commands_steer_a_submitted_run(study, tmp_path):
     run = held_by_west(study, "--set", "kafka.keep-updates=true", "--set", "round.limit=50")
     assert "resume --run" in operator(study, "pause", "--run", run)
+    assert "add --run ID" in operator(study, "pause", status=1)
     (study.home("west") / "go").touch()
     study.until(lambda: len(study.runs.show(run).reports()) == 2)
 

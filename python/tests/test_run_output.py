@@ -142,7 +142,7 @@ def test_the_operator_sees_why_a_site_stays_out_of_a_run_that_continues(store):
     refusal = {"state": "refused", "detail": "the site has declined this run: no consent"}
     store.change("10/status.json", sites={"north": refusal}, paused=True,
                  reason="by an operator, until './anabranch resume'")
-    assert store.rows("list")["10"]["note"] == ("by an operator, until 'anabranch resume --run 10'; "
+    assert store.rows("list")["10"]["note"] == ("paused by an operator, until 'anabranch resume --run 10'; "
                                                 "north refused: the site has declined this run: no consent")
 
 

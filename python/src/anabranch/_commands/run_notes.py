@@ -10,7 +10,7 @@ import time
 from anabranch._runs.run import Run
 
 MAX_NAMES = 5
-# The job does not know that it belongs to a submitted run.
+# A server of release 0.3 leaves out the run.
 _RESUME = re.compile(r"'(?:\./)?anabranch resume'")
 
 
@@ -28,6 +28,8 @@ def note_of(run: Run, with_round: bool = True) -> str:
             alike.setdefault(f"{verb} {site['detail']}", []).append(name)
     lost = [f"{', '.join(names)} {what}" for what, names in alike.items()]
     reason = _RESUME.sub(f"'anabranch resume --run {run.id}'", run.reason if run.state != "finished" else "")
+    if run.paused and run.state == "running":
+        reason = f"paused {reason}".strip() if reason.startswith("by ") or not reason else f"paused, {reason}"
     return "; ".join(filter(None, [reason, waiting(run) if with_round else "", *lost]))
 
 

@@ -161,7 +161,7 @@ public record RemoteControl(KafkaConnection connection, Topics topics) {
         .orElseThrow(
             () ->
                 new IllegalStateException(
-                    "federation '%s' has no model: run 'anabranch model init'"
+                    "federation '%s' has no model: run 'anabranch model init', or add --run ID for a submitted run"
                         .formatted(topics.federation())));
   }
 

@@ -30,6 +30,7 @@ final class NewestModel {
 
   static IllegalStateException missing(FederationConfig config) {
     return new IllegalStateException(
-        "federation '%s' has no model: run 'anabranch model init'".formatted(config.federation()));
+        "federation '%s' has no model: run 'anabranch model init', or add --run ID for a submitted run"
+            .formatted(config.federation()));
   }
 }

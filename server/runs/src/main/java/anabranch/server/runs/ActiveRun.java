@@ -228,9 +228,10 @@ final class ActiveRun {
             || savepoint == null
                 && !without.isEmpty()
                 && List.of(State.QUEUED, State.RUNNING).contains(status.state),
-        "run %d is %s, and only a suspended run can be resumed",
+        "run %d is %s, and only a suspended run can be resumed%s",
         run.id(),
-        status.state.name().toLowerCase(Locale.ROOT));
+        status.paused ? "paused" : status.state.name().toLowerCase(Locale.ROOT),
+        status.paused ? ": use " + resumeCommand() : "");
     if (!without.isEmpty()) {
       RunAdmission.requireViableWithout(run, without, context.settings());
     }
@@ -343,13 +344,19 @@ final class ActiveRun {
     version = head.modelVersion();
     status.problem = "";
     // The job waits briefly before most rounds, which is not worth a line.
+    boolean isIdle = awaited.isEmpty() && watch.idle().compareTo(RETRY) > 0;
+    // The job does not know that it belongs to a submitted run.
     status.reason =
-        awaited.isEmpty() && watch.idle().compareTo(RETRY) > 0 ? head.displayedReason() : awaited;
+        isIdle ? head.displayedReason().replace("'./anabranch resume'", resumeCommand()) : awaited;
     watch
         .flink()
         .map(FlinkStatus::trouble)
         .filter(text -> !text.isEmpty())
         .ifPresent(text -> status.reason = text);
+  }
+
+  private String resumeCommand() {
+    return "'anabranch resume --run %d'".formatted(run.id());
   }
 
   private void archive() throws ExecutionException, InterruptedException {

@@ -74,6 +74,8 @@ record Outbox(
 
     private static final int MAX_LENGTH = 500;
 
+    static final Entry UNANSWERED = new Entry("no answer yet", "");
+
     Entry {
       state = printable(state);
       detail = printable(detail);

@@ -147,6 +147,8 @@ final class RunStatus {
     interruption = null;
     attempt++;
     outdated.addAll(sites.keySet());
+    sites.replaceAll(
+        (name, site) -> site.state().equals(Outbox.Entry.FAILED) ? Outbox.Entry.UNANSWERED : site);
     enqueue("");
   }
 

@@ -196,8 +196,9 @@ final class RunTopics implements AutoCloseable {
     }
     if (run.status().outdated.contains(member)) {
       if (reported != null && reported.state().equals(Outbox.Entry.FAILED)) {
-        return new Outbox.Entry(
-            mailboxes.isOnline(member) ? "no answer yet" : Outbox.Entry.OFFLINE, "");
+        return mailboxes.isOnline(member)
+            ? Outbox.Entry.UNANSWERED
+            : new Outbox.Entry(Outbox.Entry.OFFLINE, "");
       }
       run.status().outdated.remove(member);
     }
@@ -209,7 +210,7 @@ final class RunTopics implements AutoCloseable {
       return new Outbox.Entry(Outbox.Entry.OFFLINE, "");
     }
     if (reported == null) {
-      return new Outbox.Entry("no answer yet", "");
+      return Outbox.Entry.UNANSWERED;
     }
     if (isSite && enrolment(member).isEmpty()) {
       return new Outbox.Entry(
