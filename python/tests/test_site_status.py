@@ -93,6 +93,15 @@ def test_the_history_of_format_1_opens(home):
     assert downloads.totals(folder, folder.offers()) == {"2f6dad52e6b4b270": 12}
 
 
+def test_a_failed_run_names_its_log(home):
+    failed, finished = home.add_run("3-0a0b0c0d", finished=False), home.add_run("4-1a1b1c1d")
+    shutil.copytree(FIXTURES / "site-history-1/site-state/history", home.state / "history")
+    entry = documents.read(next((home.state / "history").glob("1-*.json")))
+    documents.write(home.state / "history/3-0a0b0c0d.json", entry | {"state": "failed", "detail": "KeyError"})
+    assert f"KeyError; see {failed / 'log.txt'}" in home.command("status")
+    assert str(finished) not in home.command("status")
+
+
 def test_a_site_that_has_never_started_has_a_status(home):
     shutil.rmtree(home.state)
     assert "never started" in home.command("status") and home.status()["runs"] == []

@@ -94,7 +94,8 @@ def describe(run: Run) -> None:
     facts = {"run": f"{run.id} ({run.federation})", "name": run.name, "tags": _text(run.tags) or None,
              "app": run.app, "code": run.code, "state": state_of(run),
              "deadline": run.open_round and run.open_round["deadline"], "from": run.start_from,
-             "final version": run.version, "best version": run.best_version, "digest": run.digest,
+             "newest version" if run.resumable_until else "final version": run.version,
+             "best version": run.best_version, "digest": run.digest,
              "Flink job": run.flink and run.flink["state"], "folder": run.folder}
     print_table([fact for fact in facts.items() if fact[1] is not None])
     for rows in ([{"setting": key, "value": value} for key, value in run.settings.items()],

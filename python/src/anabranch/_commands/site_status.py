@@ -17,6 +17,8 @@ from anabranch._daemon.spent_budget import read_releases, spent_epsilon
 from anabranch._daemon.status_file import connection
 from anabranch.errors import AnabranchError
 
+_TROUBLED = ("failed", "suspended")
+
 
 def print_status(config: SiteConfig, folder: SiteFolder, style: str, command: str) -> None:
     status = _status(config, folder)
@@ -38,7 +40,8 @@ def print_status(config: SiteConfig, folder: SiteFolder, style: str, command: st
                    "decision": each["decision"], "at": each["at"]} for each in status["approvals"]],
                  [{**{key: run[key] for key in ("run", "task", "app")}, "code": run["code"][:SHORT_HASH],
                    "state": run["state"], "changed": run["changed_at"], "disk": byte_count(run["bytes"]),
-                   "detail": run["detail"]} for run in status["runs"]]):
+                   "detail": run["detail"] + (f"; see {run['log']}" if run["state"] in _TROUBLED and run["log"]
+                                              else "")} for run in status["runs"]]):
         if rows:
             print()
             print_rows(rows, "table")
@@ -59,6 +62,7 @@ def _run(run: SiteRun, is_stopped: bool) -> Document:
     state = "interrupted" if is_stopped and run.state in ("ready", "running") else run.state
     return {"run": run.name, "task": run.task, "app": run.app, "code": run.code, "state": state,
             "detail": run.detail, "bytes": size_of(run.folder.resolve()),
+            "log": str(log) if (log := run.folder / "log.txt").exists() else None,
             "changed_at": changed.isoformat(timespec="seconds") if run.changed_at else None}
 
 
