@@ -175,9 +175,10 @@ def test_a_module_with_buffers_and_frozen_tensors_learns(options, settings):
     x = torch.from_numpy(np.random.default_rng(1).normal(size=(3, 400, 4, 8)).astype(np.float32))
     data, model = [(each, (each[:, 0].sum(1) > 0).long()) for each in x], convolutions()
     options = options | ({"example": x[0, :4]} if "example" in options else {})
-    result = anabranch.simulate(copy.deepcopy(model), descend, data, rounds=8, settings=MASKED | settings,
-                                quiet=True, alone=False, **options)["site-1"]
+    rounds = 8 * options.get("stages", 1)  # dense rounds need as many
+    result = anabranch.simulate(copy.deepcopy(model), descend, data, rounds=rounds, quiet=True, alone=False,
+                                settings=MASKED | settings, **options)["site-1"]
 
-    assert (result.counted, list(result.notices)) == (8, [])
+    assert (result.counted, list(result.notices)) == (rounds, [])
     assert torch.equal(result.model[0].weight, model[0].weight) and result.model[1].running_mean.any()
     assert (result.model.eval()(x[1]).argmax(1) == data[1][1]).float().mean() > 0.9
