@@ -139,9 +139,11 @@ def test_a_run_keeps_its_open_round_for_a_site_that_is_away_beyond_the_longest_d
     updates, = admin.describe_configs([ConfigResource("topic", f"{run.federation}.updates")]).values()
     assert int(updates.result()["retention.ms"].value) > 37 * 86_400_000  # the longest suspension
     study.kill("west")
-    release(study)
+    for site in "east", "north":  # west's training process outlives the site for a moment
+        (study.home(site) / "go").touch()
     study.until(lambda: study.runs.show(run).state == "queued" or len(study.runs.show(run).reports()) > 1)
     assert "waiting for west (offline)" in study.runs.show(run).reason and study.running_jobs() == []
+    release(study)
     study.start_site("west")
     assert study.ended(run).digest == study.undisturbed
 

@@ -43,7 +43,10 @@ def follow(runs: Runs, run: Run, for_result: bool = False) -> Run:
             # The reason of a run's end is printed once: here, or as the error of a missing result.
             is_repeated = run.state == "ending" and not run.reason.endswith("; retrying") or (
                 for_result and run.state in ("stopped", "failed"))
-            if status != (status := state_of(run, with_round=False)) and not is_repeated:
+            # Sites that stay out are named when the run starts, or when it is suspended for that.
+            is_undecided = run.state in ("submitting", "queued") and not run.reason
+            shown = run.state if is_undecided else state_of(run, with_round=False)
+            if status != (status := shown) and not is_repeated:
                 lines.append(f"run {run.id} {status}")
             if run.open_round and waiting(run) and round_age(run) >= SLOW_ROUND_SECONDS:
                 if awaited != (awaited := (run.open_round["number"], *run.open_round["waiting_for"])):
