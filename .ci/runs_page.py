@@ -51,6 +51,7 @@ def check(page, study):
     for curve in "roc", "calibration":
         expect(page.locator(f"#results path.{curve}")).to_have_count(2)
     expect(page.locator("#results")).to_contain_text("mean of site AUCs")
+    expect(page.get_by_role("img", name="dose")).to_be_visible()
     dose, _ = json.loads((study.runs.show(3).folder / "result.json").read_text())["columns"]
     expect(page.get_by_role("img", name="dose").locator("rect")).to_have_count(sum(map(bool, dose["counts"])))
     expect(page.locator("figcaption").last).to_have_text(MARKUP)
@@ -152,11 +153,10 @@ def main():
         store = study.home("operator") / "runs/default/run-store"
         # The queued run has no topics here.
         shutil.copytree(PYTHON / "tests/fixtures/runs-1/run-store", store, ignore=lambda *_: ["10"])
-        words = {"8/reports.jsonl": "seconds", "4/run.json": "logistic", "3/result.json": "ward"}
+        words = {"8/reports.jsonl": "seconds", "4/run.json": "logistic", "3/input.json": "ward"}
         for name, word in words.items():
             (store / name).write_text((store / name).read_text().replace(word, MARKUP))
-        for run in 5, 6:  # the server has these decoded by itself
-            (store / f"{run}/result.json").unlink()
+        (store / "3/result.json").unlink()  # the server has the totals decoded by itself
         study.serve()
         browser = playwright.chromium.launch(executable_path=shutil.which("chromium"))
         page, errors = browser.new_page(viewport={"width": 1200, "height": 900}), []
