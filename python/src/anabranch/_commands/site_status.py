@@ -17,8 +17,6 @@ from anabranch._daemon.spent_budget import read_releases, spent_epsilon
 from anabranch._daemon.status_file import connection
 from anabranch.errors import AnabranchError
 
-_TROUBLED = ("failed", "suspended")
-
 
 def print_status(config: SiteConfig, folder: SiteFolder, style: str, command: str) -> None:
     status = _status(config, folder)
@@ -40,11 +38,15 @@ def print_status(config: SiteConfig, folder: SiteFolder, style: str, command: st
                    "decision": each["decision"], "at": each["at"]} for each in status["approvals"]],
                  [{**{key: run[key] for key in ("run", "task", "app")}, "code": run["code"][:SHORT_HASH],
                    "state": run["state"], "changed": run["changed_at"], "disk": byte_count(run["bytes"]),
-                   "detail": run["detail"] + (f"; see {run['log']}" if run["state"] in _TROUBLED and run["log"]
-                                              else "")} for run in status["runs"]]):
+                   "detail": _detail_text(run)} for run in status["runs"]]):
         if rows:
             print()
             print_rows(rows, "table")
+
+
+def _detail_text(run: Document) -> str:
+    has_trouble = run["state"] in ("failed", "suspended") and run["log"]
+    return f"{run['detail']}; see {run['log']}" if has_trouble else str(run["detail"])
 
 
 def _status(config: SiteConfig, folder: SiteFolder) -> Document:
