@@ -40,10 +40,17 @@ public record Hidden() implements ValueCode {
   public static Bytes pack(long[] numbers, int bits) {
     byte[] bytes = new byte[packedBytes(numbers.length, bits)];
     long low = (1L << bits) - 1;
-    for (int i = 0; i < numbers.length; i++) {
-      int at = i * bits / Byte.SIZE;
-      Payload.putWord(
-          bytes, at, Byte.toUnsignedLong(bytes[at]) | (numbers[i] & low) << (i * bits % Byte.SIZE));
+    long pending = 0;
+    int filled = 0;
+    int at = 0;
+    for (long number : numbers) {
+      pending |= (number & low) << filled;
+      filled += bits;
+      // Reading back a word that overlaps the last one written would stall the processor.
+      Payload.putWord(bytes, at, pending);
+      at += filled / Byte.SIZE;
+      pending >>>= filled & -Byte.SIZE;
+      filled %= Byte.SIZE;
     }
     return Bytes.of(bytes);
   }
@@ -52,12 +59,18 @@ public record Hidden() implements ValueCode {
   public static long[] unpack(Bytes bytes, int count, int bits) {
     long[] numbers = new long[count];
     long low = (1L << bits) - 1;
-    int end = bytes.offset() + bytes.length();
+    byte[] array = bytes.array();
+    int at = bytes.offset();
+    int end = at + bytes.length();
+    long pending = 0;
+    int filled = 0;
     for (int i = 0; i < count; i++) {
-      numbers[i] =
-          Payload.word(bytes.array(), bytes.offset() + i * bits / Byte.SIZE, end)
-                  >>> (i * bits % Byte.SIZE)
-              & low;
+      for (; filled < bits; filled += Byte.SIZE) {
+        pending |= (at < end ? array[at++] & 0xffL : 0) << filled;
+      }
+      numbers[i] = pending & low;
+      pending >>>= bits;
+      filled -= bits;
     }
     return numbers;
   }

@@ -100,10 +100,9 @@ public record LowRankSum(
       sum[words] += Long.signum(factor);
       return;
     }
-    long prime = new Masks(bits()).prime();
-    long[] numbers = Hidden.unpack(values, words, bits());
+    long[] numbers = new Masks(bits()).multiples(values, words, factor);
     for (int i = 0; i < words; i++) {
-      sum[i] += factor * numbers[i] % prime;
+      sum[i] += numbers[i];
     }
   }
 
@@ -114,10 +113,9 @@ public record LowRankSum(
    */
   public Optional<Result> open(
       ModelManifest manifest, Segment segment, long[] added, long weight, Bytes stored) {
-    long prime = new Masks(bits()).prime();
-    long half = prime / 2;
-    long[] sums = new long[added.length - 1];
-    Arrays.setAll(sums, i -> Math.floorMod(added[i] + half, prime) - half);
+    Masks masks = new Masks(bits());
+    long half = masks.prime() / 2;
+    long[] sums = masks.centered(added, added.length - 1);
     if (added[sums.length] != 0
         || weight > totalWeight
         || IntStream.range(sums.length - SharedLowRank.CHECK_WORDS, sums.length)
@@ -163,8 +161,11 @@ public record LowRankSum(
     }
     double step = range / (half * place);
     double[][] values = new double[numbers.length / grid.side()][grid.side()];
-    for (int i = 0; i < numbers.length; i++) {
-      values[i / grid.side()][i % grid.side()] = numbers[i] * step;
+    int next = 0;
+    for (double[] vector : values) {
+      for (int i = 0; i < vector.length; i++) {
+        vector[i] = numbers[next++] * step;
+      }
     }
     return values;
   }

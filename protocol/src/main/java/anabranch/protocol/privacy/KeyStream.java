@@ -25,8 +25,9 @@ public final class KeyStream {
   private static final int BLOCK_BYTES = 16;
 
   private final Cipher aes;
-  private final ByteBuffer buffer =
-      ByteBuffer.allocate(ZEROS.length).order(ByteOrder.LITTLE_ENDIAN).limit(0);
+  private final int[] buffer = new int[ZEROS.length / Integer.BYTES];
+  private int position;
+  private int limit;
 
   /** The second of a pair of Gaussians, or NaN. */
   private double spare = Double.NaN;
@@ -78,10 +79,41 @@ public final class KeyStream {
 
   /** The next four bytes. */
   int nextInt() {
-    if (!buffer.hasRemaining()) {
-      buffer.clear().put(aes.update(ZEROS)).flip();
+    if (position == limit) {
+      refill(buffer.length);
     }
-    return buffer.getInt();
+    return buffer[position++];
+  }
+
+  /** Adds to each number the next draw whose bits in {@code low} are below the bound. */
+  void addDraws(long[] numbers, int low, long bound) {
+    for (int done = 0; done < numbers.length; ) {
+      if (position == limit) {
+        refill(Math.min(buffer.length, numbers.length - done));
+      }
+      done = addBuffered(numbers, done, low, bound);
+    }
+  }
+
+  private int addBuffered(long[] numbers, int from, int low, long bound) {
+    int next = from;
+    int end = Math.min(limit, position + numbers.length - from);
+    for (int i = position; i < end; i++) {
+      int draw = buffer[i] & low;
+      if (draw < bound) {
+        numbers[next++] += draw;
+      }
+    }
+    position = end;
+    return next;
+  }
+
+  private void refill(int count) {
+    int blocks = (count * Integer.BYTES + BLOCK_BYTES - 1) / BLOCK_BYTES;
+    byte[] bytes = aes.update(ZEROS, 0, blocks * BLOCK_BYTES);
+    position = 0;
+    limit = bytes.length / Integer.BYTES;
+    ByteBuffer.wrap(bytes).order(ByteOrder.LITTLE_ENDIAN).asIntBuffer().get(buffer, 0, limit);
   }
 
   /** The next eight bytes. */

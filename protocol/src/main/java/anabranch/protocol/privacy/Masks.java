@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.protocol.privacy;
 
+import anabranch.protocol.Bytes;
+import anabranch.protocol.Internal;
 import anabranch.protocol.avro.Records;
 import anabranch.protocol.codec.Hidden;
 import anabranch.protocol.codec.Seeded;
@@ -132,15 +134,20 @@ public final class Masks {
               word == 0
                   ? KeyStream.derive(seed, "mask", planId, segment)
                   : KeyStream.derive(seed, "mask", planId, segment, word));
-      int i = 0;
-      while (i < numbers.length) {
-        int draw = stream.nextInt() & low;
-        if (draw < prime) {
-          numbers[i++] += draw;
-        }
-      }
+      stream.addDraws(numbers, low, prime);
     }
-    Arrays.setAll(numbers, i -> Math.floorMod(numbers[i], prime));
+    Modulus modulus = new Modulus(prime);
+    for (int i = 0; i < numbers.length; i++) {
+      numbers[i] = modulus.reduce(numbers[i]);
+    }
+  }
+
+  /** Adds a multiple of some numbers to a sum, and leaves it from 0 to below p. */
+  void addMultiple(long[] sum, long factor, long[] numbers) {
+    Modulus modulus = new Modulus(prime);
+    for (int i = 0; i < sum.length; i++) {
+      sum[i] = modulus.reduce(sum[i] + factor * numbers[i]);
+    }
   }
 
   /** f(opener) of the polynomial that is 1 at 0, and 0 at all openers outside a set. */
@@ -181,11 +188,34 @@ public final class Masks {
    * @param factor between −p and p
    */
   public void add(long[] sum, SegmentUpdate update, long factor) {
-    long[] numbers = Hidden.unpack(update.values(), update.count(), bits);
+    long[] numbers = multiples(update.values(), update.count(), factor);
     int[] drawn = update.indexCode() instanceof Seeded seeded ? seeded.draw(sum.length) : null;
     for (int i = 0; i < numbers.length; i++) {
-      sum[drawn == null ? i : drawn[i]] += factor * numbers[i] % prime;
+      sum[drawn == null ? i : drawn[i]] += numbers[i];
     }
+  }
+
+  /** Each packed number times the factor, as a remainder with the factor's sign. */
+  @Internal
+  public long[] multiples(Bytes packed, int count, long factor) {
+    long[] numbers = Hidden.unpack(packed, count, bits);
+    Modulus modulus = new Modulus(prime);
+    long sign = Long.signum(factor);
+    for (int i = 0; i < count; i++) {
+      numbers[i] = sign * modulus.reduce(sign * factor * numbers[i]);
+    }
+    return numbers;
+  }
+
+  /** The number nearest to 0 that each of the first sums stands for. */
+  @Internal
+  public long[] centered(long[] sums, int count) {
+    Modulus modulus = new Modulus(prime);
+    long[] centered = new long[count];
+    for (int i = 0; i < count; i++) {
+      centered[i] = modulus.reduce(sums[i] + prime / 2) - prime / 2;
+    }
+    return centered;
   }
 
   /**
@@ -194,7 +224,7 @@ public final class Masks {
    * @return false if one is greater than honest ones can be: a mask was wrong
    */
   public boolean centre(long[] sum) {
-    Arrays.setAll(sum, i -> Math.floorMod(sum[i] + prime / 2, prime) - prime / 2);
+    System.arraycopy(centered(sum, sum.length), 0, sum, 0, sum.length);
     return Arrays.stream(sum).allMatch(number -> Math.abs(number) <= prime / HEADROOM);
   }
 }

@@ -7,7 +7,6 @@ import anabranch.protocol.message.Openers;
 import anabranch.protocol.signature.ClientKey;
 import java.io.IOException;
 import java.nio.file.Path;
-import java.util.Arrays;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
@@ -137,7 +136,7 @@ public final class OpenerKey {
       long[] sum = new long[count];
       masks.mask(sum, seeds.stream().map(each -> each.get(set)).toList(), planId, segment);
       long factor = masks.share(set, number, openers.signers().size());
-      Arrays.setAll(share, i -> (share[i] + factor * sum[i]) % masks.prime());
+      masks.addMultiple(share, factor, sum);
     }
     return share;
   }
