@@ -28,7 +28,9 @@ OPTIMIZING = ["-XX:TieredStopAtLevel=4", "-XX:Tier4InvocationThreshold=500000",
               "-XX:CompileCommand=quiet",
               "-XX:CompileCommand=CompileThresholdScaling,com.sun.crypto.provider.*::*,0.002",
               "-XX:CompileCommand=CompileThresholdScaling,sun.security.provider.*::*,0.002",
-              "-XX:CompileCommand=CompileThresholdScaling,java.util.zip.CRC32C::*,0.002"]
+              "-XX:CompileCommand=CompileThresholdScaling,java.util.zip.CRC32C::*,0.002",
+              *(f"-XX:CompileCommand=CompileThresholdScaling,com.sun.crypto.provider.{method},0.00002"
+                for method in ("GHASH::update", "CounterMode::encrypt"))]
 # It costs about 6 CPU seconds, and saves about 16 on each GB that the job hashes.
 LARGE_RUN_BYTES = 500_000_000
 CIPHER_COST = 20  # of a byte of a protected update, in hashed bytes
