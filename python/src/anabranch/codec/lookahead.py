@@ -51,7 +51,6 @@ class _Shifted:
             begin, end = max(start, span.start), min(stop, span.stop)
             if begin < end:
                 owed = self._residual[segment["index"]][begin - span.start:end - span.start]
-                # Adding a zero would change the bits of a frozen −0.
-                target = values[begin - start:end - start]
-                np.add(target, SHARE * owed, out=target, where=owed != 0)
+                # Adding a zero would change the bits of a frozen −0, whereas subtracting +0 does not.
+                values[begin - start:end - start] -= 0 - SHARE * owed
         return values
