@@ -130,21 +130,7 @@ public record Announcement(
         blocks,
         state,
         stateReason,
-        new Plan(
-            plan.planId(),
-            plan.previousPlanId(),
-            plan.round(),
-            plan.cohort(),
-            plan.assignment(),
-            plan.seed(),
-            plan.durationMillis(),
-            plan.training().withExtra(key, value),
-            plan.encoding(),
-            plan.grids(),
-            plan.maxSamples(),
-            plan.draw(),
-            plan.restMillis(),
-            plan.protection()),
+        plan.with(plan.assignment(), plan.training().withExtra(key, value)),
         receipts,
         opening);
   }

@@ -125,15 +125,19 @@ public record Plan(
 
   /** The plan as it is for one client, see {@link Assignment#within}. */
   public Plan within(long memoryBytes) {
+    return with(assignment.within(memoryBytes), training);
+  }
+
+  Plan with(Assignment newAssignment, TrainingSettings newTraining) {
     return new Plan(
         planId,
         previousPlanId,
         round,
         cohort,
-        assignment.within(memoryBytes),
+        newAssignment,
         seed,
         durationMillis,
-        training,
+        newTraining,
         encoding,
         grids,
         maxSamples,
