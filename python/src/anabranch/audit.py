@@ -10,7 +10,6 @@ for a reason that the auditor cannot rule out.
 """
 from __future__ import annotations
 
-import argparse
 import hashlib
 import itertools
 import sys
@@ -24,11 +23,11 @@ from anabranch._audit.audit_history import History
 from anabranch._audit.audit_lists import TrainedTensors, are_exact, payload
 from anabranch._audit.audit_low_rank import AllDirections, LowRankSum
 from anabranch._audit.audit_methods import OPTIMIZERS, RULES, Choice, Methods, parse
+from anabranch._audit.audit_options import read_options
 from anabranch._audit.audit_rules import Fold, combine, unit_exponent
 from anabranch._audit.audit_step import ARRAYS, Mixing, State, Step
 from anabranch._audit.bands import Doubles
 from anabranch._base.printable import encodable
-from anabranch._runs.audited import invitation_to
 from anabranch._transport.cluster import Record
 from anabranch.codec import Transform, UpdateEncoder, changed
 from anabranch.codec._directions import inflated
@@ -39,7 +38,6 @@ from anabranch.codec.slices import Slices
 from anabranch.errors import AnabranchError
 from anabranch._base.formats import json_record
 from anabranch.codec.frozen import MODE
-from anabranch.invitation import Invitation
 from anabranch.privacy import masks
 from anabranch.privacy.encrypted_buffers import CIPHERS, EncryptedBuffers, bare_key
 from anabranch.privacy.envelope import ExchangeKey
@@ -539,69 +537,19 @@ def answer(report: Fields, contribution: Fields) -> tuple[int, str]:
     return int(contribution["planId"] or plan_id(report)), contribution["clientId"]
 
 
-class _Given(argparse.Action):
-    """Stores an option, and that it was given: its default value could also be given."""
-
-    def __call__(self, parser: argparse.ArgumentParser, namespace: argparse.Namespace, values: object,
-                 option_string: str | None = None) -> None:
-        setattr(namespace, self.dest, values)
-        namespace.given = {**namespace.given, self.dest: values}
-
-
-class _Rules(list[str]):
-    """The names of the rules, each of which also stands for itself with parameters."""
-
-    def __contains__(self, text: object) -> bool:
-        return super().__contains__(str(text).partition("(")[0])
-
-
 def main() -> None:
-    parser = argparse.ArgumentParser(
-        prog="python -m anabranch.audit",
-        description="Recompute the versions of closed rounds and compare their digests.")
-    where = parser.add_mutually_exclusive_group(required=True)
-    where.add_argument("--federation", help="name of the federation")
-    where.add_argument("--invitation", metavar="FILE", help="invitation of a user who may read its topics")
-    where.add_argument("--run", metavar="ID", help="a submitted run of the server on this machine")
-    parser.add_argument("--state", metavar="DIR",
-                        help="for --run: the server's folder (default: runs/FEDERATION)")
-    parser.add_argument("--brokers", default="localhost:9092", help="comma-separated host:port")
-    parser.set_defaults(given={})
-    parser.add_argument("--rule", default="weighted-mean", choices=_Rules(RULES), action=_Given,
-                        help="the expected aggregation.rule (default: the one that each report states)")
-    step = parser.add_mutually_exclusive_group()
-    step.add_argument("--optimizer", help="the expected aggregation.optimizer, such as 'adam(0.01)'")
-    step.add_argument("--server-learning-rate", type=float, default=1.0, metavar="RATE", action=_Given,
-                      help="short for --optimizer 'sgd(RATE)'")
-    parser.add_argument("--key", metavar="FILE", help="the job's private key, for sealed or masked updates")
-    args = parser.parse_args()
-    rate = args.given.get("server_learning_rate")
-    optimizer = args.optimizer if rate is None else f"sgd({rate})"
+    options = read_options()
+    key = options.key_file and ExchangeKey.read(options.key_file)
     try:
-        parse(args.rule, RULES)
-        parse(optimizer or "sgd", OPTIMIZERS)
-    except ValueError as problem:
-        parser.error(str(problem))
-    if args.state and args.run is None:
-        parser.error("--state needs --run")
-    try:
-        invited = (invitation_to(args.run, args.state) if args.run is not None
-                   else Invitation.read(args.invitation) if args.invitation
-                   else Invitation(args.federation, args.brokers.split(",")))
-    except AnabranchError as problem:
-        if args.run is None:
-            raise
-        parser.exit(2, f"anabranch: {problem}\n")
-    key = args.key and ExchangeKey.read(args.key)
-    try:
-        auditor = Auditor(Topics(invited), key=key, expected_rule=args.given.get("rule"),
-                          expected_optimizer=optimizer)
+        auditor = Auditor(Topics(options.invitation), key=key, expected_rule=options.rule,
+                          expected_optimizer=options.optimizer)
     except AnabranchError as problem:
         if "denies access" not in str(problem):
             raise
-        parser.exit(2, "the brokers deny access. The auditor reads updates and reports, which a site's "
-                    "invitation does not permit: pass the operator's, such as operator.invite in the "
-                    "folder of 'serve'\n")
+        print("the brokers deny access. The auditor reads updates and reports, which a site's invitation does "
+              "not permit: pass the operator's, such as operator.invite in the folder of 'serve'",
+              file=sys.stderr)
+        sys.exit(2)
     agree = auditor.check_all()
     print(f"{sum(agree)} of {len(agree)} checked rounds are as announced"
           + (f"; {len(auditor.unchecked)} could not be checked" if auditor.unchecked else ""))
