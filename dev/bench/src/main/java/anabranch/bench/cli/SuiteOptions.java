@@ -40,8 +40,9 @@ final class SuiteOptions {
       names = "--rates",
       split = ",",
       paramLabel = "BANDWIDTH",
-      description = "With --suite, the links of the tasks that train (default: 2mbit,10mbit).")
-  private List<String> rates = List.of("2mbit", "10mbit");
+      description =
+          "With --suite, the links of the tasks that train (default: 2mbit,10mbit; for resnet, 50mbit).")
+  private List<String> rates = List.of();
 
   @Option(
       names = "--seeds",

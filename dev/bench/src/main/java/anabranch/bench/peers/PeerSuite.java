@@ -9,6 +9,7 @@ import java.io.PrintStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -20,7 +21,7 @@ public final class PeerSuite {
    * Which runs to make.
    *
    * @param rows empty for each task's defaults
-   * @param rates of the tasks that train; the others run on loopback
+   * @param rates of the tasks that train, empty for their defaults; the others run on loopback
    * @param seeds likewise; the others run once
    * @param rounds null for each task's default
    */
@@ -33,12 +34,12 @@ public final class PeerSuite {
 
   private static final double RATE_TOLERANCE = 0.05;
   private static final String WEIGHTS = "pretrained.npz";
-  private static final String NETWORK = "mobilenet.py";
+  private static final String FINE_TUNING = "fine_tuning.py";
 
   private final Path folder;
   private final PeerSetup setup;
   private final PrintStream out;
-  private byte[] pretrained;
+  private final Map<String, byte[]> pretrained = new HashMap<>();
 
   public PeerSuite(Path folder, PeerSetup setup, PrintStream out) {
     this.folder = folder;
@@ -89,7 +90,8 @@ public final class PeerSuite {
       int rounds = Objects.requireNonNullElse(selection.rounds(), task.defaultRounds);
       List<SuiteRow> rows = selection.rows().isEmpty() ? task.defaultRows() : selection.rows();
       for (int seed : selection.seeds()) {
-        for (Bandwidth rate : selection.rates()) {
+        for (Bandwidth rate :
+            selection.rates().isEmpty() ? task.defaultRates() : selection.rates()) {
           rows.stream()
               .filter(task.rows()::contains)
               .forEach(row -> keys.add(key(task, row, rate, seed, rounds)));
@@ -161,18 +163,22 @@ public final class PeerSuite {
   }
 
   private void providePretrained(Deployment deployment) throws IOException, InterruptedException {
-    deployment.script(NETWORK);
+    String network = deployment.workload().network();
+    deployment.script(FINE_TUNING);
+    deployment.script(network + ".py");
     Path file = deployment.folder().path().resolve(WEIGHTS);
-    if (pretrained == null) {
+    if (!pretrained.containsKey(network)) {
       Path python =
           PythonEnvironment.withTorch(
                   setup.torch(), List.of("huggingface-hub", "numpy", "safetensors"), out)
               .program("python");
       deployment.run(
-          "download", Map.of("HF_HUB_DISABLE_TELEMETRY", "1"), List.of(python.toString(), NETWORK));
-      pretrained = Files.readAllBytes(file);
+          "download",
+          Map.of("HF_HUB_DISABLE_TELEMETRY", "1"),
+          List.of(python.toString(), FINE_TUNING));
+      pretrained.put(network, Files.readAllBytes(file));
     } else {
-      Files.write(file, pretrained);
+      Files.write(file, pretrained.get(network));
     }
   }
 }

@@ -1,14 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.bench.peers;
 
+import anabranch.client.link.Bandwidth;
 import java.util.EnumSet;
 import java.util.List;
 import java.util.Locale;
+import java.util.stream.Stream;
 
 /** The workloads of {@link PeerSuite}. */
 public enum SuiteTask {
   MLP("MLP", Workload.TRAINING_SITES, Workload.MLP_PARAMETERS, 10),
   PRETRAINED("Pretrained MobileNetV3", Workload.TRAINING_SITES, 578_474, 10),
+  /**
+   * Trains so little that it measures the frameworks. Unsupported: it may change in any release.
+   */
+  RESNET("Pretrained ResNet-18", Workload.TRAINING_SITES, 11_181_642, 6),
   LARGE("Dense 8 × 87 MB", 8, 21_797_672, 8),
   MASKED("Masked 3 × 26 MB", 3, 6_500_000, 4);
 
@@ -25,12 +31,19 @@ public enum SuiteTask {
   }
 
   boolean trains() {
-    return this == MLP || this == PRETRAINED;
+    return this == MLP || this == PRETRAINED || this == RESNET;
   }
 
   Workload workload(String compression, int seed, int rounds) {
+    String network = this == PRETRAINED ? "mobilenet" : this == RESNET ? "resnet" : "";
     return new Workload(
-        sites, parameters, trains(), compression, this == PRETRAINED, this == MASKED, seed, rounds);
+        sites, parameters, trains(), compression, network, this == MASKED, seed, rounds);
+  }
+
+  List<Bandwidth> defaultRates() {
+    return (this == RESNET ? Stream.of("50mbit") : Stream.of("2mbit", "10mbit"))
+        .map(Bandwidth::parse)
+        .toList();
   }
 
   /** Dense rows on slow links take minutes each, so they run only on request. */
@@ -51,7 +64,8 @@ public enum SuiteTask {
 
   List<SuiteRow> rows() {
     return switch (this) {
-      case MLP, PRETRAINED -> List.copyOf(EnumSet.complementOf(EnumSet.of(SuiteRow.FLOWER_SECAGG)));
+      case MLP, PRETRAINED, RESNET ->
+          List.copyOf(EnumSet.complementOf(EnumSet.of(SuiteRow.FLOWER_SECAGG)));
       case LARGE ->
           List.of(
               SuiteRow.ANABRANCH,

@@ -8,7 +8,7 @@ import anabranch.bench.round.RoundCase;
  *
  * @param training whether sites train on Fashion-MNIST, or add their number to every parameter
  * @param compression {@link #DENSE}, or one of the system's {@link PythonPeer#compressions}
- * @param pretrained whether they train a pretrained MobileNet instead of an MLP
+ * @param network the script of the pretrained network that they train; empty for the MLP
  * @param masked whether the system uses secure aggregation
  * @param seed of the initial weights and the order of the samples
  * @param rounds after which the sites stop training; 0 for no limit
@@ -18,7 +18,7 @@ record Workload(
     int parameters,
     boolean training,
     String compression,
-    boolean pretrained,
+    String network,
     boolean masked,
     int seed,
     int rounds) {
@@ -33,11 +33,15 @@ record Workload(
   private static final int LEAST_COMPRESSED_BYTES = 4_096;
 
   static Workload synthetic(RoundCase size) {
-    return new Workload(size.clients(), size.parameters(), false, DENSE, false, false, 1, 0);
+    return new Workload(size.clients(), size.parameters(), false, DENSE, "", false, 1, 0);
   }
 
   static Workload fashionMnist(String compression) {
-    return new Workload(TRAINING_SITES, MLP_PARAMETERS, true, compression, false, false, 1, 0);
+    return new Workload(TRAINING_SITES, MLP_PARAMETERS, true, compression, "", false, 1, 0);
+  }
+
+  boolean pretrained() {
+    return !network.isEmpty();
   }
 
   boolean dense() {

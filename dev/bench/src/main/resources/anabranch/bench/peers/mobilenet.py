@@ -5,28 +5,11 @@ Importing timm would add seconds to the start of each site. Batch normalization 
 statistics, so no system has to keep running statistics out of its compression.
 """
 
-import numpy as np
 import torch
-from numpy.typing import NDArray
 from torch.nn import functional
 
-Weights = dict[str, NDArray[np.float32]]
-
-REPOSITORY = "timm/mobilenetv3_small_050.lamb_in1k"
+REPOSITORY, HEAD = "timm/mobilenetv3_small_050.lamb_in1k", "classifier"
 STAGES = (2,), (2, 1), (2, 1, 1), (1, 1), (2, 1, 1)  # the stride of each block
-CLASSES, IMAGE_SIZE, INPUT_SIZE = 10, 28, 48
-
-
-def pretrained() -> Weights:
-    """The published parameters, with a new classifier."""
-    from huggingface_hub import hf_hub_download
-    from safetensors.numpy import load_file
-
-    stored = load_file(hf_hub_download(REPOSITORY, "model.safetensors"))
-    model = {name: stored[name] for name in sorted(stored) if name.endswith((".weight", ".bias"))}
-    for name in "classifier.weight", "classifier.bias":
-        model[name] = np.zeros_like(model[name][:CLASSES])
-    return model
 
 
 def forward(weights: dict[str, torch.Tensor], x: torch.Tensor) -> torch.Tensor:
@@ -60,25 +43,3 @@ def forward(weights: dict[str, torch.Tensor], x: torch.Tensor) -> torch.Tensor:
     x = functional.hardswish(normalize(convolve(x, "blocks.5.0.conv"), "blocks.5.0.bn1"))
     x = functional.hardswish(convolve(x.mean((2, 3), keepdim=True), "conv_head"))
     return functional.linear(x.flatten(1), weights["classifier.weight"], weights["classifier.bias"])
-
-
-def inputs(pixels: NDArray[np.float32]) -> torch.Tensor:
-    gray = torch.from_numpy(pixels).view(-1, 1, IMAGE_SIZE, IMAGE_SIZE)
-    resized = functional.interpolate(gray, INPUT_SIZE, mode="bilinear")
-    return resized.expand(-1, 3, -1, -1).contiguous(memory_format=torch.channels_last)
-
-
-def logits(model: Weights, x: NDArray[np.float32]) -> NDArray[np.float32]:
-    return forward({name: torch.from_numpy(values) for name, values in model.items()}, inputs(x)).numpy()
-
-
-def gradients(model: Weights, x: NDArray[np.float32], y: NDArray[np.uint8]) -> Weights:
-    """Of the batch's mean cross-entropy."""
-    weights = {name: torch.from_numpy(values).requires_grad_() for name, values in model.items()}
-    loss = functional.cross_entropy(forward(weights, inputs(x)), torch.tensor(y).long())
-    found = torch.autograd.grad(loss, list(weights.values()))
-    return {name: gradient.numpy() for name, gradient in zip(weights, found, strict=True)}
-
-
-if __name__ == "__main__":
-    np.savez("pretrained.npz", **pretrained())

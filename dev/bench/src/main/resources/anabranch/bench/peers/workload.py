@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The model and the loop that every system runs. Only the pretrained model needs more than NumPy.
+"""The model and the loop that every system runs. Only the pretrained models need more than NumPy.
 
 The variable PEERS_RUN names a folder with run.json. Each round, site N appends a line to N.received (the time
 and the model's mean) and one to N.trained (the mean after training, and the CPU seconds that training took).
@@ -28,7 +28,8 @@ FOLDER = pathlib.Path(os.environ["PEERS_RUN"])
 RUN = json.loads((FOLDER / "run.json").read_text())
 SITES: int = RUN["sites"]
 COMPRESSION: str = RUN["compression"]
-PRETRAINED: bool = RUN["pretrained"]
+NETWORK: str = RUN["network"]
+PRETRAINED = bool(NETWORK)
 ROUNDS = 1_000_000  # the benchmark ends the processes
 LAST_ROUND: int = RUN["rounds"] or ROUNDS
 SYNTHETIC_STEP = 1 / 256 if RUN["masked"] else 1  # secure aggregation has a limited range
@@ -36,13 +37,14 @@ SYNTHETIC_STEP = 1 / 256 if RUN["masked"] else 1  # secure aggregation has a lim
 WIDTHS = 784, 1024, 256, 10
 LAYERS = len(WIDTHS) - 1
 BATCH, LEARNING_RATE, MOMENTUM = 50, 0.05, 0.9
-FINE_TUNING_SAMPLES, FINE_TUNING_RATE, FINE_TUNING_TESTS = 400, 0.04, 5000
+FINE_TUNING_RATE = 0.04
+FINE_TUNING_SAMPLES, FINE_TUNING_TESTS = (100, 2000) if NETWORK == "resnet" else (400, 5000)
 TEST_BATCH = 250
 
 
-def mobilenet() -> ModuleType:
+def fine_tuning() -> ModuleType:
     """Imported on first use, so that servers start without PyTorch."""
-    return importlib.import_module("mobilenet")
+    return importlib.import_module("fine_tuning")
 
 
 def load(name: str) -> Weights:
@@ -100,7 +102,7 @@ def activations(model: Weights, x: NDArray[np.float32]) -> list[NDArray[np.float
 def gradients(model: Weights, x: NDArray[np.float32], y: NDArray[np.uint8]) -> Weights:
     """Of the batch's mean cross-entropy."""
     if PRETRAINED:
-        return mobilenet().gradients(model, x, y)
+        return fine_tuning().gradients(model, x, y)
     *inputs, logits = activations(model, x)
     error = np.exp(logits - logits.max(axis=1, keepdims=True))
     error /= error.sum(axis=1, keepdims=True)
@@ -170,7 +172,7 @@ def train(model: Weights, x: NDArray[np.float32], y: NDArray[np.uint8], round_nu
 
 
 def accuracy(model: Weights, x: NDArray[np.float32], y: NDArray[np.uint8]) -> float:
-    logits = [mobilenet().logits(model, batch) if PRETRAINED else activations(model, batch)[-1]
+    logits = [fine_tuning().logits(model, batch) if PRETRAINED else activations(model, batch)[-1]
               for batch in np.split(x, len(x) // TEST_BATCH)]
     return float((np.concatenate(logits).argmax(axis=1) == y).mean())
 
