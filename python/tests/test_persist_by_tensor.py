@@ -155,6 +155,6 @@ def test_no_tensor_gets_the_moments_of_another_under_a_block_schedule(division):
         if ask.purpose == "train":
             last.update({each: optimizer.state[each]["exp_avg"].clone() for each in own})
 
-    anabranch.simulate(network(), fit, [(X,)], rounds=9, alone=False,
+    anabranch.simulate(network(), fit, [(X,)], rounds=9, alone=False, test=lambda model: 0.0,
                        settings={"schedule.blocks": "round-robin"}, **division)
     assert any(continued)
