@@ -33,6 +33,7 @@ from anabranch._site.client import Client
 from anabranch._site.early_manifest import early_manifest
 from anabranch._site.external_base import ExternalBase
 from anabranch._site.persisted import PREFIX
+from anabranch._site.rounded_steps import RoundedSteps
 from anabranch._site.row_count import RowCount
 from anabranch._site.state import State
 from anabranch._site.training import Fit, Training
@@ -139,7 +140,8 @@ class Site:
         training.extensions += [base, Stages(training.warn)]
         self._schema = SchemaCheck(self._data, test, self.peers, training.warn)
         training.extensions += [self._schema, UnsharedIntegers(training.warn),
-                                ReplacedBuffers(lambda: self._state.rounds > 0, training.warn)]
+                                ReplacedBuffers(lambda: self._state.rounds > 0, training.warn),
+                                RoundedSteps(training.model, training.calls, training.warn)]
         manifest = early_manifest(topics, training.model) if callable(test) or not self._samples else None
         if manifest:
             base.prepare(training.model, manifest)
