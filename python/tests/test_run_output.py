@@ -104,6 +104,18 @@ def test_stale_updates_have_scored_earlier_versions(store, ages, version):
     assert scores.version_scored(last, "heldOutScore") == version
 
 
+def test_the_score_of_a_partial_network_is_labelled_and_is_not_the_runs(store):
+    *_, whole, partial = reports = store.runs.show(8).reports()
+    whole["metrics"], partial["metrics"] = {"heldOutAccuracy": 0.17}, {"heldOutAccuracy": 0.04}
+    partial |= {"stage": 2, "plan": partial["plan"] | {"partialNetwork": True}}
+    store.write_reports(8, reports)
+    shown = store.command("show", 8)
+    assert "0.17 (version 2)" in shown and "0.04 (partial network of stage 2)" in shown
+    assert "partial network of stage 2" in run_progress._round_line(partial)
+    assert [row.get("partial_network") for row in comparison.rounds(store.runs.show(8))[-2:]] == [None, 1]
+    assert store.runs.compare([8])[0]["heldOutAccuracy"] == float(store.rows("list")["8"]["value"]) == 0.17
+
+
 def test_a_setting_is_not_taken_for_the_version_of_a_score(store):
     for run in 8, 9:
         own = {"training.extra.data": f"set{run}", "training.extra.data_version": f"v{run}"}

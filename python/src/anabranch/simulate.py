@@ -380,6 +380,7 @@ class Commentary:
         """Prints a round report."""
         if report["outcome"] in ("COMPLETED", "EVALUATED"):
             parts = [f"{len(report['contributions'])} of {len(self._sites)} sites",
+                     "partial network" if (report.get("plan") or {}).get("partialNetwork") else "",
                      *measured(report["metrics"])]
         else:
             parts = [report["outcome"]]

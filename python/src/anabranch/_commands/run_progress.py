@@ -16,7 +16,7 @@ from anabranch._base.printable import printable
 from anabranch._commands.run_notes import duration, epoch_seconds, round_age, state_of, waiting
 from anabranch._runs.client import Runs
 from anabranch._runs.run import ENDED, Run
-from anabranch._runs.scores import metrics_of
+from anabranch._runs.scores import metrics_of, partial_network
 from anabranch._transport.console import measured
 
 POLL_SECONDS = 0.5
@@ -63,7 +63,8 @@ def follow(runs: Runs, run: Run, for_result: bool = False) -> Run:
 
 
 def _round_line(report: Document) -> str:
-    parts = [report["outcome"].lower(), *measured(metrics_of(report)), report["note"]]
+    parts = [report["outcome"].lower(), partial_network(report), *measured(metrics_of(report)),
+             report["note"]]
     return f"round {report['round']}: {', '.join(filter(None, parts))}"
 
 

@@ -109,9 +109,12 @@ def describe(run: Run) -> None:
 
 
 def _round(report: Row) -> Row:
-    found = filter(None, (scores.last_score([report], name) for name in scores.SCORES))
+    metrics, partial = scores.metrics_of(report), scores.partial_network(report)
+    cells = {name: f"{table_cell(metrics[name])} ({partial})" if partial
+             else _with_version(metrics[name], scores.version_scored(report, name))
+             for name in scores.SCORES if name in metrics}
     return {"round": report["round"], "outcome": report["outcome"], "version": report["modelVersion"],
-            **{f"mean of site {each.name}": _with_version(each.value, each.version) for each in found},
+            **{f"mean of site {name}": cell for name, cell in cells.items()},
             **({} if report.get("epsilon") is None else {"epsilon": report["epsilon"]})}
 
 

@@ -7,10 +7,11 @@ from collections.abc import Sequence
 from typing import Any
 
 from anabranch._runs.run import Run
-from anabranch._runs.scores import SCORES, last_score, metrics_of
+from anabranch._runs.scores import SCORES, last_score, metrics_of, partial_network
 from anabranch.errors import AnabranchError
 
 FIXED = "round", "outcome", "version", "uploaded_bytes", "epsilon"  # the columns that are not site metrics
+PARTIAL = "partial_network"  # 1 in the rows of such rounds, and otherwise absent
 VERSION = "_version"  # after a metric's name
 AVERAGING = "weighted mean of site scores"
 Row = dict[str, Any]
@@ -26,14 +27,16 @@ def _rows(reports: Sequence[Row]) -> list[Row]:
     for report in reports:
         fixed = {"round": report["round"], "outcome": report["outcome"], "version": report["modelVersion"],
                  "uploaded_bytes": report["traffic"]["payloadBytes"], "epsilon": report.get("epsilon")}
-        rows.append(fixed | {f"metrics.{name}" if name in fixed else name: value
-                             for name, value in metrics_of(report).items()})
+        row = fixed | {f"metrics.{name}" if name in (*fixed, PARTIAL) else name: value
+                       for name, value in metrics_of(report).items()}
+        rows.append(row | {PARTIAL: 1} if partial_network(report) else row)
     return rows
 
 
 def newest(rows: Sequence[Row]) -> Row:
-    """The last value in each column of `rounds`."""
-    return {name: value for row in rows for name, value in row.items()}
+    """The last value in each column of `rounds`. The scores of a partial network are not the model's."""
+    return {name: value for row in rows for name, value in row.items()
+            if PARTIAL not in row or name not in (PARTIAL, *SCORES)}
 
 
 def compare(runs: Sequence[Run], metrics: Sequence[str]) -> list[Row]:

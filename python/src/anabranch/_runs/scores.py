@@ -29,9 +29,17 @@ def metrics_of(report: Document) -> dict[str, float]:
             if isinstance(value, (int, float)) and math.isfinite(value)}
 
 
+def partial_network(report: Document) -> str:
+    """Names the network that the round's metrics describe, unless it is the model."""
+    is_partial = (report.get("plan") or {}).get("partialNetwork")
+    return f"partial network of stage {report['stage']}" if is_partial else ""
+
+
 def version_scored(report: Document, name: str) -> int | None:
-    """Returns None if the metric describes the sites' own models, or several versions."""
+    """Returns None if the metric describes the sites' own models, a partial network or several versions."""
     is_evaluation = report["outcome"] == "EVALUATED"
+    if partial_network(report):
+        return None
     if name.startswith(("alone", "personal")) or not (is_evaluation or name.startswith("heldOut")):
         return None
     # Sites score the version that they receive, which a completed round then replaces.
@@ -42,7 +50,9 @@ def version_scored(report: Document, name: str) -> int | None:
 
 
 def last_score(reports: Sequence[Document], name: str) -> Score | None:
-    report = next((each for each in reversed(reports) if name in metrics_of(each)), None)
+    """Passes over the scores of partial networks."""
+    report = next((each for each in reversed(reports)
+                   if name in metrics_of(each) and not (name in SCORES and partial_network(each))), None)
     return None if report is None else Score(name, report["metrics"][name], version_scored(report, name))
 
 
