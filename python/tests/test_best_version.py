@@ -5,7 +5,8 @@ import unittest
 from unittest import mock
 
 import numpy as np
-from offline_site import warned
+import pytest
+from offline_site import needs, optional, warned
 from test_simulate import built
 
 import anabranch
@@ -43,6 +44,25 @@ class BestVersionTest(unittest.TestCase):
     def test_the_best_of_an_improving_run_is_its_last(self):
         result = self.simulate(2, {})["site-1"]
         self.assertEqual((result.best_version, result.load_best()["w"]), (2, 6))
+
+    @pytest.mark.full
+    @needs("torch")
+    def test_every_round_of_a_block_schedule_can_have_the_best_version(self):
+        torch = optional("torch")
+        module = torch.nn.Sequential(*(torch.nn.Linear(2, 2) for _ in range(4)))
+        torch.nn.init.zeros_(module[0].bias), torch.nn.init.zeros_(module[1].bias)
+
+        def count_rounds(model, ask, rows):
+            for layer in model[:2]:
+                layer.bias.data += layer.bias.requires_grad
+
+        def near_one_round(model):
+            return -abs((model[0].bias[0] + model[1].bias[0]).item() - 1)
+
+        result = anabranch.simulate(module, count_rounds, [np.ones(4)], test=near_one_round, rounds=4,
+                                    settings={"schedule.blocks": "round-robin"}, example=torch.ones(2, 2),
+                                    quiet=True, alone=False)["site-1"]
+        self.assertEqual((result.best_version, result.best_score.value), (1, 0))
 
     def test_a_misspelled_metric_gets_a_warning_in_a_quiet_run(self):
         with warned() as texts:

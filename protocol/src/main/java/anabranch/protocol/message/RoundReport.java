@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.protocol.message;
 
+import anabranch.protocol.Internal;
 import com.fasterxml.jackson.annotation.JsonFormat;
 import com.fasterxml.jackson.annotation.JsonInclude;
 import java.time.Duration;
@@ -75,26 +76,41 @@ public record RoundReport(
    * @param lambda λ_t, weight of nHSIC(X; Z)
    * @param gamma γ_t, weight of nHSIC(Y; Z)
    * @param trainedBlocks indices
+   * @param partialNetwork whether clients ran another network than the deployed model, so that the
+   *     round's metrics do not describe the model; false in reports of earlier releases
    */
   public record PlanSummary(
       @JsonFormat(shape = JsonFormat.Shape.STRING) long planId,
       double lambda,
       double gamma,
-      List<Integer> trainedBlocks) {
+      List<Integer> trainedBlocks,
+      @JsonInclude(JsonInclude.Include.NON_DEFAULT) boolean partialNetwork) {
 
     public PlanSummary {
       trainedBlocks = List.copyOf(trainedBlocks);
     }
 
+    /** Of a round that ran the deployed model. */
+    public PlanSummary(long planId, double lambda, double gamma, List<Integer> trainedBlocks) {
+      this(planId, lambda, gamma, trainedBlocks, false);
+    }
+
     /** Of a plan, or null of none. */
     public static PlanSummary of(Plan plan) {
+      return of(plan, false);
+    }
+
+    /** The same for a plan that may run a partial network. */
+    @Internal
+    public static PlanSummary of(Plan plan, boolean partialNetwork) {
       return plan == null
           ? null
           : new PlanSummary(
               plan.planId(),
               plan.assignment().lambda(),
               plan.assignment().gamma(),
-              plan.assignment().trainBlocks());
+              plan.assignment().trainBlocks(),
+              partialNetwork);
     }
   }
 

@@ -16,28 +16,43 @@ record BestVersion(ModelManifest manifest, FederationPolicy policy, CoordinatorS
   private static final int MAX_NAMES = 12;
 
   /**
-   * Whether what clients have measured in a round says which version is the best. Only the last
-   * stage's network is the model, once it has been trained. Evaluations ask other clients than
-   * rounds that train, so one kind judges; where some are always at work they ask too few.
+   * Whether what clients have measured in a round says which version is the best. The scores of a
+   * partial network do not, and a growing model is complete only after its last stage. Evaluations
+   * ask other clients than rounds that train, so one kind judges; where some are always at work
+   * they ask too few.
    */
   private boolean judges(Plan plan) {
     if (policy.round().evaluation().isRegular() && policy.round().trigger().mostStaleness() == 0) {
-      return plan.evaluates() && hasTrainedLastStage();
+      boolean beginsWhole = state.stages().stage(1).blocks().equals(manifest.deployedBlocks());
+      return plan.evaluates() && (beginsWhole ? hasTrainedAnyBlock() : hasTrainedLastStage());
     }
-    return !plan.evaluates()
-        && plan.assignment().stage() == policy.schedule().stages(manifest).size();
+    return !plan.evaluates() && state.stages().runsDeployedModel(plan.assignment());
+  }
+
+  /** A layer that brings no improvement must not end the run before the others had their turn. */
+  private boolean spendsPatience(Plan plan) {
+    int stages = state.stages().stages();
+    return plan.evaluates()
+        ? stages == 1 || hasTrainedLastStage()
+        : plan.assignment().stage() == stages;
+  }
+
+  private boolean hasTrainedAnyBlock() {
+    return manifest.deployedBlocks().stream().anyMatch(this::isTrained);
   }
 
   private boolean hasTrainedLastStage() {
-    if (policy.schedule().stages(manifest).size() == 1) {
-      // Its last block may be one that no client trains.
-      return manifest.deployedBlocks().stream()
-          .anyMatch(block -> state.model.blocks().get(block).version() > 0);
-    }
-    BitSet frozen = FrozenBlocks.of(manifest);
-    int last =
-        manifest.deployedBlocks().stream().filter(block -> !frozen.get(block)).reduce(0, Math::max);
-    return state.model.blocks().get(last).version() > 0;
+    BitSet others = FrozenBlocks.of(manifest);
+    // Every stage may train the head.
+    state.stages().stage(1).trainBlocks().forEach(others::set);
+    return isTrained(
+        manifest.deployedBlocks().stream()
+            .filter(block -> !others.get(block))
+            .reduce(0, Math::max));
+  }
+
+  private boolean isTrained(int block) {
+    return state.model.blocks().get(block).version() > 0;
   }
 
   /** Before the step: clients have measured the version that they got. */
@@ -45,7 +60,11 @@ record BestVersion(ModelManifest manifest, FederationPolicy policy, CoordinatorS
     if (judges(round.plan())) {
       OptionalInt slot =
           state.control.measured(
-              policy.round().stop(), state.modelVersion(), contributions, round.eligible());
+              policy.round().stop(),
+              state.modelVersion(),
+              contributions,
+              round.eligible(),
+              spendsPatience(round.plan()));
       if (slot.isPresent() && manifest.encryption() == null) {
         manifest
             .segments()

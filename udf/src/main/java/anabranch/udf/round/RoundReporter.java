@@ -157,7 +157,7 @@ public record RoundReporter(FederationPolicy policy, CoordinatorState state) {
         outcome,
         state.modelVersion(),
         Notes.join(note, withdrawal.isEmpty() ? "" : "epsilon is withdrawn: " + withdrawal),
-        PlanSummary.of(plan),
+        PlanSummary.of(plan, plan != null && !state.stages().runsDeployedModel(plan.assignment())),
         cohort,
         timing,
         new RoundReport.Traffic(

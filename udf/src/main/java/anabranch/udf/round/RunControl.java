@@ -195,8 +195,15 @@ final class RunControl implements StateSection {
   /**
    * Takes what clients have measured of a version; returns the slot in which it is to be kept, if
    * it is the best.
+   *
+   * @param spendsPatience whether the version counts against {@code stop.patience} if it is not
    */
-  OptionalInt measured(StopPolicy stop, long modelVersion, Contributions measured, int population) {
+  OptionalInt measured(
+      StopPolicy stop,
+      long modelVersion,
+      Contributions measured,
+      int population,
+      boolean spendsPatience) {
     Map<String, Double> metrics = measured.metrics();
     if (stop.metric() == null
         || !metrics.containsKey(stop.metric())
@@ -214,7 +221,7 @@ final class RunControl implements StateSection {
         return OptionalInt.empty();
       }
       if (!(stop.merit(difference.getAsDouble()) > 0)) {
-        noBetter++;
+        noBetter += spendsPatience ? 1 : 0;
         return OptionalInt.empty();
       }
     }

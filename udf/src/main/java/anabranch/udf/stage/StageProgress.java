@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.stage;
 
+import anabranch.protocol.Internal;
 import anabranch.protocol.message.Announcement;
+import anabranch.protocol.message.Assignment;
 import anabranch.protocol.message.StageDecision;
 import anabranch.protocol.message.StageMovement;
 import anabranch.protocol.model.ModelManifest;
@@ -16,6 +18,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.stream.Stream;
 
 /**
  * Where a federation stands among the stages of its model: whose turn it is, what their rounds have
@@ -59,6 +62,9 @@ public final class StageProgress {
   /** For the next report. */
   private String note = "";
 
+  /** Whether a block schedule has only one turn, although the model does not declare it. */
+  private boolean isUndivided;
+
   /**
    * Says by which rules it goes on. To be called once, before all else.
    *
@@ -74,6 +80,10 @@ public final class StageProgress {
     schedule = newSchedule;
     curriculum = newCurriculum;
     stages = newSchedule.stages(manifest);
+    isUndivided =
+        newSchedule.order() != StageSchedule.Order.WHOLE
+            && stages.size() == 1
+            && manifest.stages().isEmpty();
     if (betweenRounds) {
       followOrder(modelVersion);
     }
@@ -166,6 +176,15 @@ public final class StageProgress {
     return stages.get(number - 1);
   }
 
+  /** Whether clients run the deployed model, whichever of its blocks they train. */
+  @Internal
+  public boolean runsDeployedModel(Assignment assignment) {
+    return Stream.concat(assignment.trainBlocks().stream(), assignment.holdBlocks().stream())
+        .sorted()
+        .toList()
+        .equals(stage(stages.size()).blocks());
+  }
+
   public StagePosition position() {
     return position;
   }
@@ -237,6 +256,11 @@ public final class StageProgress {
 
   /** What is to be told of order and decisions, once. */
   public String takeNote() {
+    if (isUndivided) {
+      tell(
+          "schedule.blocks has no effect, because the model is not divided: every round trains all"
+              + " of it. Publish a PyTorch module with blocks=\"layers\"");
+    }
     String told = note;
     note = "";
     return told;

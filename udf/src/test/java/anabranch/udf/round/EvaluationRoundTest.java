@@ -224,7 +224,7 @@ class EvaluationRoundTest {
       measure(plane, "b", 1, 1);
       train(plane);
     }
-    assertThat(plane.output.orders(Order.PublishBest.class)).isEmpty();
+    assertThat(plane.announcement().state()).isEqualTo(Announcement.State.RUNNING);
   }
 
   @Test

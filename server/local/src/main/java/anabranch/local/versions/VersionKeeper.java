@@ -15,6 +15,7 @@ import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.BlockVersion;
 import anabranch.protocol.message.RoundReport;
 import anabranch.protocol.model.ModelManifest;
+import anabranch.protocol.model.Stage;
 import anabranch.udf.version.Versions;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -27,6 +28,8 @@ import java.util.Set;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
 
 /**
  * Keeps the versions of a {@link VersionChoice} on the topics. A block is copied only when the ring
@@ -123,7 +126,7 @@ public final class VersionKeeper implements AutoCloseable {
             "model.ring is %d, but the model was published with a ring of %d. The larger one applies"
                 .formatted(config.modelRing(), manifest.ring()));
       }
-      int lastStage = config.schedule().stages(manifest).size();
+      Set<Integer> wholeStages = stagesOfDeployedModel(manifest);
       List<RoundReport> reported = new ArrayList<>(reports.newest(Announcement.RING));
       try (VersionCopies copies = new VersionCopies(connection, topics, manifest)) {
         copies.markJudged(markedSequence);
@@ -141,8 +144,8 @@ public final class VersionKeeper implements AutoCloseable {
               reported.stream().filter(report -> report.modelVersion() <= announced).toList();
           due.stream()
               // With stop.metric, the job keeps the best version.
-              .filter(
-                  report -> config.round().stop().metric() == null && report.stage() == lastStage)
+              .filter(report -> config.round().stop().metric() == null)
+              .filter(report -> wholeStages.contains(report.stage()))
               .forEach(choice::judge);
           due.forEach(report -> judgedRound = report.round());
           reported.removeAll(due);
@@ -161,6 +164,15 @@ public final class VersionKeeper implements AutoCloseable {
         } while (!closed.await(PERIOD_MILLIS, TimeUnit.MILLISECONDS));
       }
     }
+  }
+
+  /** Reports of earlier releases do not say whether their network was partial. */
+  private Set<Integer> stagesOfDeployedModel(ModelManifest manifest) {
+    List<Stage> stages = config.schedule().stages(manifest);
+    return IntStream.rangeClosed(1, stages.size())
+        .filter(number -> stages.get(number - 1).blocks().equals(manifest.deployedBlocks()))
+        .boxed()
+        .collect(Collectors.toSet());
   }
 
   private void markIfFinished(Announcement head, VersionCopies copies) {

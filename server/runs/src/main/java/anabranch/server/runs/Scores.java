@@ -29,7 +29,7 @@ final class Scores {
   /** The scores of one metric. */
   record Summary(String metric, boolean lowerIsBetter, Value best, Value last) {}
 
-  private record Report(String outcome, long modelVersion, JsonNode metrics) {}
+  private record Report(String outcome, long modelVersion, JsonNode metrics, JsonNode plan) {}
 
   private final Path file;
   private final List<String> metrics;
@@ -98,6 +98,9 @@ final class Scores {
       return;
     }
     version = report.modelVersion();
+    if (report.plan() != null && report.plan().path("partialNetwork").asBoolean()) {
+      return;
+    }
     // Sites score the version that they receive, which a completed round then replaces.
     long scored = version - ("COMPLETED".equals(report.outcome()) ? 1 : 0);
     for (String metric : metrics) {

@@ -48,6 +48,16 @@ class ScoresTest {
   }
 
   @Test
+  void scoreOfAPartialNetworkIsNotTheModels() throws IOException {
+    String partial =
+        report("COMPLETED", 2, "\"heldOutAuc\": 0.9")
+            .replaceFirst("\\{", "{\"plan\": {\"partialNetwork\": true}, ");
+
+    assertThat(summary(report("COMPLETED", 1, "\"heldOutAuc\": 0.6") + partial, Map.of()))
+        .isEqualTo(new Summary("heldOutAuc", false, new Value(0.6, 0), new Value(0.6, 0)));
+  }
+
+  @Test
   void followsAFileThatGrowsAndIsReplaced() throws IOException {
     Path file = folder.resolve("reports");
     String second = report("COMPLETED", 2, "\"loss\": 1, \"" + "x".repeat(40_000) + "\": 0");
