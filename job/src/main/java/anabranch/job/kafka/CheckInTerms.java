@@ -20,7 +20,8 @@ import org.slf4j.LoggerFactory;
 
 /**
  * What a site has to know before its first check-in. It is a record on {@code <f>.receipts},
- * because the job announces nothing until a site has checked in.
+ * because the job announces nothing until a site has checked in. It also names the block schedule,
+ * by which the Python package divides the model that it publishes.
  */
 @Internal
 public final class CheckInTerms {
@@ -40,7 +41,9 @@ public final class CheckInTerms {
     settings.put(ProducerConfig.MAX_BLOCK_MS_CONFIG, Long.toString(PATIENCE_MILLIS));
     settings.put(ProducerConfig.ENABLE_IDEMPOTENCE_CONFIG, "false");
     String topic = new Topics(policy.federation()).receipts();
-    String terms = "{\"countNeededBy\":\"%s\"}".formatted(policy.needsEarlyCount().orElse(""));
+    String terms =
+        "{\"countNeededBy\":\"%s\",\"schedule\":\"%s\"}"
+            .formatted(policy.needsEarlyCount().orElse(""), policy.schedule().order().keyword());
     KafkaProducer<String, String> producer =
         new KafkaProducer<>(settings, new StringSerializer(), new StringSerializer());
     try {

@@ -120,6 +120,12 @@ final class ServeCommand implements Callable<Integer> {
                             .withTaskManagers(1, slots)))
                 .prepare()) {
       out.printf("state    %s%nbroker   %s%n", folder.path(), broker.group());
+      if (!how.withoutJob()) {
+        // Sites check in before the job has started, and the operator may publish a model as soon
+        // as the invitation exists.
+        CheckInTerms.publish(
+            federation.config().policy(), federation.config().kafka().clientProperties());
+      }
       security.started(config, out);
       config
           .checkpoint()
@@ -187,9 +193,6 @@ final class ServeCommand implements Callable<Integer> {
   private void follow(
       LocalFederation federation, ServeFolder folder, JobStart start, PrintWriter out)
       throws Exception {
-    // Sites that wait for the model check in before the job has started.
-    CheckInTerms.publish(
-        federation.config().policy(), federation.config().kafka().clientProperties());
     VersionKeeper keeper = null;
     try (AnnouncementReader plans =
             new AnnouncementReader(federation.connection(), federation.config().topics());
