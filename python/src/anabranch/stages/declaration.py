@@ -54,7 +54,7 @@ def declare(model: Model, example: Any, stages: int | None, blocks: Iterable[str
     """
     if not isinstance(model, TorchModel):
         raise AnabranchError("only a torch.nn.Module can be trained in stages: omit `stages` and `blocks`")
-    paths = None if blocks is None else _paths_of(unwrap(model.module), blocks)
+    paths = None if blocks is None else paths_of(unwrap(model.module), blocks)
     count = _count_of(stages, paths)
     _require_traceable(model, example)
     with isolated(model):
@@ -74,7 +74,8 @@ def declare(model: Model, example: Any, stages: int | None, blocks: Iterable[str
     return declaration
 
 
-def _paths_of(module: nn.Module, blocks: Iterable[str | nn.Module]) -> list[str]:
+def paths_of(module: nn.Module, blocks: Iterable[str | nn.Module]) -> list[str]:
+    """The names of the submodules in the argument `blocks`."""
     if isinstance(blocks, str) or not isinstance(blocks, Iterable):
         raise AnabranchError(f"`blocks` must be a list of submodules or their names, not {blocks!r}")
     modules = modules_by_path(module)
