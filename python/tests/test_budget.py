@@ -204,6 +204,16 @@ class BudgetTest(unittest.TestCase):
             self.assertRegex("".join(site.events), "asked for a span")
             self.assertIn("only the blocks", site.plan)
 
+    @pytest.mark.full
+    def test_layer_rounds(self) -> None:
+        arguments = {"publishing": {"blocks": "layers"}, "rounds": 2}
+        skipped = "\n".join(self.within("mlp", TOO_SMALL, **arguments).events)
+        budgets = re.findall(r'in stage \d.*?max_memory="(\d+)mb".*divide the layer further', skipped)
+        self.assertEqual(len(budgets), 2)
+        site = self.within("mlp", max(map(int, budgets)), **arguments)
+        self.assertEqual(site.events, [])
+        self.assertEqual(site.digest, self.sites.join("mlp", budget=None, **arguments).digest)
+
     def test_stages(self) -> None:
         arguments = {"publishing": {"stages": 3}, "rounds": 3, "rows": 32}
         skipped = self.within("resnet", TOO_SMALL, **arguments).events

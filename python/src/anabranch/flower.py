@@ -32,7 +32,7 @@ from anabranch._join.options import SiteOptions
 from anabranch._wire.notices import Notice
 from anabranch.join import Result
 from anabranch.join import join as take_part
-from anabranch._model.manifest import some
+from anabranch._model.manifest import has_partial_networks, some
 from anabranch.methods import ClientMethod
 from anabranch._model.model import Array
 from anabranch._transport.model_wait import ModelWait
@@ -318,7 +318,7 @@ def announced_model(invited: Invitation, in_order: bool, console: Console) -> di
         except Away as away:
             if backoff.failed():
                 console.say(f"{away}; retrying")
-    if manifest["stages"]:
+    if has_partial_networks(manifest):
         raise AnabranchError(f"the federation '{topics.federation}' has a model with stages, which Flower "
                              "apps do not support: use anabranch.join")
     tensors = [tensor for block in manifest["blocks"] for tensor in block["tensors"]]

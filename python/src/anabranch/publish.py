@@ -12,6 +12,7 @@ from typing import Any, Collection, Iterable, Iterator, Literal
 from anabranch._agreement.published import with_schema
 from anabranch._model.base_digests import with_digests
 from anabranch._transport.cluster import Cluster
+from anabranch._transport.host_records import newest_object
 from anabranch.codec import _first_version
 from anabranch.errors import AnabranchError, AnabranchWarning, Away
 from anabranch._base.factory import built
@@ -19,7 +20,7 @@ from anabranch._model.finite import value_problem
 from anabranch._model.frozen_blocks import separate
 from anabranch.invitation import Invitation, invitation
 from anabranch._model.layout import AVERAGED, Layout
-from anabranch._model.manifest import manifest_of, matching
+from anabranch._model.manifest import Division, manifest_of, matching
 from anabranch._model.model import Model, TorchModel, model_of
 from anabranch._model.own_segments import with_own_segments
 from anabranch._wire.records import Fields
@@ -33,6 +34,7 @@ MAX_BLOCK = 2**31 - 1  # values; offsets are 32-bit integers
 MAX_MANIFEST = 900_000  # bytes; the job reads no larger record
 UNDER_WAY = 2 << 20  # bytes; two requests, so that the next is ready when one is acknowledged
 VISIBLE = 15  # seconds
+_WHOLE, _LAYERS = "whole", "layers"  # values of schedule.blocks and of `blocks`
 
 
 def publish(model: Any, where: str | os.PathLike[str] | Invitation, *, local: Collection[str] = (),
@@ -62,13 +64,31 @@ def publish(model: Any, where: str | os.PathLike[str] | Invitation, *, local: Co
             keeps it frozen.
         stages: The number of stages for block-wise training, which requires `example`; see docs/scalefl.md.
         blocks: The submodules to divide into stages, or their names, in the order in which they run. By
-            default, they are detected. Without `stages`, each one is a stage.
+            default, they are detected. Without `stages`, each one is a stage. Without `example` too, they
+            take turns in layer rounds, which run the whole network; see docs/fine-tuning.md. "layers"
+            detects the submodules for layer rounds, and is the default if `serve` has a block schedule.
         rounding: The relative error to which trainable matrices are rounded, so that sites on slow links
             download less. 0.07 suits random weights, and 0.01 pretrained ones. `model` itself is not changed.
     """
     invited, ours = invitation(where), model_of(built(model))
-    manifest = describe(ours, local, ring, example, micro_batches, base, stages, blocks)
-    write(ours, _first_version.with_rounding(manifest, rounding), invited)
+    may_divide = isinstance(ours, TorchModel) and stages is None and blocks is None
+    _publish(ours, invited, _announced_schedule(invited) if may_divide else _WHOLE, rounding, local=local,
+             ring=ring, example=example, micro_batches=micro_batches, base=base, stages=stages, blocks=blocks)
+
+
+def _publish(model: Model, where: Invitation, schedule: str, rounding: float | None = None, **options: Any
+             ) -> None:
+    """schedule: the value of schedule.blocks"""
+    manifest = describe(model, schedule=schedule, **options)
+    write(model, _first_version.with_rounding(manifest, rounding), where)
+
+
+def _announced_schedule(where: Invitation) -> str:
+    """Only `serve` names it before the job starts. If a block schedule is missed, the job says so."""
+    try:
+        return str(newest_object(Topics(where), b"/check-in").get("schedule", _WHOLE))
+    except (Away, AnabranchError):  # writing reports what is wrong with the connection
+        return _WHOLE
 
 
 def write(model: Model, manifest: Fields, where: Invitation) -> None:
@@ -129,8 +149,11 @@ def _first_records(model: Model, manifest: Fields, vectors: dict[int, Sliced]
 
 def describe(model: Model, local: Collection[str] = (), ring: int = 4, example: Any = None,
              micro_batches: bool = False, base: str = "kafka", stages: int | None = None,
-             blocks: Iterable[Any] | None = None) -> Fields:
-    """The manifest that `publish` writes. Stages attach their auxiliary tensors to `model`."""
+             blocks: Iterable[Any] | None = None, schedule: str = _WHOLE) -> Fields:
+    """The manifest that `publish` writes. Stages attach their auxiliary tensors to `model`.
+
+    schedule: the value of schedule.blocks
+    """
     if base not in ("kafka", "external"):
         raise AnabranchError(f'base is {base!r}: it must be "kafka" or "external"')
     kept, types = matching(model, local), model.types()
@@ -139,16 +162,23 @@ def describe(model: Model, local: Collection[str] = (), ring: int = 4, example: 
         raise AnabranchError('base="external" leaves out the frozen parameters, but this model has none: '
                              "set requires_grad=False on its base, as peft.get_peft_model does")
     external = frozen if base == "external" else set()
-    if stages is None and blocks is None:
+    layers = _layer_rounds(model, example, blocks, schedule, kept | external) if stages is None else None
+    if micro_batches and (layers or stages is not None or blocks is not None):
+        warnings.warn("micro_batches has no effect with stages, because they publish no memory costs. "
+                      "Sites choose micro-batches with max_memory", AnabranchWarning, stacklevel=4)
+    if layers:
+        manifest = manifest_of(model, (), ring, unsent=kept | external, division=layers)
+    elif stages is None and blocks is None:
+        if schedule != _WHOLE and example is None:
+            warnings.warn(f"schedule.blocks is {schedule}, but every round will train the whole model: "
+                          "only a torch.nn.Module with at least two trainable layers can be divided",
+                          AnabranchWarning, stacklevel=4)
         manifest = manifest_of(model, local, ring, divided=example is not None, unsent=external)
         if example is not None:
             manifest["spans"] = costs(model, manifest, example, micro_batches)
     else:
         if not isinstance(model, TorchModel):
             raise AnabranchError("`stages` and `blocks` require a torch.nn.Module: omit them for arrays")
-        if micro_batches:
-            warnings.warn("micro_batches has no effect with stages, because they publish no memory costs. "
-                          "Sites choose micro-batches with max_memory", AnabranchWarning, stacklevel=3)
         from anabranch.stages.declaration import declare  # imports PyTorch
 
         declared = declare(model, example, stages, blocks, kept)
@@ -158,6 +188,22 @@ def describe(model: Model, local: Collection[str] = (), ring: int = 4, example: 
     # With the digests of buffers too, a saved adapter can omit those that the federation has not changed.
     manifest = with_digests(manifest, model, external | (frozen | model.buffers()) & sent if frozen else ())
     return with_own_segments(with_schema(manifest, model, example), MAX_MANIFEST)
+
+
+def _layer_rounds(model: Model, example: Any, blocks: Iterable[Any] | None, schedule: str,
+                  unsent: Collection[str]) -> Division | None:
+    """The division of a model without `stages`. With an example, a list of `blocks` means SCALEFL."""
+    detects = blocks is None or isinstance(blocks, str) and blocks == _LAYERS
+    is_wanted = schedule != _WHOLE if blocks is None else detects or example is None
+    if not is_wanted or not isinstance(model, TorchModel):
+        return None
+    from anabranch.stages.layer_rounds import declare_layers  # imports PyTorch
+
+    layers = declare_layers(model, None if detects else blocks, unsent)
+    if not layers and blocks is not None:
+        raise AnabranchError("layer rounds need at least two layers with trainable, shared parameters: "
+                             "unfreeze more of the model, or list smaller submodules in `blocks`")
+    return layers
 
 
 def first_version(model: Model, manifest: Fields, federation: str) -> dict[int, Sliced]:

@@ -103,7 +103,8 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
             job.
         example: A batch of inputs with which training memory is measured, as in `publish`.
         stages: The number of stages for block-wise training, as in `publish`.
-        blocks: The submodules to divide into stages, as in `publish`.
+        blocks: The submodules to divide into stages, as in `publish`. With a block schedule and without
+            `stages`, the module's layers take turns by default.
         local: Patterns for the names of tensors that stay at each site, as in `publish`.
         base: Where sites get the frozen parameters, "kafka" or "external", as in `publish`.
         micro_batches: Whether `fit` processes at most `Ask.micro_batch_size` samples at once.
@@ -157,7 +158,8 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
               else replica(first, model if makes else None) for name in data}
     staged = {name: value for name, value in [("stages", stages), ("blocks", blocks)] if value is not None}
     published = model_of(first)
-    manifest = describe(published, local, example=example, micro_batches=micro_batches, base=base, **staged)
+    manifest = describe(published, local, example=example, micro_batches=micro_batches, base=base,
+                        schedule=_schedule_of(settings or {}), **staged)
     peers = Peers(data, published, manifest, WarnOnce())
     console = Console(quiet)
 
@@ -196,6 +198,12 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
     if not quiet:
         print(encodable(table(results, data, counts)))
     return results
+
+
+def _schedule_of(settings: Mapping[str, object]) -> str:
+    """The value of schedule.blocks, which is needed before the JVM has read the settings."""
+    by_preset = "round-robin" if str(settings.get("schedule.preset")).lower() == "scalefl" else "whole"
+    return str(settings.get("schedule.blocks", by_preset)).lower()
 
 
 def _with_keys(floor: PrivacyFloor, simulated: PrivacyFloor) -> PrivacyFloor:

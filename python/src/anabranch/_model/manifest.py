@@ -143,6 +143,11 @@ def stages_of(division: Division, blocks: list[Fields]) -> list[Fields]:
     return stages
 
 
+def has_partial_networks(manifest: Fields) -> bool:
+    """Whether the stages run different networks, as SCALEFL's do. Those of layer rounds run the same."""
+    return len({frozenset(stage["trainBlocks"] + stage["holdBlocks"]) for stage in manifest["stages"]}) > 1
+
+
 def sent_shape(array: Array | TensorView) -> tuple[int, ...]:
     """The shape of a tensor in a manifest."""
     return (*array.shape, 2) if array.dtype.kind == "c" else array.shape

@@ -17,7 +17,9 @@ from anabranch._apps.code import AppCode, imported
 from anabranch._apps.folder import EXTRA, AppFolder, extra_of
 from anabranch._base import documents
 from anabranch._base.documents import Document
+from anabranch._base.factory import built
 from anabranch._base.randomness import seeded
+from anabranch._model.model import model_of
 from anabranch._runs.manager import Manager
 from anabranch._runs.run import Run, read_run
 from anabranch._runs.weights import load_weights
@@ -29,7 +31,7 @@ from anabranch._totals.statistics import layout_of
 from anabranch._totals.summary import OLD_LAYOUT
 from anabranch.errors import AnabranchError, AnabranchWarning, Away
 from anabranch.invitation import Invitation
-from anabranch.publish import publish
+from anabranch.publish import _publish
 
 FIRST_REPORT_SECONDS = 10
 
@@ -82,7 +84,8 @@ class Submission:
             if weights:
                 load_weights(model, weights.file, weights.label, options.get("local", ()))
             with seeded(int(run.effective_settings["seed"])):  # stages add modules of their own
-                publish(model, where, ring=int(run.effective_settings["model.ring"]), **options)
+                _publish(model_of(built(model)), where, run.effective_settings["schedule.blocks"],
+                         ring=int(run.effective_settings["model.ring"]), **options)
         return run.id
 
     def statistics(self, query: Query, settings: Mapping[str, object]) -> int:

@@ -144,6 +144,14 @@ class RoundTraining:
         self._version.load()
         return Trained(self._version.vectors(self._blocks), self._version.vectors(self._blocks), metrics)
 
+    def idle_layer(self, manifest: Fields) -> list[str]:
+        """The trainable tensors that have their turn, if only the head has been trained."""
+        turns = [set(stage["trainBlocks"]) for stage in manifest.get("stages", ())]
+        head = set.intersection(*turns) if turns else set(self._blocks)
+        own = [name for name in self._sent if self._layout.block[name] not in head
+               and name not in self._frozen and name not in self._layout.buffers]
+        return own if self.changed.isdisjoint(own) else []
+
     def explain_fixed_tensors(self, manifest: Fields) -> None:
         """Warns where the site's training differs from the tensors that a round with noise changes."""
         blocks, warn = marked(manifest), self._training.warn

@@ -187,6 +187,9 @@ class Training:
             self.warn(UNTRAINED)
             if not has_noise(plan):  # where nothing that is sent may depend on the data
                 metrics["anabranch.untrained"] = 1
+        elif self.reports_untrained and (idle := round_.idle_layer(manifest)):
+            self.warn(f"it was the turn of {some(idle)}, but fit trained none of them. Create the optimizer "
+                      "inside fit, and do not use reentrant gradient checkpointing")
         if has_noise(plan):
             round_.explain_fixed_tensors(manifest)
         self._local.stage(plan["planId"], self.model.read(round_.local_names()), round_.undo())

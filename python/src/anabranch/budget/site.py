@@ -19,6 +19,7 @@ from anabranch._memory.allocator import trim
 from anabranch._memory.errors import OverBudget, TrainAgain, mib
 from anabranch._memory.process import MIB, Meter, eager_free
 from anabranch._model.layout import Layout
+from anabranch._model.manifest import has_partial_networks
 from anabranch._model.model import Model, TorchModel
 from anabranch._model.wrappers import unwrap
 from anabranch._site.state import State
@@ -155,6 +156,8 @@ class Budget(SiteExtension):
         if hidden:
             problem += f". Updates are {kind_of(plan)}, so a site cannot train a span of its own"
         if len(manifest["stages"]) > 1:  # another stage may fit
+            if not has_partial_networks(manifest):
+                problem += ". The operator can also divide the layer further, with `blocks` of publish"
             raise SitOut(f"in stage {assignment['stage']}, {problem}")
         raise AnabranchError(problem)
 
