@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Text classification with LoRA and Hugging Face's Trainer. `train` and `test` are CSV files."""
+"""Text classification with Hugging Face's Trainer, with or without LoRA. `train` and `test` are CSV files."""
 
 from pathlib import Path
 from typing import Any
 
 import torch
-from peft import LoraConfig, PeftModel, get_peft_model
+from peft import LoraConfig, get_peft_model
 from torch.utils.data import Dataset, StackDataset
 from transformers import (
     AutoModelForSequenceClassification,
@@ -22,14 +22,17 @@ TEXT, LABEL = "text", "topic"
 CLASSES = ["asyncio", "email", "importlib", "logging", "unittest", "xml"]
 
 
-def make_model(extra: dict[str, str]) -> PeftModel:
+def make_model(extra: dict[str, str]) -> torch.nn.Module:
     base = AutoModelForSequenceClassification.from_pretrained(PRETRAINED, id2label=dict(enumerate(CLASSES)))
     rank = int(extra["rank"])
+    if not rank:  # a block schedule trains the layers in turn
+        base.base_model.embeddings.requires_grad_(False)
+        return base
     return get_peft_model(base, LoraConfig(task_type="SEQ_CLS", r=rank, lora_alpha=2 * rank))
 
 
 def publish_options(extra: dict[str, str]) -> dict[str, Any]:
-    """Each site loads the frozen weights itself, so only the adapter and the classifier are sent."""
+    """Each site loads the frozen weights itself, so only the trained ones are sent."""
     return {"base": "external"}
 
 
@@ -46,7 +49,7 @@ def load_data(paths: dict[str, Path], extra: dict[str, str]) -> dict[str, Any]:
     return {"data": training, "test": read(paths["test"])}
 
 
-def fit(model: PeftModel, ask: anabranch.Ask, dataset: Dataset) -> dict[str, float]:
+def fit(model: torch.nn.Module, ask: anabranch.Ask, dataset: Dataset) -> dict[str, float]:
     arguments = TrainingArguments(
         output_dir=str(ask.folder),
         max_steps=ask.steps,

@@ -4,5 +4,5 @@ training:
   learning-rate: 0.005
   batch-size: 16
   extra:
-    rank: 8
+    rank: 8       # 0 trains the layers themselves; see docs/examples.md
     tokens: 20    # longer texts are truncated
