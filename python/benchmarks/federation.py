@@ -57,14 +57,18 @@ class Federation:
 
     def __init__(self, task: Task, jvm: Jvm) -> None:
         self._task, self._jvm = task, jvm
+        self.brokers = jvm.brokers
 
-    def run_sites(self, budgets: Sequence[int | None], idle: int = 0) -> list[Measured]:
+    def run_sites(self, budgets: Sequence[int | None], idle: int = 0, through: str | None = None
+                  ) -> list[Measured]:
         """Runs one site for each `max_memory`, to the federation's end.
 
         A site that refuses its budget starts again with the one that it names.
         idle: further sites, which fill the cohort but do not run the model
+        through: the address by which the first site reaches the broker
         """
-        return _run([{**dataclasses.asdict(self._task), "federation": NAME, "brokers": self._jvm.brokers,
+        return _run([{**dataclasses.asdict(self._task), "federation": NAME,
+                      "brokers": through if through and number == 1 else self._jvm.brokers,
                       "site": f"site-{number}", "max_memory": budget, "idle": number > len(budgets),
                       "floor": dataclasses.asdict(self._jvm.floor) if idle else None}
                      for number, budget in enumerate([*budgets, *[None] * idle], 1)], self._jvm)
@@ -76,13 +80,16 @@ class Federation:
 
 
 @contextlib.contextmanager
-def federation(task: Task, settings: Mapping[str, object] | None = None, **options: Any
-               ) -> Iterator[Federation]:
-    """Starts the broker, publishes the model with these options of `publish`, and starts the job."""
+def federation(task: Task, settings: Mapping[str, object] | None = None, run_bytes: int = 0,
+               **options: Any) -> Iterator[Federation]:
+    """Starts the broker, publishes the model with these options of `publish`, and starts the job.
+
+    run_bytes: as in `Jvm`
+    """
     with Jvm({"federation": NAME, "auth": "open", "cohort.size": 1, "round.limit": task.rounds,
               "round.deadline": "1d", "training.batch-size": task.work.shape[0],
               "kafka.keep-updates": "true",  # uploaded_bytes reads them after the last round
-              **(settings or {})}) as jvm:
+              **(settings or {})}, run_bytes=run_bytes) as jvm:
         anabranch.publish(task.work.factory(), anabranch.Invitation(NAME, [jvm.brokers]), **options)
         jvm.submit()
         yield Federation(task, jvm)

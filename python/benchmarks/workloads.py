@@ -108,8 +108,9 @@ LARGE_BASES = {
     "1b": _llama("1.24B Llama", checkpoint=None, shape=(1, 8), dtype="bfloat16"),
     "7b": _llama("6.74B Llama", checkpoint=None, shape=(1, 128), dtype="bfloat16"),
 }
+FULLY_TRAINED = {"distilgpt2-full": Workload("distilgpt2", *DISTILGPT2, (4, 32))}  # except for the embeddings
 
 
 def workload(name: str, tiny: bool, checkpoint: str | None = None) -> Workload:
-    work = (WORKLOADS | LARGE_BASES)[name]
+    work = (WORKLOADS | LARGE_BASES | FULLY_TRAINED)[name]
     return dataclasses.replace(work, tiny=tiny, checkpoint=checkpoint or work.checkpoint)

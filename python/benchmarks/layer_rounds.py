@@ -1,0 +1,76 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Measures a site's memory, traffic and CPU time in layer rounds under max_memory, and prints a table."""
+
+from __future__ import annotations
+
+import argparse
+import dataclasses
+import sys
+from typing import Any
+
+from delayed_link import DelayedLink
+from federation import Measured, Task, federation
+from large_bases import MIB, print_row
+
+from anabranch._server.jvm import LARGE_RUN_BYTES
+
+LAYER_ROUNDS = {"schedule.blocks": "round-robin"}
+MASKED = {"protection.kind": "masked", "cohort.size": 3}
+COLUMNS = ("Model", "Training", "Budget, MiB", "Peak, MiB", "Upload per round, MB", "Download per round, MB",
+           "CPU per round, s")
+
+
+@dataclasses.dataclass(frozen=True)
+class Row:
+    title: str
+    task: Task
+    settings: dict[str, Any]
+    budget: int | None = None
+
+
+# A round is timed from one call of fit to the next, so six layers take seven rounds.
+GPT = Task("distilgpt2-full", tiny=False, steps=2, rounds=7, micro_batches=True, warm_up=False)
+ROWS = {
+    "whole": Row("Whole model", dataclasses.replace(GPT, rounds=3), {}),
+    "layers": Row("Layer rounds", GPT, LAYER_ROUNDS, 384 * MIB),
+    "masked": Row("Layer rounds, masked", GPT, LAYER_ROUNDS | MASKED, 384 * MIB),
+}
+
+
+def seconds_per_round(site: Measured) -> float:
+    """Includes the dry runs with which a budget plans each new layer."""
+    starts = [start for number, start, _ in site["calls"] if number]
+    return float(starts[-1] - starts[0]) / (len(starts) - 1)
+
+
+def measure(row: Row) -> bool:
+    """Prints a row, and returns whether the site kept its budget."""
+    task, blocks = row.task, "layers" if "schedule.blocks" in row.settings else None
+    settings = row.settings | {"kafka.keep-updates": "false"}
+    with federation(task, settings, LARGE_RUN_BYTES, blocks=blocks, base="external") as running, \
+            DelayedLink(running.brokers, 0) as link:
+        site = running.run_sites([row.budget], row.settings.get("cohort.size", 1) - 1, link.address)[0]
+        link.shutdown()
+    print_row(task.work.title, row.title, f"{site['max_memory'] / MIB:.0f}" if row.budget else "None",
+              f"{site['peak'] / MIB:.0f}",
+              *(f"{sum(sizes) / task.rounds / 1e6:.1f}" for sizes in (link.uploaded, link.downloaded)),
+              f"{seconds_per_round(site):.1f}")
+    return not row.budget or "refused" not in site and site["peak"] <= row.budget
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("rows", nargs="*", metavar="ROW", help=f"{', '.join(ROWS)} (default: all)")
+    arguments = parser.parse_args()
+    if unknown := [name for name in arguments.rows if name not in ROWS]:
+        parser.error(f"there is no row {unknown[0]!r}; choose from {', '.join(ROWS)}")
+    print_row(*COLUMNS)
+    print_row(*["---"] * len(COLUMNS))
+    failed = [name for name in arguments.rows or ROWS if not measure(ROWS[name])]
+    if failed:
+        print(f"not within the budget: {', '.join(failed)}", file=sys.stderr)
+    return 1 if failed else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
