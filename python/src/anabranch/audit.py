@@ -28,6 +28,7 @@ from anabranch._audit.audit_rules import Fold, combine, unit_exponent
 from anabranch._audit.audit_step import ARRAYS, Mixing, State, Step
 from anabranch._audit.bands import Doubles
 from anabranch._base.printable import encodable
+from anabranch._runs.audited import invitation_to
 from anabranch._transport.cluster import Record
 from anabranch.codec import Transform, UpdateEncoder, changed
 from anabranch.codec._directions import inflated
@@ -538,7 +539,7 @@ def answer(report: Fields, contribution: Fields) -> tuple[int, str]:
 
 
 def main() -> None:
-    options = read_options()
+    options = read_options(invitation_to)
     key = options.key_file and ExchangeKey.read(options.key_file)
     try:
         auditor = Auditor(Topics(options.invitation), key=key, expected_rule=options.rule,

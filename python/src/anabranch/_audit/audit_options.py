@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import argparse
+from collections.abc import Callable
 from typing import NamedTuple
 
 from anabranch._audit.audit_methods import OPTIMIZERS, RULES, parse
-from anabranch._runs.audited import invitation_to
 from anabranch.errors import AnabranchError
 from anabranch.invitation import Invitation
 
@@ -36,7 +36,8 @@ class _Rules(list[str]):
         return super().__contains__(str(text).partition("(")[0])
 
 
-def read_options() -> Options:
+def read_options(invitation_to: Callable[[str, str | None], Invitation]) -> Options:
+    """invitation_to: of a submitted run, by its id and its server's folder"""
     parser = argparse.ArgumentParser(
         prog="python -m anabranch.audit",
         description="Recompute the versions of closed rounds and compare their digests.")
