@@ -4,7 +4,7 @@
     python python/benchmarks/shared_low_rank.py survey --seeds 1 2 3 4 5
 
 Unsupported: its options may change. It needs PyTorch, and skips the runs that --results already has.
-See docs/presets.md.
+See docs/presets.md and docs/results/survey.md.
 """
 
 from __future__ import annotations
@@ -50,6 +50,22 @@ class Patches(nn.Module):
         return logits
 
 
+class Perceptron(nn.Module):
+    """The network of `anabranch experiment survey`, with its scaling of the pixels and its initialization."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.hidden, self.head = nn.Linear(784, 64), nn.Linear(64, 10)
+        nn.init.kaiming_uniform_(self.hidden.weight, nonlinearity="relu")
+        nn.init.kaiming_uniform_(self.head.weight, nonlinearity="linear")
+        for layer in self.hidden, self.head:
+            nn.init.zeros_(layer.bias)
+
+    def forward(self, x: torch.Tensor) -> torch.Tensor:
+        logits: torch.Tensor = self.head(self.hidden((x - 0.2860) / 0.3530).relu())
+        return logits
+
+
 class Task(NamedTuple):
     model: Callable[[], nn.Module]
     optimizer: Callable[[Any], torch.optim.Optimizer]
@@ -60,8 +76,7 @@ class Task(NamedTuple):
 
 
 TASKS = {
-    "survey": Task(lambda: nn.Sequential(nn.Linear(784, 64), nn.ReLU(), nn.Linear(64, 10)),
-                   lambda weights: torch.optim.SGD(weights, 0.05), 8, 40, 20, 12_000),
+    "survey": Task(Perceptron, lambda weights: torch.optim.SGD(weights, 0.05), 8, 40, 20, 12_000),
     "transformer": Task(Patches, lambda weights: torch.optim.Adam(weights, 1e-3), 4, 20, 50, 4000)}
 
 

@@ -60,6 +60,7 @@ record SurveyPage(Page page, Runs<SurveySettings> runs) {
               paired.traffic(Run::downlinkBytes),
               row.differences()));
     }
+    page.row(SharedLowRankRow.published().cells());
     page.line(
         """
 
@@ -68,7 +69,8 @@ record SurveyPage(Page page, Runs<SurveySettings> runs) {
         - LotteryFL and personalized top-k score personal models. [Fine-tuned FedAvg](personal.md) is a stronger baseline.
         - Percentages are of FedAvg's bytes, and exclude the unmasking servers.
         - Seed 1 ran through Kafka and Flink. A shorter run there only shows that the setting works, and is in no figure.
-        - The figures come from Java clients. `SurveyPythonITCase` trains Python clients with each setting, except SCALEFL
+        - Shared low rank and its FedAvg ran with Python sites, and count the bytes of the updates' payloads.
+        - The other figures come from Java clients. `SurveyPythonITCase` trains Python clients with each setting, except SCALEFL
           (`test_simulate_stages.py`) and FedOpt (`test_simulate_sparse.py`).""");
     List<Double> counted = runs.differences(Survey.COUNTED_MASK, Survey.FEDAVG, Survey.MAIN);
     if (!counted.isEmpty()) {
@@ -159,6 +161,8 @@ record SurveyPage(Page page, Runs<SurveySettings> runs) {
         ```
         ./anabranch experiment survey --seed 1 --where cluster
         ./anabranch experiment survey --seed 2,3,4,5
+        python python/benchmarks/shared_low_rank.py survey --seeds 1 2 3 4 5 \\
+          --results dev/experiments/src/main/resources/anabranch/experiments/survey/shared-low-rank.json
         ```
 
         Eight clients share the bundled Fashion-MNIST by `%s`, and all train `mlp` (50,890 parameters) for one
