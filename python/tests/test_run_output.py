@@ -20,7 +20,7 @@ from anabranch import AnabranchWarning, audit
 from anabranch._base import documents
 from anabranch._commands import run_progress
 from anabranch._commands.run_command import run as run_command
-from anabranch._commands.run_notes import epoch_seconds
+from anabranch._commands.run_notes import epoch_seconds, waiting
 from anabranch._runs import comparison, scores
 
 FIXTURES = pathlib.Path(__file__).parent / "fixtures"
@@ -148,6 +148,15 @@ def test_list_and_show_say_whom_a_round_waits_for(store):
     assert "site-4 (no update yet) and 295 more\n" in store.command("list")
     store.change("10/status.json", state="STOPPED")
     assert "waits for" not in store.command("list") and store.errors == ""
+
+
+@pytest.mark.parametrize("protection", ["masked", "plain"])
+def test_a_masked_round_with_all_its_updates_waits_for_the_unmasking_servers(store, protection):
+    store.open_round({})
+    run = store.runs.show(10)
+    run = dataclasses.replace(run, open_round=run.open_round | {"delivered": 3},
+                              effective_settings=run.effective_settings | {"protection.kind": protection})
+    assert waiting(run).endswith("waits for the unmasking servers") == (protection == "masked")
 
 
 def test_the_operator_sees_why_a_site_stays_out_of_a_run_that_continues(store):

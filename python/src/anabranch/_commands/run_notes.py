@@ -35,8 +35,12 @@ def note_of(run: Run, with_round: bool = True) -> str:
 
 def waiting(run: Run) -> str:
     """Whom the open round waits for; empty if nobody, or if the server does not say."""
-    if not run.open_round or not (count := run.open_round["waiting"]):
+    if not run.open_round:
         return ""
+    opening = f"round {run.open_round['number']}, open for {duration(round_age(run))}, waits for"
+    if not (count := run.open_round["waiting"]):
+        unmasks = run.open_round["delivered"] and run.effective_settings.get("protection.kind") == "masked"
+        return f"{opening} the unmasking servers" if unmasks else ""
     alike: dict[str, list[str]] = {}
     named = list(run.open_round["waiting_for"].items())[:MAX_NAMES]
     for name, why in named:
@@ -44,7 +48,7 @@ def waiting(run: Run) -> str:
     sites = ", ".join(f"{', '.join(names)} ({why})" for why, names in alike.items())
     if count > len(named):
         sites = f"{sites} and {count - len(named)} more" if named else f"{count} of its sites"
-    return f"round {run.open_round['number']}, open for {duration(round_age(run))}, waits for {sites}"
+    return f"{opening} {sites}"
 
 
 def round_age(run: Run) -> float:
