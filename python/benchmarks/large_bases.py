@@ -9,6 +9,7 @@ import json
 import pathlib
 import sys
 import tempfile
+from collections.abc import Callable, Collection, Sequence
 from typing import Any
 
 import torch
@@ -73,18 +74,24 @@ def print_row(*cells: str) -> None:
     print(f"| {' | '.join(cells)} |", flush=True)
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("rows", nargs="*", metavar="ROW", help=f"{', '.join(BUDGETS)} (default: all)")
+def print_table(description: str | None, columns: Sequence[str], rows: Collection[str],
+                measure_row: Callable[[str], bool]) -> int:
+    """Measures the rows that the command line names. Returns 1 if one exceeds its budget."""
+    parser = argparse.ArgumentParser(description=description)
+    parser.add_argument("rows", nargs="*", metavar="ROW", help=f"{', '.join(rows)} (default: all)")
     arguments = parser.parse_args()
-    if unknown := [name for name in arguments.rows if name not in BUDGETS]:
-        parser.error(f"there is no row {unknown[0]!r}; choose from {', '.join(BUDGETS)}")
-    print_row(*COLUMNS)
-    print_row(*["---"] * len(COLUMNS))
-    failed = [name for name in arguments.rows or BUDGETS if not measure(name)]
+    if unknown := [name for name in arguments.rows if name not in rows]:
+        parser.error(f"there is no row {unknown[0]!r}; choose from {', '.join(rows)}")
+    print_row(*columns)
+    print_row(*["---"] * len(columns))
+    failed = [name for name in arguments.rows or rows if not measure_row(name)]
     if failed:
         print(f"not within the budget: {', '.join(failed)}", file=sys.stderr)
     return 1 if failed else 0
+
+
+def main() -> int:
+    return print_table(__doc__, COLUMNS, BUDGETS, measure)
 
 
 if __name__ == "__main__":

@@ -3,14 +3,13 @@
 
 from __future__ import annotations
 
-import argparse
 import dataclasses
 import sys
 from typing import Any
 
 from delayed_link import DelayedLink
 from federation import Measured, Task, federation
-from large_bases import MIB, print_row
+from large_bases import MIB, print_row, print_table
 
 from anabranch._server.jvm import LARGE_RUN_BYTES
 
@@ -59,17 +58,7 @@ def measure(row: Row) -> bool:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("rows", nargs="*", metavar="ROW", help=f"{', '.join(ROWS)} (default: all)")
-    arguments = parser.parse_args()
-    if unknown := [name for name in arguments.rows if name not in ROWS]:
-        parser.error(f"there is no row {unknown[0]!r}; choose from {', '.join(ROWS)}")
-    print_row(*COLUMNS)
-    print_row(*["---"] * len(COLUMNS))
-    failed = [name for name in arguments.rows or ROWS if not measure(ROWS[name])]
-    if failed:
-        print(f"not within the budget: {', '.join(failed)}", file=sys.stderr)
-    return 1 if failed else 0
+    return print_table(__doc__, COLUMNS, ROWS, lambda name: measure(ROWS[name]))
 
 
 if __name__ == "__main__":
