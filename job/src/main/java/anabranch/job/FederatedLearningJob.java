@@ -31,6 +31,7 @@ import anabranch.udf.operator.ValidateUpdatesFunction;
 import anabranch.udf.payload.PayloadLog;
 import anabranch.udf.roster.SignatureCheck;
 import anabranch.udf.round.FederationPolicy;
+import anabranch.udf.round.SegmentMemory;
 import anabranch.udf.version.VersionRing;
 import java.util.Properties;
 import java.util.Set;
@@ -196,7 +197,7 @@ public final class FederatedLearningJob {
                         head.modelPartitions(),
                         head.deltasPartitions(),
                         ExecutionSettings.foldsAtOnce(env),
-                        policy.parameterBytes(head.manifest()),
+                        SegmentMemory.of(policy, head.manifest()),
                         placement,
                         log)))
             .uid("aggregate")

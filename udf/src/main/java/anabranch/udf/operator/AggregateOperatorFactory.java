@@ -13,8 +13,13 @@ import anabranch.udf.message.Sealed;
 import anabranch.udf.message.type.MessageType;
 import anabranch.udf.payload.PayloadLog;
 import anabranch.udf.payload.SegmentPayload;
+import anabranch.udf.round.SegmentMemory;
 import anabranch.udf.segment.SegmentAggregator;
 import anabranch.udf.segment.SegmentStore;
+import anabranch.udf.state.SpillFile;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.List;
 import java.util.OptionalInt;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.Semaphore;
@@ -22,12 +27,15 @@ import org.apache.flink.api.common.TaskInfo;
 import org.apache.flink.api.common.operators.MailboxExecutor;
 import org.apache.flink.metrics.Counter;
 import org.apache.flink.metrics.MetricGroup;
+import org.apache.flink.runtime.checkpoint.CheckpointOptions;
+import org.apache.flink.runtime.state.CheckpointStreamFactory;
 import org.apache.flink.runtime.state.KeyGroupRangeAssignment;
 import org.apache.flink.runtime.state.heap.HeapKeyedStateBackend;
 import org.apache.flink.streaming.api.operators.AbstractStreamOperator;
 import org.apache.flink.streaming.api.operators.AbstractStreamOperatorFactory;
 import org.apache.flink.streaming.api.operators.OneInputStreamOperator;
 import org.apache.flink.streaming.api.operators.OneInputStreamOperatorFactory;
+import org.apache.flink.streaming.api.operators.OperatorSnapshotFutures;
 import org.apache.flink.streaming.api.operators.StreamOperator;
 import org.apache.flink.streaming.api.operators.StreamOperatorParameters;
 import org.apache.flink.streaming.runtime.streamrecord.StreamRecord;
@@ -55,7 +63,7 @@ public final class AggregateOperatorFactory extends AbstractStreamOperatorFactor
   private final int modelPartitions;
   private final int deltasPartitions;
   private final boolean foldsAtOnce;
-  private final int parameterBytes;
+  private final SegmentMemory memory;
   private final SegmentPlacement placement;
   private final PayloadLog log;
 
@@ -74,11 +82,30 @@ public final class AggregateOperatorFactory extends AbstractStreamOperatorFactor
       int parameterBytes,
       SegmentPlacement placement,
       PayloadLog log) {
+    this(
+        manifest,
+        modelPartitions,
+        deltasPartitions,
+        foldsAtOnce,
+        new SegmentMemory(parameterBytes, List.of()),
+        placement,
+        log);
+  }
+
+  /** The same for segments whose values may be kept off the heap. */
+  public AggregateOperatorFactory(
+      ModelManifest manifest,
+      int modelPartitions,
+      int deltasPartitions,
+      boolean foldsAtOnce,
+      SegmentMemory memory,
+      SegmentPlacement placement,
+      PayloadLog log) {
     this.manifest = manifest;
     this.modelPartitions = modelPartitions;
     this.deltasPartitions = deltasPartitions;
     this.foldsAtOnce = foldsAtOnce;
-    this.parameterBytes = parameterBytes;
+    this.memory = memory;
     this.placement = placement;
     this.log = log;
   }
@@ -99,7 +126,8 @@ public final class AggregateOperatorFactory extends AbstractStreamOperatorFactor
   private static final class AggregateOperator extends AbstractStreamOperator<OutputRecord>
       implements OneInputStreamOperator<Order, OutputRecord>,
           SegmentAggregator.Output,
-          SegmentAggregator.Payloads {
+          SegmentAggregator.Payloads,
+          RestoreGuard.Spilling {
 
     private static final long serialVersionUID = 1L;
 
@@ -107,6 +135,7 @@ public final class AggregateOperatorFactory extends AbstractStreamOperatorFactor
     private final transient MailboxExecutor mailbox;
     private transient PayloadLog.Access log;
     private transient HeapOfSegments heap;
+    private transient SpillFile spill;
     private transient SegmentStore store;
     private transient SegmentAggregator aggregator;
     private transient Counter payloadsRead;
@@ -122,21 +151,42 @@ public final class AggregateOperatorFactory extends AbstractStreamOperatorFactor
     }
 
     @Override
+    public SpillFile spillFile() throws IOException {
+      if (spill == null && settings.memory.spills()) {
+        String[] folders =
+            getContainingTask().getEnvironment().getTaskManagerInfo().getTmpDirectories();
+        int subtask = getRuntimeContext().getTaskInfo().getIndexOfThisSubtask();
+        spill = new SpillFile(Path.of(folders[subtask % folders.length]));
+      }
+      return spill;
+    }
+
+    @Override
+    public OperatorSnapshotFutures snapshotState(
+        long checkpoint, long time, CheckpointOptions options, CheckpointStreamFactory streams)
+        throws Exception {
+      OperatorSnapshotFutures snapshot = super.snapshotState(checkpoint, time, options, streams);
+      if (spill != null) {
+        spill.snapshotBegan(snapshot.getKeyedStateManagedFuture());
+      }
+      return snapshot;
+    }
+
+    @Override
     public void open() throws Exception {
       super.open();
+      boolean onHeap = getKeyedStateBackend() instanceof HeapKeyedStateBackend<?>;
       heap =
           HeapOfSegments.take(
               settings.manifest,
               settings.manifest.segments().stream()
                   .filter(segment -> isOwn(segment.index()))
                   .toList(),
-              getKeyedStateBackend() instanceof HeapKeyedStateBackend<?>
-                  ? settings.parameterBytes
-                  : 0,
+              onHeap ? settings.memory : new SegmentMemory(0, List.of()),
               Runtime.getRuntime().maxMemory());
       log = settings.log.open();
       readAhead = new Semaphore(READ_AHEAD_KIB);
-      store = new SegmentStore(new FlinkPlaces(getRuntimeContext()));
+      store = new SegmentStore(new FlinkPlaces(getRuntimeContext(), onHeap ? spillFile() : null));
       aggregator =
           new SegmentAggregator(
               settings.manifest,
@@ -292,7 +342,13 @@ public final class AggregateOperatorFactory extends AbstractStreamOperatorFactor
         heap.close();
         heap = null;
       }
-      super.close();
+      try {
+        super.close();
+      } finally {
+        if (spill != null) {
+          spill.close();
+        }
+      }
     }
   }
 }

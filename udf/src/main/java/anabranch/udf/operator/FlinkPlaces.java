@@ -6,6 +6,8 @@ import anabranch.udf.message.type.MessageSerializer;
 import anabranch.udf.message.type.MomentsSerializer;
 import anabranch.udf.message.type.SumsSerializer;
 import anabranch.udf.state.Places;
+import anabranch.udf.state.SpillFile;
+import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -20,8 +22,12 @@ import org.apache.flink.api.common.typeutils.base.IntSerializer;
 import org.apache.flink.api.common.typeutils.base.LongSerializer;
 import org.apache.flink.util.FlinkRuntimeException;
 
-/** Places in Flink's keyed state: what lies there is of the key that is being processed. */
-record FlinkPlaces(RuntimeContext context) implements Places {
+/**
+ * Places in Flink's keyed state: what lies there is of the key that is being processed.
+ *
+ * @param spill where the float arrays of values go, or null to keep them in the state
+ */
+record FlinkPlaces(RuntimeContext context, SpillFile spill) implements Places {
 
   /** Of what is no message, or is changed in its place. */
   private static final Map<Class<?>, TypeSerializer<?>> SERIALIZERS =
@@ -30,6 +36,10 @@ record FlinkPlaces(RuntimeContext context) implements Places {
           Long.class, LongSerializer.INSTANCE,
           float[][].class, MomentsSerializer.INSTANCE,
           long[][].class, SumsSerializer.INSTANCE);
+
+  FlinkPlaces(RuntimeContext context) {
+    this(context, null);
+  }
 
   @SuppressWarnings("unchecked")
   private static <T> TypeSerializer<T> serializer(Class<T> type) {
@@ -54,14 +64,14 @@ record FlinkPlaces(RuntimeContext context) implements Places {
     return new Value<>() {
       @Override
       public T get() {
-        return unchecked(state::value);
+        return unchecked(() -> type.cast(SpillFile.load(state.value())));
       }
 
       @Override
       public void put(T value) {
         unchecked(
             () -> {
-              state.update(value);
+              update(state, value);
               if (keys != null) {
                 keys.setPresent(value != null);
               }
@@ -69,6 +79,17 @@ record FlinkPlaces(RuntimeContext context) implements Places {
             });
       }
     };
+  }
+
+  @SuppressWarnings("unchecked") // the state's serializer also takes spilled values
+  private <T> void update(ValueState<T> state, T value) throws IOException {
+    if (spill == null) {
+      state.update(value);
+    } else {
+      Object replaced = state.value();
+      state.update((T) spill.spill(value));
+      spill.release(replaced);
+    }
   }
 
   @Override

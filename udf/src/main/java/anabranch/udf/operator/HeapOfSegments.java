@@ -3,6 +3,7 @@ package anabranch.udf.operator;
 
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Segment;
+import anabranch.udf.round.SegmentMemory;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicLong;
 
@@ -31,17 +32,16 @@ final class HeapOfSegments implements AutoCloseable {
   /**
    * Takes the heap for a subtask's segments, until it is closed.
    *
-   * @param parameterBytes state of each parameter, 0 where it is not on the heap
+   * @param memory of their state
    * @param heap that the process may have, in bytes
    * @throws IllegalStateException if those of the process do not fit, with what would do
    */
   static HeapOfSegments take(
-      ModelManifest manifest, List<Segment> own, long parameterBytes, long heap) {
-    long bytes = parameterBytes * own.stream().mapToLong(Segment::length).sum();
+      ModelManifest manifest, List<Segment> own, SegmentMemory memory, long heap) {
+    long bytes = memory.heapBytes(own);
     long all = ALL.addAndGet(bytes);
     if (all > heap) {
       ALL.addAndGet(-bytes);
-      long parameters = manifest.segments().stream().mapToLong(Segment::length).sum();
       throw new IllegalStateException(
           ("the model and its sums take at least %.0f MiB of this TaskManager's heap,"
                   + " which has %.0f. Set taskmanager.memory.task.heap.size to %.0f MiB or more,"
@@ -51,7 +51,7 @@ final class HeapOfSegments implements AutoCloseable {
                   all / MEBIBYTE,
                   heap / MEBIBYTE,
                   Math.ceil(COMFORT * all / MEBIBYTE),
-                  Math.ceil(COMFORT * parameterBytes * parameters / MEBIBYTE)));
+                  Math.ceil(COMFORT * memory.heapBytes(manifest.segments()) / MEBIBYTE)));
     }
     return new HeapOfSegments(bytes);
   }

@@ -7,6 +7,8 @@ import anabranch.udf.message.PendingAnnouncement;
 import anabranch.udf.message.RecordHeader;
 import anabranch.udf.message.Sealed;
 import anabranch.udf.message.SubmittedJars;
+import anabranch.udf.state.SpillFile;
+import java.io.IOException;
 import java.lang.reflect.InvocationHandler;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
@@ -108,6 +110,13 @@ public final class RestoreGuard<A, B, O> extends AbstractStreamOperatorFactory<O
     return operators.getStreamOperatorClass(classLoader);
   }
 
+  /** An operator whose keyed state may be too large to restore to the heap. */
+  interface Spilling {
+
+    /** Where its arrays go, or null for the heap. */
+    SpillFile spillFile() throws IOException;
+  }
+
   /** Passes calls on to the operator, and keeps its {@link StateInventory}. */
   private static final class Guard implements InvocationHandler {
     private final AbstractStreamOperator<?> operator;
@@ -141,7 +150,12 @@ public final class RestoreGuard<A, B, O> extends AbstractStreamOperatorFactory<O
       if (!method.getName().equals("open")) {
         OperatorStateTrial.read(
             operator.getContainingTask(), operator.getOperatorID(), (state, name) -> {});
-        call(method, arguments);
+        SpillFile spill = operator instanceof Spilling spilling ? spilling.spillFile() : null;
+        if (spill == null) {
+          call(method, arguments);
+        } else {
+          spill.restore(() -> call(method, arguments));
+        }
         inventory = new StateInventory(operator);
         return;
       }

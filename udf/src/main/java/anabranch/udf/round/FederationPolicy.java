@@ -254,13 +254,17 @@ public record FederationPolicy(
    */
   public int parameterBytes(ModelManifest manifest) {
     boolean trainsAll = schedule.stages(manifest).size() == 1;
-    int sums = trainsAll && aggregation.rule() instanceof SummingRule rule ? rule.sums() : 0;
     int arrays =
         1
             + aggregation.optimizer().arrays()
             + (downlink == null ? 0 : 1)
             + (average.isOn() ? 1 : 0);
-    return Float.BYTES * arrays + Long.BYTES * sums;
+    return Float.BYTES * arrays + (trainsAll ? sumBytes() : 0);
+  }
+
+  /** What the sums of a round take for each trained parameter. */
+  int sumBytes() {
+    return aggregation.rule() instanceof SummingRule rule ? Long.BYTES * rule.sums() : 0;
   }
 
   /**

@@ -8,6 +8,7 @@ import anabranch.udf.message.Sealed;
 import anabranch.udf.message.type.MessageType;
 import anabranch.udf.payload.PayloadsOnHeap;
 import anabranch.udf.payload.SegmentPayload;
+import anabranch.udf.round.SegmentMemory;
 import anabranch.udf.testkit.Models;
 import java.util.ArrayList;
 import java.util.List;
@@ -32,6 +33,10 @@ final class AggregateStage implements AutoCloseable {
   final PayloadsOnHeap log = new PayloadsOnHeap();
   private final Supplier<StateBackend> backend;
   private final boolean foldsAtOnce;
+
+  /** Whether the subtasks that start from now on keep their arrays in a file. */
+  boolean spills;
+
   private List<KeyedOneInputStreamOperatorTestHarness<Integer, Order, OutputRecord>> subtasks;
 
   AggregateStage(Supplier<StateBackend> backend, boolean foldsAtOnce) throws Exception {
@@ -43,10 +48,13 @@ final class AggregateStage implements AutoCloseable {
   private void start(int parallelism, OperatorSubtaskState state, int before) throws Exception {
     subtasks = new ArrayList<>();
     for (int subtask = 0; subtask < parallelism; subtask++) {
+      var memory = new SegmentMemory(12, spills ? List.of(0) : List.of());
+      var factory =
+          new AggregateOperatorFactory(
+              Models.MANIFEST, 4, 1, foldsAtOnce, memory, PLACEMENT, () -> log);
       var harness =
           new KeyedOneInputStreamOperatorTestHarness<Integer, Order, OutputRecord>(
-              new AggregateOperatorFactory(
-                  Models.MANIFEST, 4, 1, foldsAtOnce, 12, PLACEMENT, () -> log),
+              spills ? RestoreGuard.of(factory) : factory,
               order -> PLACEMENT.key(order.segment()),
               Types.INT,
               SegmentPlacement.KEY_GROUPS,

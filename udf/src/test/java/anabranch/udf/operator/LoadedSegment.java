@@ -20,7 +20,9 @@ import anabranch.udf.message.RoundTerms;
 import anabranch.udf.payload.SegmentPayload;
 import anabranch.udf.testkit.Models;
 import anabranch.udf.testkit.UpdateBuilder;
+import java.util.function.Supplier;
 import org.apache.flink.runtime.checkpoint.OperatorSubtaskState;
+import org.apache.flink.runtime.state.StateBackend;
 import org.apache.flink.runtime.state.hashmap.HashMapStateBackend;
 
 /**
@@ -44,7 +46,11 @@ final class LoadedSegment implements AutoCloseable {
   }
 
   LoadedSegment(boolean foldsAtOnce) throws Exception {
-    stage = new AggregateStage(HashMapStateBackend::new, foldsAtOnce);
+    this(HashMapStateBackend::new, foldsAtOnce);
+  }
+
+  LoadedSegment(Supplier<StateBackend> backend, boolean foldsAtOnce) throws Exception {
+    stage = new AggregateStage(backend, foldsAtOnce);
     SegmentPayload initial = Models.payload(SEGMENT, 0, 0);
     stage.payload(initial);
     stage.order(new Order.Load(SEGMENT, nextOrder(), initial.id(), 0));

@@ -2,7 +2,7 @@
 package anabranch.cli.doctor;
 
 import anabranch.protocol.model.ModelManifest;
-import anabranch.protocol.model.Segment;
+import anabranch.udf.round.SegmentMemory;
 import com.fasterxml.jackson.databind.JsonNode;
 
 /**
@@ -30,8 +30,8 @@ final class HeapCheck implements Check {
       throw new NotCheckedException("there is no TaskManager yet");
     }
     ModelManifest manifest = RoundsKeptCheck.manifest(examination);
-    long parameters = manifest.segments().stream().mapToLong(Segment::length).sum();
-    long state = parameters * examination.config().policy().parameterBytes(manifest);
+    long state =
+        SegmentMemory.of(examination.config().policy(), manifest).heapBytes(manifest.segments());
     String found =
         "the model and its sums need %,.0f MiB; the TaskManagers have %,.0f MiB of heap in total"
             .formatted(state / MEBIBYTE, heap / MEBIBYTE);

@@ -20,6 +20,7 @@ import anabranch.udf.aggregation.Overshoot;
 import anabranch.udf.aggregation.rule.SummingRule;
 import anabranch.udf.operator.SegmentPlacement;
 import anabranch.udf.round.AggregationPolicy;
+import anabranch.udf.round.SegmentMemory;
 import anabranch.udf.version.DownlinkPolicy;
 import java.util.ArrayList;
 import java.util.List;
@@ -281,8 +282,12 @@ public final class FederationSize {
    * remembers payloads.
    */
   private double heap() {
+    boolean spills = SegmentMemory.of(workload.config().policy(), workload.manifest()).spills();
     double state =
-        stateOfAParameter() * (double) (workload.manifest().size() + workload.trainedParameters());
+        spills
+            ? 0
+            : stateOfAParameter()
+                * (double) (workload.manifest().size() + workload.trainedParameters());
     double reading =
         Math.min(2 * up(), (double) slots() * FETCHES * ConsumerConfig.DEFAULT_FETCH_MAX_BYTES);
     double producing = 2 * Math.min(PublishSink.BUFFER_BYTES, changes + version + announcement);

@@ -2,6 +2,7 @@
 package anabranch.udf.message.type;
 
 import anabranch.udf.message.NewerStateException;
+import anabranch.udf.state.SpillFile;
 import java.io.IOException;
 import java.io.StreamCorruptedException;
 import java.util.zip.CRC32C;
@@ -21,6 +22,8 @@ import org.apache.flink.core.memory.DataOutputViewStreamWrapper;
  * Appends a CRC32C to each value in state. Flink's checkpoints have no checksums, so a flipped bit
  * would otherwise enter the model unnoticed. State without checksums is migrated on restore.
  *
+ * <p>Heap state may hold a {@link SpillFile.Value} in place of a value. The bytes are the same.
+ *
  * @param <T> the type of the values
  */
 public final class CheckedSerializer<T> extends TypeSerializer<T> {
@@ -34,16 +37,18 @@ public final class CheckedSerializer<T> extends TypeSerializer<T> {
   }
 
   @Override
+  @SuppressWarnings("unchecked")
   public void serialize(T value, DataOutputView out) throws IOException {
     CRC32C checksum = new CRC32C();
     values.serialize(
-        value,
+        (T) SpillFile.load(value),
         new DataOutputViewStreamWrapper(
             new CheckedOutputStream(new DataOutputViewStream(out), checksum)));
     out.writeInt((int) checksum.getValue());
   }
 
   @Override
+  @SuppressWarnings("unchecked")
   public T deserialize(DataInputView in) throws IOException {
     CRC32C checksum = new CRC32C();
     T value;
@@ -59,7 +64,7 @@ public final class CheckedSerializer<T> extends TypeSerializer<T> {
     if (in.readInt() != (int) checksum.getValue()) {
       throw new StreamCorruptedException("a stored value does not match its checksum");
     }
-    return value;
+    return (T) SpillFile.restored(value);
   }
 
   @Override
@@ -74,12 +79,12 @@ public final class CheckedSerializer<T> extends TypeSerializer<T> {
 
   @Override
   public T copy(T from) {
-    return values.copy(from);
+    return from instanceof SpillFile.Value ? from : values.copy(from);
   }
 
   @Override
   public T copy(T from, T reuse) {
-    return values.copy(from);
+    return copy(from);
   }
 
   @Override
