@@ -28,18 +28,19 @@ COLUMNS = ("Base", "Budget, MiB", "Peak (with imports)", "Plain loop's peak", "S
            "CPU outside `fit`", "Whole site, CPU s", "Plan")
 
 
-def write_checkpoint(folder: pathlib.Path, shape: dict[str, int]) -> None:
+def write_checkpoint(folder: pathlib.Path, shape: dict[str, int], dtype: str = "bfloat16") -> None:
     """Writes random weights, one tensor to a file, so that the model is never in memory."""
     transformers: Any = importlib.import_module("transformers")
     save_file = importlib.import_module("safetensors.torch").save_file
-    config = transformers.LlamaConfig(**shape, dtype="bfloat16")
+    config = transformers.LlamaConfig(**shape, dtype=dtype)
     config.save_pretrained(folder)
     with torch.device("meta"):
         model = transformers.LlamaForCausalLM(config)
     generator, files = torch.Generator().manual_seed(0), {}
     for name, parameter in model.named_parameters():
         # Drawing every value would take minutes. The period is a prime, so that rows differ.
-        period = (torch.randn(1_000_003, generator=generator) * 0.02 + (parameter.ndim == 1)).bfloat16()
+        period = torch.randn(1_000_003, generator=generator) * 0.02 + (parameter.ndim == 1)
+        period = period.to(getattr(torch, dtype))
         values = period.repeat(parameter.numel() // len(period) + 1)[:parameter.numel()]
         files[name] = f"{name}.safetensors"
         save_file({name: values.view(parameter.shape)}, folder / files[name], {"format": "pt"})

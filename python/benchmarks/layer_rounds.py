@@ -4,12 +4,15 @@
 from __future__ import annotations
 
 import dataclasses
+import os
+import pathlib
 import sys
+import tempfile
 from typing import Any
 
 from delayed_link import DelayedLink
 from federation import Measured, Task, federation
-from large_bases import MIB, print_row, print_table
+from large_bases import MIB, SHAPES, print_row, print_table, write_checkpoint
 
 from anabranch._server.jvm import LARGE_RUN_BYTES
 
@@ -21,10 +24,13 @@ COLUMNS = ("Model", "Training", "Budget, MiB", "Peak, MiB", "Upload per round, M
 
 @dataclasses.dataclass(frozen=True)
 class Row:
+    """shape: of a Llama with random weights"""
+
     title: str
     task: Task
     settings: dict[str, Any]
     budget: int | None = None
+    shape: dict[str, int] | None = None
 
 
 # A round is timed from one call of fit to the next, so six layers take seven rounds.
@@ -33,6 +39,8 @@ ROWS = {
     "whole": Row("Whole model", dataclasses.replace(GPT, rounds=3), {}),
     "layers": Row("Layer rounds", GPT, LAYER_ROUNDS, 384 * MIB),
     "masked": Row("Layer rounds, masked", GPT, LAYER_ROUNDS | MASKED, 384 * MIB),
+    "1b": Row("Layer rounds", dataclasses.replace(GPT, workload="1b-full", steps=1, rounds=4), LAYER_ROUNDS,
+              1536 * MIB, SHAPES["1b"]),
 }
 
 
@@ -44,7 +52,14 @@ def seconds_per_round(site: Measured) -> float:
 
 def measure(row: Row) -> bool:
     """Prints a row, and returns whether the site kept its budget."""
-    task, blocks = row.task, "layers" if "schedule.blocks" in row.settings else None
+    with tempfile.TemporaryDirectory(prefix="anabranch-") as folder:
+        if row.shape:
+            write_checkpoint(pathlib.Path(folder), row.shape, "float32")
+        return _measure(row, dataclasses.replace(row.task, checkpoint=folder if row.shape else None))
+
+
+def _measure(row: Row, task: Task) -> bool:
+    blocks = "layers" if "schedule.blocks" in row.settings else None
     settings = row.settings | {"kafka.keep-updates": "false"}
     with federation(task, settings, LARGE_RUN_BYTES, blocks=blocks, base="external") as running, \
             DelayedLink(running.brokers, 0) as link:
@@ -58,6 +73,7 @@ def measure(row: Row) -> bool:
 
 
 def main() -> int:
+    os.environ.setdefault("ANABRANCH_JAVA_OPTS", "-Xmx2g")  # the heap of `serve`
     return print_table(__doc__, COLUMNS, ROWS, lambda name: measure(ROWS[name]))
 
 

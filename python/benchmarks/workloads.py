@@ -108,7 +108,10 @@ LARGE_BASES = {
     "1b": _llama("1.24B Llama", checkpoint=None, shape=(1, 8), dtype="bfloat16"),
     "7b": _llama("6.74B Llama", checkpoint=None, shape=(1, 128), dtype="bfloat16"),
 }
-FULLY_TRAINED = {"distilgpt2-full": Workload("distilgpt2", *DISTILGPT2, (4, 32))}  # except for the embeddings
+FULLY_TRAINED = {  # except for the embeddings
+    "distilgpt2-full": Workload("distilgpt2", *DISTILGPT2, (4, 32)),
+    "1b-full": Workload("1.24B Llama", "LlamaForCausalLM", None, (1, 8), dtype="float32"),
+}
 
 
 def workload(name: str, tiny: bool, checkpoint: str | None = None) -> Workload:
