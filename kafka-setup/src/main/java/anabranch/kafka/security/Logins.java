@@ -109,6 +109,10 @@ public final class Logins implements AutoCloseable {
                     Math.ceil(Math.max(DOWNLOAD_BYTES_PER_SECOND, uploadBytesPerSecond)))));
     await(admin.alterClientQuotas(List.of(quota)).all());
     Set<AclBinding> acls = acls(user, role);
+    if (acls.isEmpty()) {
+      // The caller adds those of a researcher.
+      return;
+    }
     await(admin.createAcls(acls).all());
     // The broker applies metadata in order, so it has the password and the quota by then.
     awaitUntil(() -> await(admin.describeAcls(aclsOf(user)).values()).containsAll(acls));
@@ -126,7 +130,10 @@ public final class Logins implements AutoCloseable {
     Map<String, Set<AclBinding>> byPrincipal =
         await(admin.describeAcls(AclBindingFilter.ANY).values()).stream()
             // The rights on runs follow from the role, so they must not decide it.
-            .filter(acl -> !acl.pattern().name().startsWith(topics.federation() + "-run"))
+            .filter(
+                acl ->
+                    !acl.pattern().name().startsWith(topics.federation() + "-run")
+                        || isForRequests(acl))
             .collect(Collectors.groupingBy(acl -> acl.entry().principal(), Collectors.toSet()));
     List<Login> logins = new ArrayList<>();
     for (String user : await(admin.describeUserScramCredentials().users())) {
@@ -149,10 +156,18 @@ public final class Logins implements AutoCloseable {
     if (granted == null) {
       return null;
     }
+    if (granted.stream().anyMatch(this::isForRequests)) {
+      // Only the run manager's registry tells a viewer from a researcher.
+      return Role.RESEARCHER;
+    }
     return Stream.of(Role.FOLLOWER, Role.OPENER)
         .filter(role -> acls(user, role).containsAll(granted))
         .findFirst()
         .orElse(Role.SITE);
+  }
+
+  private boolean isForRequests(AclBinding acl) {
+    return acl.pattern().name().startsWith(topics.federation() + "-runs.requests-");
   }
 
   private Set<AclBinding> acls(String user, Role role) {

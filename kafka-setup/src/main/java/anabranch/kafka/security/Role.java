@@ -10,7 +10,7 @@ import java.util.List;
 import java.util.Locale;
 import org.apache.kafka.common.acl.AclOperation;
 
-/** What the holder of an invitation may do. Each role has a subset of a client's ACLs. */
+/** What the holder of an invitation may do. No role has more than a client's ACLs here. */
 public enum Role {
   /** Trains. */
   SITE,
@@ -19,7 +19,17 @@ public enum Role {
   /** Only reads the model. */
   FOLLOWER,
   /** A site that only evaluates. It has a site's ACLs, and the roster tells the two apart. */
-  EVALUATOR;
+  EVALUATOR,
+  /** Submits, reads and exports runs. It has ACLs only on two topics of its own. */
+  RESEARCHER,
+  /** Reads and exports runs in the same way. */
+  VIEWER;
+
+  /** Whether it sends requests to the run manager, and takes no part in any round. */
+  @Internal
+  public boolean usesRuns() {
+    return this == RESEARCHER || this == VIEWER;
+  }
 
   /** Whether it has data, and therefore a signing key. */
   @Internal
@@ -30,7 +40,7 @@ public enum Role {
   @Internal
   public List<Right> rights(Topics topics) {
     return RightsTable.of(topics, Party.CLIENT).stream()
-        .filter(right -> isSite() || allows(right, topics))
+        .filter(right -> isSite() || !usesRuns() && allows(right, topics))
         .toList();
   }
 
