@@ -97,7 +97,8 @@ final class RunManagerCommand implements Callable<Integer> {
             List.copyOf(new TreeSet<>(openers)),
             jobs,
             jobKey == null ? null : jobKey.toRealPath(LinkOption.NOFOLLOW_LINKS),
-            maxRuns.value());
+            maxRuns.value(),
+            ImplementationVersion.release());
     // Fails now if the login is wrong or the topics have not been created.
     new RosterTopic(host.admin(), config.topics()).read();
     Path folder = (state == null ? Path.of("runs", config.federation()) : state).toAbsolutePath();

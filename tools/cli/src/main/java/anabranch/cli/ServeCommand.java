@@ -176,7 +176,8 @@ final class ServeCommand implements Callable<Integer> {
         List.of(),
         new EmbeddedJobs(federation, spec.commandLine().getOut()),
         folder.path().resolve(RunStore.NAME).resolve("job.key"),
-        maxRuns.value());
+        maxRuns.value(),
+        ImplementationVersion.release());
   }
 
   /** A full disk here must not hide why the job has ended. */

@@ -12,9 +12,12 @@ import anabranch.protocol.message.RunCommand;
 import anabranch.protocol.privacy.KeyStream;
 import anabranch.quickstart.report.ReportedRound;
 import anabranch.quickstart.report.Score;
+import com.fasterxml.jackson.databind.ObjectMapper;
+import com.fasterxml.jackson.databind.node.ObjectNode;
 import com.sun.net.httpserver.HttpExchange;
 import com.sun.net.httpserver.HttpServer;
 import java.io.IOException;
+import java.io.OutputStream;
 import java.net.HttpURLConnection;
 import java.net.InetSocketAddress;
 import java.net.URI;
@@ -168,6 +171,22 @@ public final class Dashboard implements AutoCloseable {
     Files.writeString(file, Pages.federation(view.json(0, "")));
   }
 
+  /** Takes the response to a relayed request. */
+  public interface Reply {
+    /** Returns the stream for the body. */
+    OutputStream begin(int status, Map<String, String> headers);
+  }
+
+  /** Answers a researcher's request, which the caller has authorized. */
+  public void relay(String researcher, String method, URI uri, Reply reply) throws IOException {
+    answer(new RelayedExchange(researcher, method, uri, reply));
+  }
+
+  /** Returns null unless the request is relayed. */
+  private static String researcher(HttpExchange exchange) {
+    return exchange instanceof RelayedExchange ? exchange.getPrincipal().getUsername() : null;
+  }
+
   private void answer(HttpExchange exchange) throws IOException {
     String path = exchange.getRequestURI().getPath();
     Matcher run = RUN.matcher(path);
@@ -249,12 +268,16 @@ public final class Dashboard implements AutoCloseable {
       throw new IllegalArgumentException("run %d trains no model".formatted(id));
     }
     if (run.isLive() && !path.startsWith("/model/")) {
+      if (path.equals("/model")) {
+        runs.recordDownload(id, "the newest version", researcher(exchange));
+      }
       control(exchange, run.topics(), path);
     } else if (path.startsWith("/model")) {
       String version = path.equals("/model") ? "final" : path.substring("/model/".length());
       if (!run.models().containsKey(version)) {
         throw new IllegalArgumentException("run %d has no %s model".formatted(id, version));
       }
+      runs.recordDownload(id, version + ".safetensors", researcher(exchange));
       String name = "run-%d-%s.safetensors".formatted(id, version);
       download(exchange, () -> ModelDownload.sendFile(exchange, run.models().get(version), name));
     } else {
@@ -282,7 +305,12 @@ public final class Dashboard implements AutoCloseable {
       throws IOException {
     long afterRound = Long.parseLong(path.substring("/state/".length()));
     String site = parameter(exchange.getRequestURI().getRawQuery(), "site");
-    send(exchange, HttpURLConnection.HTTP_OK, "application/json", of.json(afterRound, site));
+    String json = of.json(afterRound, site);
+    if (researcher(exchange) != null) {
+      // It has the server's folders, and the logins of all sites.
+      json = ((ObjectNode) new ObjectMapper().readTree(json)).without("disk").toString();
+    }
+    send(exchange, HttpURLConnection.HTTP_OK, "application/json", json);
   }
 
   private boolean authorizeReading(HttpExchange exchange) throws IOException {
@@ -293,6 +321,9 @@ public final class Dashboard implements AutoCloseable {
    * Answers the request unless it has the token. A browser's download can send that only in a form.
    */
   private boolean authorize(HttpExchange exchange) throws IOException {
+    if (researcher(exchange) != null) {
+      return true;
+    }
     String shown = exchange.getRequestHeaders().getFirst("Authorization");
     if (shown == null) {
       byte[] form = exchange.getRequestBody().readNBytes(MAX_FORM_BYTES);

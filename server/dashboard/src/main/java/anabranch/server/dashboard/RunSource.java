@@ -41,6 +41,13 @@ public interface RunSource {
    */
   Location locate(int run) throws IOException;
 
+  /**
+   * Adds a model's download to the audit record.
+   *
+   * @param researcher null for the operator
+   */
+  void recordDownload(int run, String model, String researcher) throws IOException;
+
   /** Ends a run for good. */
   void stop(int run) throws IOException;
 

@@ -12,13 +12,15 @@ class Refusal extends Error {}
 
 const authorization = () => ({ Authorization: `Bearer ${encodeURIComponent(location.hash.slice(1))}` });
 
+async function textOf(response) {
+  const isJson = response.headers.get("Content-Type")?.startsWith("application/json");
+  return isJson ? (await response.json()).error : response.text();
+}
+
 async function fetchWithToken(path) {
   const response = await fetch(path, { headers: authorization() });
   if (response.status === 403) throw new MissingToken(NEEDS_TOKEN);
-  if (!response.ok) {
-    const isJson = response.headers.get("Content-Type")?.startsWith("application/json");
-    throw new Refusal(isJson ? (await response.json()).error : await response.text());
-  }
+  if (!response.ok) throw new Refusal(await textOf(response));
   setServerTime(Date.parse(response.headers.get("Date")));
   return response;
 }

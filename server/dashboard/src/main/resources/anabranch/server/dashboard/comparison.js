@@ -14,7 +14,7 @@ const roundsOf = run => curves.get(run.id)?.rounds ?? [];
 
 async function loadComparison(shown) {
   for (const run of shown.filter(each => each.task === "training")) {
-    if (!summaries.has(run.id) || !run.endedAt) summaries.set(run.id, await d3.json(`runs/${run.id}/summary`));
+    if (!summaries.get(run.id)?.released || !run.endedAt) summaries.set(run.id, await d3.json(`runs/${run.id}/summary`));
     if (!run.endedAt || curves.get(run.id)?.endedAt !== run.endedAt) {
       curves.set(run.id, { ...await d3.json(`runs/${run.id}/metrics`), endedAt: run.endedAt });
     }
@@ -22,15 +22,23 @@ async function loadComparison(shown) {
   await loadResults(shown);
 }
 
+/** What a run has used beside its code and settings. */
+function inputsOf(run) {
+  const ofSites = Object.entries(run.provenance ?? {}).flatMap(([site, used]) => Object.entries({
+    release: used.release, ...used.packages, rows: used.rows, data: used.data?.slice(0, 12).concat(used.dataChanged ? " (changed)" : ""),
+  }).map(([key, value]) => [`${site} ${key}`, value]));
+  return { statistics: run.statistics, "server release": run.serverReleases?.join(", "), ...Object.fromEntries(ofSites) };
+}
+
 function drawDifferences(shown) {
   const facts = shown.map(run => new Map(Object.entries({
-    app: run.app, code: run.code.slice(0, 12), from: run.from, sites: Object.keys(run.sites).join(", "),
+    app: run.app, code: run.code.slice(0, 12), from: run.from, sites: Object.keys(run.sites).join(", "), ...inputsOf(run),
     ...Object.fromEntries(Object.entries(run.tags ?? {}).map(([key, value]) => [`tag ${key}`, value || "yes"])), ...run.settings,
   })));
   const rows = [...new Set(facts.flatMap(each => [...each.keys()]))].filter(key => key !== "training.extra")
     .map(key => [key, ...facts.map(each => each.get(key) ?? "")]).filter(row => new Set(row.slice(1)).size > 1);
   const heading = rows.length ? ["", ...shown.map(run => `Run ${run.id}`)]
-    : [shown.length > 1 ? "The code and settings are equal." : "Select two or more runs."];
+    : [shown.length > 1 ? "The code, settings and inputs are equal." : "Select two or more runs."];
   for (const [part, tag, data] of [["thead", "th", [heading]], ["tbody", "td", rows]]) {
     d3.select(`#differences ${part}`).selectAll("tr").data(data).join("tr")
       .selectAll(tag).data(row => row).join(tag).call(setText, cell => cell);

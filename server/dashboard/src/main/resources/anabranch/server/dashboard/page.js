@@ -259,7 +259,7 @@ async function steer({ target: { id } }) {
   try {
     const response = await fetch(version ? `${id}/${encodeURIComponent(version.trim())}` : id,
       { method: "POST", headers: authorization() });
-    answer.classed("bad", !response.ok).text(response.ok && !version ? "" : await response.text());
+    answer.classed("bad", !response.ok).text(response.ok && !version ? "" : await textOf(response));
   } catch (problem) {
     answer.classed("bad", true).text(problem.message);
   }

@@ -43,7 +43,7 @@ globalThis.runPage = {
     const time = iso => iso && new Date(iso).toLocaleString();
     drawFacts(Object.entries({
       task: run.task, app: run.app, code: hasCode(run) && run.code, tags: tagsOf(run).join(" · "), from: run.from,
-      submitted: time(run.submittedAt), started: time(run.startedAt), ended: time(run.endedAt),
+      "submitted by": run.submitter, statistics: run.statistics && `run ${run.statistics}`, submitted: time(run.submittedAt), started: time(run.startedAt), ended: time(run.endedAt),
       "best version": run.result?.bestVersion?.toString(), digest: trains && run.result?.digest,
       "Flink job": run.flink?.state, "Flink's last exception": run.flink?.exception?.split("\n")[0],
     }).filter(([, value]) => value));
@@ -78,5 +78,11 @@ globalThis.runPage = {
     d3.select("#download-best").property("hidden", !run.models.includes("best"));
     d3.select("#download-average").property("hidden", !run.models.includes("average"));
     if (!trains) d3.select("#download-note").text(null);
+    // Only a researcher's summary has this field.
+    if ("isOwn" in run) {
+      d3.selectAll("#pause, #rollback, #finish").property("hidden", true);
+      d3.selectAll("#stop, #resume").property("hidden", !run.isOwn);
+      d3.select("#resume").property("disabled", !isSuspended(run));
+    }
   },
 };

@@ -31,7 +31,8 @@ const COLUMNS = [
   { title: "App", minor: true, text: run => run.app,
     note: run => [run.task, hasCode(run) && run.code.slice(0, 12)].filter(Boolean).join(" ") },
   { title: "Submitted", minor: true, descending: true, key: run => Date.parse(run.submittedAt),
-    text: run => new Date(run.submittedAt).toLocaleString([], { dateStyle: "short", timeStyle: "short" }) },
+    text: run => new Date(run.submittedAt).toLocaleString([], { dateStyle: "short", timeStyle: "short" }),
+    note: run => run.submitter === "operator" ? "" : `by ${run.submitter}` },
   { title: "Details", minor: true, text: details },
 ];
 
@@ -59,7 +60,7 @@ function toggle({ target }, run) {
 function listed() {
   const words = d3.select("#search").property("value").toLowerCase().split(/\s+/).filter(Boolean);
   const matches = run => {
-    const text = [run.id, run.name, ...tagsOf(run), stateOf(run), run.app, run.task, run.code.slice(0, 12), details(run)]
+    const text = [run.id, run.name, ...tagsOf(run), stateOf(run), run.app, run.task, run.submitter, run.code.slice(0, 12), details(run)]
       .join(" ").toLowerCase();
     return words.every(word => text.includes(word));
   };

@@ -36,5 +36,6 @@ function details(run) {
   const errors = d3.groups(failed, ([, site]) => site.detail)
     .map(([detail, sites]) => `${sites.map(([name]) => name).join(", ")} failed: ${detail}`);
   const hint = isSuspended(run) && `it can be resumed until ${new Date(run.resumableUntil).toLocaleString()}`;
-  return [round, reason, ...errors, hint].filter(Boolean).join("; ");
+  const changed = run.dataChangedAt && `the data changed during the run at ${run.dataChangedAt.join(", ")}`;
+  return [round, reason, ...errors, changed, hint].filter(Boolean).join("; ");
 }

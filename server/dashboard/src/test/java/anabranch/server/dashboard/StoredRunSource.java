@@ -48,6 +48,11 @@ class StoredRunSource implements RunSource {
   }
 
   @Override
+  public void recordDownload(int run, String model, String researcher) {
+    // The tests of the run manager check the audit record.
+  }
+
+  @Override
   public synchronized void stop(int run) {
     commands.add("stop " + run);
   }

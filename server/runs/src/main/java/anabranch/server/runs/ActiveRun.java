@@ -49,6 +49,7 @@ final class ActiveRun {
       RunSettings settings,
       KeyGroups keys,
       ExecutorService threads,
+      AuditLog audit,
       PrintWriter out) {}
 
   private final Run run;
@@ -216,9 +217,11 @@ final class ActiveRun {
    * Queues a suspended run again. With sites to leave out, the run may also be waiting for them.
    *
    * @param savepoint from which a suspended run's job starts instead of its checkpoint, or null
+   * @param who asks for it
    * @throws IllegalArgumentException if it cannot continue so; nothing has changed then
    */
-  void resume(List<String> without, String savepoint) throws IOException, ConfigException {
+  void resume(List<String> without, String savepoint, String who)
+      throws IOException, ConfigException {
     RunAdmission.require(
         status.state != State.ENDING,
         "run %d is storing its results: try again in a moment",
@@ -241,6 +244,13 @@ final class ActiveRun {
           .jobs()
           .startNextFrom(savepoint, run.definition().federation(), run.checkpoints());
     }
+    context
+        .audit()
+        .record(
+            who,
+            "resumed",
+            run.id(),
+            without.isEmpty() ? "" : "without " + String.join(", ", without));
     status.leftOut.addAll(without);
     if (status.isSuspended()) {
       status.resume();
@@ -273,6 +283,9 @@ final class ActiveRun {
                     return end;
                   });
     } else if (watching == null) {
+      if (!status.serverReleases.contains(context.host().release())) {
+        status.serverReleases.add(context.host().release());
+      }
       Map<String, String> settings =
           context.settings().ofJob(run.current(), context.keys().openers(run));
       watch =

@@ -53,6 +53,7 @@ record Inbox(
    * @param state {@code waiting}, {@code running} or {@code finished}
    * @param group the id of the key group, or null
    * @param attempt how often the run has been resumed
+   * @param submitter a researcher's name, or {@code operator}
    */
   record Offer(
       int id,
@@ -68,7 +69,8 @@ record Inbox(
       String noise,
       long seed,
       String group,
-      @JsonInclude(JsonInclude.Include.NON_DEFAULT) int attempt) {
+      @JsonInclude(JsonInclude.Include.NON_DEFAULT) int attempt,
+      String submitter) {
     static Offer of(Run run) {
       RunDefinition fixed = run.definition();
       String state = run.status().state == RunStatus.State.RUNNING ? RUNNING : "waiting";
@@ -86,7 +88,8 @@ record Inbox(
           fixed.effective().get("noise.by"),
           Long.parseLong(fixed.effective().get("seed")),
           run.status().group,
-          run.status().attempt);
+          run.status().attempt,
+          fixed.submitter());
     }
   }
 

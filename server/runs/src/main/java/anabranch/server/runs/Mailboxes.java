@@ -200,8 +200,19 @@ final class Mailboxes implements AutoCloseable {
 
   /** Returns once the cluster has the record. */
   void write(String topic, byte[] key, byte[] value) throws IOException {
+    write(producer, topic, key, value);
+  }
+
+  static void write(KafkaProducer<byte[], byte[]> producer, String topic, byte[] key, byte[] value)
+      throws IOException {
+    write(producer, new ProducerRecord<>(topic, key, value));
+  }
+
+  static void write(KafkaProducer<byte[], byte[]> producer, ProducerRecord<byte[], byte[]> record)
+      throws IOException {
+    String topic = record.topic();
     try {
-      producer.send(new ProducerRecord<>(topic, key, value)).get();
+      producer.send(record).get();
     } catch (ExecutionException e) {
       throw new IOException(
           "cannot write to %s: %s".formatted(topic, e.getCause().getMessage()), e);

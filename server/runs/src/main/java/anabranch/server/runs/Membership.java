@@ -8,6 +8,7 @@ import anabranch.kafka.security.Role;
 import anabranch.protocol.Bytes;
 import anabranch.protocol.message.Enrolment;
 import anabranch.protocol.privacy.KeyGroup;
+import java.io.IOException;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.HexFormat;
@@ -32,6 +33,7 @@ final class Membership implements AutoCloseable {
   private Map<String, Enrolment> roster = Map.of();
   private List<Logins.Login> invited = List.of();
   private long rosterEnd = -1;
+  private long recordedEnd;
   private long readAt;
 
   private record Checked(String text, Optional<KeyGroup.Signed> key) {}
@@ -63,6 +65,15 @@ final class Membership implements AutoCloseable {
       rosterEnd = end;
     }
     readAt = System.nanoTime();
+  }
+
+  /** Adds the invitations and revocations since the last call to the record. */
+  void recordChanges(AuditLog audit) throws IOException {
+    if (rosterEnd != recordedEnd) {
+      audit.recordOnce(MemberEvents.ofRoster(host.admin(), server.topics()));
+      recordedEnd = rosterEnd;
+    }
+    audit.recordOnce(MemberEvents.ofLogins(invited, audit::has));
   }
 
   List<String> sites() {

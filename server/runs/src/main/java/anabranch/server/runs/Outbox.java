@@ -18,6 +18,7 @@ import java.util.Objects;
  * @param release of a site's package; null for release 0.3 and for unmasking servers
  * @param heartbeatSeconds after which a site repeats its report even without runs; 0 if it does not
  * @param downloadedBytes what a site has downloaded for each run, by uid
+ * @param provenance what a site has used in each run, by uid
  */
 record Outbox(
     String key,
@@ -27,7 +28,8 @@ record Outbox(
     List<String> features,
     @JsonInclude(JsonInclude.Include.NON_NULL) String release,
     @JsonInclude(JsonInclude.Include.NON_DEFAULT) int heartbeatSeconds,
-    @JsonInclude(JsonInclude.Include.NON_EMPTY) Map<String, Long> downloadedBytes) {
+    @JsonInclude(JsonInclude.Include.NON_EMPTY) Map<String, Long> downloadedBytes,
+    @JsonInclude(JsonInclude.Include.NON_EMPTY) Map<String, Provenance> provenance) {
   static final Outbox EMPTY = new Outbox(null, 0, null, null, null);
 
   /** A member repeats its report at this interval while it has runs. */
@@ -41,6 +43,7 @@ record Outbox(
     deals = deals == null ? Map.of() : Map.copyOf(deals);
     features = features == null ? List.of() : List.copyOf(features);
     downloadedBytes = downloadedBytes == null ? Map.of() : Map.copyOf(downloadedBytes);
+    provenance = provenance == null ? Map.of() : Map.copyOf(provenance);
     release =
         release == null
             ? null
@@ -54,7 +57,7 @@ record Outbox(
       Map<String, Entry> runs,
       Map<String, String> deals,
       List<String> features) {
-    this(key, maxRuns, runs, deals, features, null, 0, null);
+    this(key, maxRuns, runs, deals, features, null, 0, null, null);
   }
 
   /** Every release that reports features keeps the state of the runs listed as suspended. */

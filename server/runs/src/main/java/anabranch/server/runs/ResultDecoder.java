@@ -30,21 +30,27 @@ final class ResultDecoder {
 
   private final RunStore store;
   private final Map<Integer, Attempt> attempts = new ConcurrentHashMap<>();
-  private final ExecutorService thread =
-      new ThreadPoolExecutor(
-          0,
-          1,
-          1,
-          TimeUnit.SECONDS,
-          new LinkedBlockingQueue<>(),
-          task -> {
-            Thread decoder = new Thread(task, "result-decoder");
-            decoder.setDaemon(true);
-            return decoder;
-          });
+  private final ExecutorService thread = oneThread("result-decoder");
 
   ResultDecoder(RunStore store) {
     this.store = store;
+  }
+
+  /** Runs tasks in their order, on a thread that exists only while there are any. */
+  static ExecutorService oneThread(String name) {
+    ClassLoader plugins = Thread.currentThread().getContextClassLoader();
+    return new ThreadPoolExecutor(
+        0,
+        1,
+        1,
+        TimeUnit.SECONDS,
+        new LinkedBlockingQueue<>(),
+        task -> {
+          Thread worker = new Thread(task, name);
+          worker.setDaemon(true);
+          worker.setContextClassLoader(plugins);
+          return worker;
+        });
   }
 
   /** Returns the result if there is one yet, or else nothing but any {@code problem}. */

@@ -57,6 +57,13 @@ record Run(Path folder, RunDefinition definition, RunStatus status) {
     return models;
   }
 
+  /** Whether it is a researcher's run that the server has not queued yet, or is discarding. */
+  boolean isTentative() {
+    return definition.origin() != null
+        && definition.origin().upload() != null
+        && status.queuedAt == 0;
+  }
+
   boolean trains() {
     return definition.task().equals(RunDefinition.TRAINING);
   }

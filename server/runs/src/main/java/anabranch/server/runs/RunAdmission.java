@@ -17,22 +17,56 @@ import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.TreeMap;
 import java.util.TreeSet;
 
-/** Checks a submission, and turns it into a stored run with topics. */
-record RunAdmission(RunStore store, RunSettings settings, RunTopics topics) {
+/**
+ * Checks a submission, and turns it into a stored run with topics.
+ *
+ * @param researcher who submits it; null for the operator
+ */
+record RunAdmission(RunStore store, RunSettings settings, RunTopics topics, Researcher researcher) {
   // With the limit on unfinished runs, these keep a member's inbox within one Kafka record.
   static final int MAX_ARCHIVE_BYTES = 800 << 10;
   private static final int MAX_OFFER_BYTES = 3_000;
   private static final int MAX_SITES = 500;
+  private static final int MAX_UNFINISHED = 200;
+
+  private static final List<String> TASKS =
+      List.of(
+          RunDefinition.TRAINING, "statistics", RunDefinition.EVALUATION, RunDefinition.ANALYSIS);
 
   record Admitted(Run run, FederationConfig config, List<String> warnings) {}
 
+  /** A submission that has passed the checks. */
+  record Draft(
+      List<String> sites,
+      List<String> openers,
+      Map<String, String> settings,
+      FederationConfig config) {
+    Map<String, String> effective() {
+      Map<String, String> effective = new TreeMap<>(config.publicSettings());
+      effective.remove("federation");
+      return effective;
+    }
+  }
+
   /**
-   * @throws IllegalArgumentException if the submission is refused; nothing is stored then
+   * @param unfinished the runs that still have topics
+   * @throws IllegalArgumentException if the submission is refused
    */
-  Admitted admit(Submission request) throws ConfigException, IOException {
+  Draft check(Submission request, List<Run> unfinished) throws ConfigException, IOException {
+    requireRoom(unfinished);
+    require(
+        TASKS.contains(String.valueOf(request.task())),
+        "the server needs a newer release for this kind of run");
+    require(
+        request.archive() != null
+            && request.app() != null
+            && request.signatures() != null
+            && request.settings() != null,
+        "the submission is incomplete");
     require(
         settings.server().signed(),
         "runs need enrolled sites: set 'auth: signed' in the server's configuration, and restart it");
@@ -44,8 +78,7 @@ record RunAdmission(RunStore store, RunSettings settings, RunTopics topics) {
         request.input() == null || request.input().length <= MAX_ARCHIVE_BYTES,
         "the run's columns or statistics take more than %d KiB: use fewer columns or bins",
         MAX_ARCHIVE_BYTES >> 10);
-    Membership membership = topics.membership();
-    membership.refresh();
+    topics.membership().refresh();
     List<String> sites = sites(request);
     boolean trains = request.task().equals(RunDefinition.TRAINING);
     Map<String, String> given = settings.resolve(request.settings(), sites.size(), trains);
@@ -70,14 +103,41 @@ record RunAdmission(RunStore store, RunSettings settings, RunTopics topics) {
         "training.extra and the reviewers' signatures take %d bytes, and the limit is %d: move long values into the app",
         offered,
         MAX_OFFER_BYTES);
+    return new Draft(sites, openers, resolved, config);
+  }
 
+  private void requireRoom(List<Run> unfinished) {
+    require(
+        unfinished.size() < MAX_UNFINISHED,
+        "%d runs are unfinished or suspended, which is the limit: wait for some, or stop or delete them",
+        MAX_UNFINISHED);
+    if (researcher != null) {
+      long own =
+          unfinished.stream()
+              .filter(researcher::owns)
+              .filter(run -> run.status().outcome == null || run.status().resumableUntil != null)
+              .count();
+      require(
+          own < researcher.maxQueued(),
+          "you have %d unfinished or suspended runs, which is your limit: wait for one, stop one, or ask the operator for a larger --max-queued",
+          own);
+    }
+  }
+
+  /**
+   * @param upload null for the operator's submission
+   */
+  Admitted admit(Submission request, Draft draft, String upload)
+      throws ConfigException, IOException {
+    Membership membership = topics.membership();
+    List<String> sites = draft.sites();
+    Map<String, String> resolved = draft.settings();
+    FederationConfig config = draft.config();
     int id;
     do {
       id = store.nextId();
       // Topics with this name would belong to somebody else, and the run would delete them.
     } while (topics.exist(id));
-    Map<String, String> effective = new TreeMap<>(config.publicSettings());
-    effective.remove("federation");
     RunDefinition definition =
         new RunDefinition(
             id,
@@ -89,11 +149,15 @@ record RunAdmission(RunStore store, RunSettings settings, RunTopics topics) {
             sha256(request.archive()),
             request.signatures(),
             sites,
-            openers,
+            draft.openers(),
             resolved,
-            effective,
+            draft.effective(),
             request.from(),
-            Instant.now().toString());
+            Instant.now().toString(),
+            new RunDefinition.Origin(
+                researcher == null ? AuditLog.OPERATOR : researcher.name(),
+                upload,
+                request.statistics()));
 
     List<String> warnings = new ArrayList<>(ConfigWarnings.atStartup(config));
     ConfigWarnings.ofStopMetric(config).ifPresent(warnings::add);
@@ -117,9 +181,16 @@ record RunAdmission(RunStore store, RunSettings settings, RunTopics topics) {
   }
 
   List<String> sites(Submission request) {
-    List<String> requested = request.sites();
-    List<String> enrolled = topics.membership().sites();
-    require(!enrolled.isEmpty(), "no site is enrolled: add one with 'anabranch invite NAME'");
+    List<String> requested = Objects.requireNonNullElse(request.sites(), List.of());
+    List<String> enrolled =
+        topics.membership().sites().stream()
+            .filter(site -> researcher == null || researcher.sees(site))
+            .toList();
+    require(
+        !enrolled.isEmpty(),
+        researcher == null
+            ? "no site is enrolled: add one with 'anabranch invite NAME'"
+            : "none of your sites is enrolled: ask the operator");
     // Even statistics of an evaluator's data would leak into the training that it is to validate.
     List<String> all =
         enrolled.stream()
@@ -137,7 +208,9 @@ record RunAdmission(RunStore store, RunSettings settings, RunTopics topics) {
     for (String site : sites) {
       require(
           enrolled.contains(site),
-          "'%s' is not an enrolled site. The sites are %s",
+          researcher == null
+              ? "'%s' is not an enrolled site. The sites are %s"
+              : "'%s' is not one of your sites, which are %s",
           site,
           String.join(", ", enrolled));
       require(

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.server.runs;
 
+import com.fasterxml.jackson.annotation.JsonInclude;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
@@ -18,6 +19,7 @@ import java.util.stream.Stream;
  * @param openers the unmasking servers of a masked run
  * @param settings the keys that the run sets or has inherited
  * @param effective every key with its value, without secrets
+ * @param origin null for a run of release 0.3
  */
 record RunDefinition(
     int id,
@@ -33,7 +35,15 @@ record RunDefinition(
     Map<String, String> settings,
     Map<String, String> effective,
     String from,
-    String submittedAt) {
+    String submittedAt,
+    @JsonInclude(JsonInclude.Include.NON_NULL) Origin origin) {
+
+  /**
+   * @param upload the id that a researcher's command has chosen, or null for the operator's run
+   * @param statistics the run whose result the app gets, or null
+   */
+  @JsonInclude(JsonInclude.Include.NON_NULL)
+  record Origin(String submitter, String upload, Integer statistics) {}
 
   static final String TRAINING = "training";
   static final String EVALUATION = "evaluation";
@@ -49,6 +59,15 @@ record RunDefinition(
     openers = List.copyOf(openers);
     settings = Map.copyOf(settings);
     effective = Map.copyOf(effective);
+  }
+
+  String submitter() {
+    return origin == null ? AuditLog.OPERATOR : origin.submitter();
+  }
+
+  /** For the audit record. */
+  String summary() {
+    return "%s, %s, code %s, at %s".formatted(task, app, code, String.join(", ", sites));
   }
 
   List<String> members() {
@@ -86,7 +105,8 @@ record RunDefinition(
         own,
         all,
         from,
-        submittedAt);
+        submittedAt,
+        origin);
   }
 
   /** The app's own settings. */

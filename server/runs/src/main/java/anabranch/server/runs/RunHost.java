@@ -16,6 +16,7 @@ import java.util.Map;
  * @param openers the names of the unmasking servers on any other broker
  * @param jobKey the file with the key of protected runs, as the TaskManagers see it too; or null
  * @param maxRuns how many runs may have a job at a time
+ * @param release the server's version
  */
 @Internal
 public record RunHost(
@@ -25,7 +26,8 @@ public record RunHost(
     List<String> openers,
     RunJobs jobs,
     Path jobKey,
-    int maxRuns) {
+    int maxRuns,
+    String release) {
   /** Omits the secrets. */
   @Override
   public String toString() {

@@ -2,6 +2,7 @@
 package anabranch.server.runs;
 
 import anabranch.job.config.ConfigException;
+import anabranch.job.config.FederationConfig;
 import anabranch.kafka.security.Role;
 import anabranch.protocol.Internal;
 import anabranch.protocol.message.Protection;
@@ -30,7 +31,9 @@ import org.apache.flink.util.FileUtils;
 /** The durable queue of runs. It starts those whose sites are ready, in the order of submission. */
 @Internal
 public final class RunManager implements AutoCloseable {
-  private static final int MAX_UNFINISHED = 200;
+  /** The audit record's name for the manager itself. */
+  static final String SERVER = "server";
+
   private static final long BUSY_MILLIS = 50;
   private static final long IDLE_MILLIS = 500;
   private static final Duration BUSY_AFTER_CHANGE = Duration.ofSeconds(5);
@@ -63,6 +66,7 @@ public final class RunManager implements AutoCloseable {
   /** Null until a run has started or the warm-up has. */
   private volatile Future<?> warmUp;
 
+  private ResearcherGateway gateway;
   private List<String> crowding = List.of();
   private volatile boolean closed;
   private volatile boolean hasRuns;
@@ -75,9 +79,10 @@ public final class RunManager implements AutoCloseable {
     this.host = host;
     RunSettings settings = new RunSettings(host.settings(), host.jobKey());
     KeyGroups keys = new KeyGroups(store.folder().resolve("key-groups.json"), settings);
-    this.context =
-        new ActiveRun.Context(host, settings, keys, Executors.newCachedThreadPool(), out);
     this.lock = RunStore.lock(store.folder());
+    AuditLog audit = new AuditLog(store.folder().resolve(AuditLog.FILE));
+    this.context =
+        new ActiveRun.Context(host, settings, keys, Executors.newCachedThreadPool(), audit, out);
     this.sites = new SiteList(store.folder().resolve(SiteList.FILE));
     this.rounds = new OpenRounds(host.admin(), context.threads(), out);
     for (Run run : store.all(this::warn)) {
@@ -106,8 +111,19 @@ public final class RunManager implements AutoCloseable {
     RunRoutes routes = new RunRoutes(manager, manager.store, manager.sites);
     page.showRuns(routes);
     routes.publish(page.localAddress(), host.admin());
+    for (Run run : manager.runs()) {
+      if (run.isTentative()) {
+        manager.delete(run.id(), SERVER);
+      }
+    }
     manager.thread.setDaemon(true);
     manager.thread.start();
+    FederationConfig server = manager.context.settings().server();
+    ResearcherRoutes remote = new ResearcherRoutes(manager, manager.store, host, routes, page);
+    manager.gateway = new ResearcherGateway(server, host, remote, manager.audit(), manager::warn);
+    if (server.signed()) {
+      manager.gateway.start();
+    }
     out.printf(
         "runs     %s (%d at a time). Start one with 'anabranch run submit APP'%n",
         page.address().replace("#", "runs#"), host.maxRuns());
@@ -122,6 +138,14 @@ public final class RunManager implements AutoCloseable {
     return hasRuns || sites.hasStandingSite();
   }
 
+  AuditLog audit() {
+    return context.audit();
+  }
+
+  boolean isClosed() {
+    return closed;
+  }
+
   private RunTopics topics() {
     if (closed) {
       throw new IllegalStateException("the server is stopping");
@@ -134,29 +158,32 @@ public final class RunManager implements AutoCloseable {
 
   /**
    * Creates a run and its topics. The caller publishes the model, and then calls {@link #enqueue}.
+   *
+   * @param researcher null for the operator, who has no {@code upload} either
    */
-  synchronized RunAdmission.Admitted submit(Submission request, Labels labels)
+  synchronized RunAdmission.Admitted submit(
+      Submission request, Labels labels, Researcher researcher, String upload)
       throws ConfigException, IOException {
-    RunAdmission.require(
-        active.size() < MAX_UNFINISHED,
-        "%d runs are unfinished or suspended, which is the limit: wait for some, or stop or delete them",
-        MAX_UNFINISHED);
     labels.check();
     RunAdmission.Admitted admitted =
-        new RunAdmission(store, context.settings(), topics()).admit(request);
+        admission(researcher).admit(request, preview(request, researcher), upload);
     Run run = admitted.run();
     active.put(run.id(), new ActiveRun(run, context));
     hasRuns = true;
     try {
+      audit()
+          .record(run.definition().submitter(), "submitted", run.id(), run.definition().summary());
       run.status().name = labels.name();
       run.status().tags = labels.tags();
       active.get(run.id()).save();
       topics.create(run, admitted.config(), request);
     } catch (IOException | RuntimeException e) {
-      delete(run.id());
+      discard(run.id(), SERVER);
       throw e;
     }
-    admitted.warnings().addAll(Suspensions.warnings(runs()));
+    if (researcher == null) {
+      admitted.warnings().addAll(Suspensions.warnings(runs()));
+    }
     if (store.isDrained()) {
       admitted.warnings().add(DRAINED);
     }
@@ -164,15 +191,24 @@ public final class RunManager implements AutoCloseable {
     return admitted;
   }
 
+  synchronized RunAdmission.Draft preview(Submission request, Researcher researcher)
+      throws ConfigException, IOException {
+    return admission(researcher).check(request, runs());
+  }
+
+  private RunAdmission admission(Researcher researcher) {
+    return new RunAdmission(store, context.settings(), topics(), researcher);
+  }
+
   /**
    * Returns the features of this server, the unmasking servers and the sites that a submission
    * would select, or null for a member that has never reported. Such a site gets its mailbox now,
    * so a later call may have its answer.
    */
-  synchronized Map<String, Object> features(Submission request)
+  synchronized Map<String, Object> features(Submission request, Researcher researcher)
       throws IOException, ConfigException {
     topics().membership().refresh();
-    List<String> sites = new RunAdmission(store, context.settings(), topics).sites(request);
+    List<String> sites = admission(researcher).sites(request);
     topics.mailboxes().open(sites);
     for (String site : sites) {
       topics.admitToMailbox(site, Role.SITE);
@@ -212,21 +248,24 @@ public final class RunManager implements AutoCloseable {
     }
   }
 
-  synchronized void stop(int id) throws IOException {
+  synchronized void stop(int id, String who) throws IOException {
     RunStatus status = statusOf(id);
     if (!status.released) {
-      status.stop("stopped by the operator");
+      if (status.outcome == null || status.resumableUntil != null) {
+        audit().record(who, "stopped", id, "");
+      }
+      status.stop("stopped by " + named(who));
       saveAndWake(id);
     }
   }
 
-  synchronized void resume(int id, List<String> without, String savepoint)
+  synchronized void resume(int id, List<String> without, String savepoint, String who)
       throws IOException, ConfigException {
     RunAdmission.require(
         !statusOf(id).released,
         "run %d has ended for good. To continue from its model, submit it again with --from %1$d",
         id);
-    active.get(id).resume(without, savepoint);
+    active.get(id).resume(without, savepoint, who);
     saveAndWake(id);
   }
 
@@ -244,19 +283,30 @@ public final class RunManager implements AutoCloseable {
     return active.values().stream().map(ActiveRun::run).toList();
   }
 
-  synchronized void delete(int id) throws IOException {
+  synchronized void delete(int id, String who) throws IOException {
     RunStatus status = statusOf(id);
     RunAdmission.require(
         status.outcome != null || status.startedAt == null,
         "run %d is in progress: stop it first with 'anabranch run stop %1$d'",
         id);
+    if (!status.deleted) {
+      audit().record(who, "deleted", id, who.equals(SERVER) ? "its submission has failed" : "");
+    }
     if (status.released) {
       store.delete(store.get(id));
-      return;
+    } else {
+      discard(id, who);
     }
-    status.stop("deleted by the operator");
-    status.deleted = true;
+  }
+
+  private void discard(int id, String who) throws IOException {
+    statusOf(id).stop("deleted by " + named(who));
+    statusOf(id).deleted = true;
     saveAndWake(id);
+  }
+
+  private static String named(String who) {
+    return Researcher.mayBeNamed(who) ? who : "the " + who;
   }
 
   private RunStatus statusOf(int id) throws IOException {
@@ -353,6 +403,7 @@ public final class RunManager implements AutoCloseable {
       if (isInUse() || !topics.mailboxes().followed().isEmpty()) {
         sites.update(enrolled, topics.mailboxes()::heard, runs(), Instant.now());
       }
+      membership.recordChanges(audit());
     } catch (IOException | RuntimeException e) {
       sites.setProblem(ActiveRun.message(e));
       pause = active.isEmpty() ? SITES_PERIOD : SITES_PAUSE;
@@ -389,7 +440,7 @@ public final class RunManager implements AutoCloseable {
     boundSuspensions();
     schedule();
     rounds.update(runs());
-    runs().forEach(this::countDownloads);
+    runs().forEach(run -> Provenance.collect(run, topics.mailboxes()));
     sites.noteErrors(runs(), Instant.now());
     for (ActiveRun each : active.values()) {
       each.save();
@@ -403,20 +454,6 @@ public final class RunManager implements AutoCloseable {
         release(each.run());
       } catch (IOException | RuntimeException e) {
         each.retryLater(e);
-      }
-    }
-  }
-
-  private void countDownloads(Run run) {
-    for (String site : run.definition().sites()) {
-      long bytes =
-          topics
-              .mailboxes()
-              .report(site)
-              .downloadedBytes()
-              .getOrDefault(run.definition().uid(), -1L);
-      if (bytes >= 0) {
-        run.status().downloadedBytes.merge(site, bytes, Math::max);
       }
     }
   }
@@ -524,6 +561,7 @@ public final class RunManager implements AutoCloseable {
   @Override
   public void close() throws IOException {
     closed = true;
+    gateway.close();
     boolean interrupted = Thread.interrupted();
     try (lock) {
       Files.deleteIfExists(store.folder().resolve(RunRoutes.ENDPOINT));

@@ -36,6 +36,22 @@ record RunNames(String federation) {
     return federation + "-runs.outbox-" + hash(member);
   }
 
+  /** Holds the invitations of researchers and viewers. */
+  String researchers() {
+    return federation + "-runs.researchers";
+  }
+
+  /**
+   * @param key the public key of a researcher's invitation
+   */
+  String requests(String key) {
+    return federation + "-runs.requests-" + hash(key);
+  }
+
+  String responses(String key) {
+    return federation + "-runs.responses-" + hash(key);
+  }
+
   /** Kafka refuses topics that differ only in dots and underscores, as names of members may. */
   private static String hash(String member) {
     byte[] name = member.getBytes(StandardCharsets.UTF_8);

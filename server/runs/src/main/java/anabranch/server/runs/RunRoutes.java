@@ -20,9 +20,13 @@ import java.security.MessageDigest;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
 import java.util.TreeMap;
+import java.util.function.Predicate;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import java.util.stream.Collectors;
 
 /**
  * The routes below {@code /runs/} on the dashboard's port. The dashboard authorizes reading.
@@ -33,9 +37,9 @@ final class RunRoutes implements RunSource {
 
   private static final Pattern COMMAND = Pattern.compile("(\\d{1,9})/(enqueue|stop|resume|delete)");
   private static final Pattern CURVE = Pattern.compile("(\\d{1,9})/(metrics|result|summary)");
-  private static final int MAX_REQUEST_BYTES = 3 * RunAdmission.MAX_ARCHIVE_BYTES;
+  static final int MAX_REQUEST_BYTES = 3 * RunAdmission.MAX_ARCHIVE_BYTES;
 
-  private record Resumption(List<String> without, String savepoint) {
+  record Resumption(List<String> without, String savepoint) {
     Resumption {
       without = without == null ? List.of() : List.copyOf(without);
     }
@@ -90,13 +94,19 @@ final class RunRoutes implements RunSource {
 
   @Override
   public void stop(int id) throws IOException {
-    manager.stop(id);
+    manager.stop(id, AuditLog.OPERATOR);
+  }
+
+  @Override
+  public void recordDownload(int id, String model, String researcher) throws IOException {
+    String who = Objects.requireNonNullElse(researcher, AuditLog.OPERATOR);
+    manager.audit().record(who, "downloaded", id, model + ", from the dashboard");
   }
 
   @Override
   public void resume(int id) throws IOException {
     try {
-      manager.resume(id, List.of(), null);
+      manager.resume(id, List.of(), null, AuditLog.OPERATOR);
     } catch (ConfigException e) {
       throw new IllegalArgumentException(e.getMessage(), e);
     }
@@ -142,12 +152,13 @@ final class RunRoutes implements RunSource {
     if (route.equals("submit")) {
       Labels labels = Documents.decode("the request", body, Labels.class);
       RunAdmission.Admitted admitted =
-          manager.submit(Documents.decode("the request", body, Submission.class), labels);
+          manager.submit(
+              Documents.decode("the request", body, Submission.class), labels, null, null);
       ObjectNode answer = Documents.JSON.valueToTree(labels);
       return answer.put("id", admitted.run().id()).putPOJO("warnings", admitted.warnings());
     }
     if (route.equals("features")) {
-      return manager.features(Documents.decode("the request", body, Submission.class));
+      return manager.features(Documents.decode("the request", body, Submission.class), null);
     }
     if (route.equals("drain") || route.equals("undrain")) {
       return Map.of("busy", manager.drain(route.equals("drain")));
@@ -157,23 +168,40 @@ final class RunRoutes implements RunSource {
     int id = Integer.parseInt(command.group(1));
     switch (command.group(2)) {
       case "enqueue" -> manager.enqueue(id);
-      case "stop" -> manager.stop(id);
+      case "stop" -> manager.stop(id, AuditLog.OPERATOR);
       case "resume" -> {
         Resumption how = Documents.decode("the request", body, Resumption.class);
-        manager.resume(id, how.without(), how.savepoint());
+        manager.resume(id, how.without(), how.savepoint(), AuditLog.OPERATOR);
       }
-      default -> manager.delete(id);
+      default -> manager.delete(id, AuditLog.OPERATOR);
     }
     return Map.of("id", id);
   }
 
-  private Object read(String route) throws IOException {
+  /** The home page for somebody who sees only some runs and sites. */
+  Object overview(Predicate<Run> seesRun, Predicate<String> seesSite) throws IOException {
+    List<JsonNode> runs = summaries.all(seesRun);
+    Set<Integer> ids = runs.stream().map(run -> run.get("id").asInt()).collect(Collectors.toSet());
+    List<SiteList.Row> rows =
+        sites.rows().stream()
+            .filter(row -> seesSite.test(row.name()))
+            .map(row -> row.within(ids))
+            .toList();
+    return Map.of("runs", runs, "sites", rows, "sitesProblem", sites.problem());
+  }
+
+  Object read(String route) throws IOException {
     if (route.equals("list")) {
       return Map.of("runs", store.all(warning -> {}).stream().map(RunSummaries::full).toList());
     }
     if (route.equals("overview")) {
       return Map.of(
-          "runs", summaries.all(), "sites", sites.rows(), "sitesProblem", sites.problem());
+          "runs",
+          summaries.all(run -> true),
+          "sites",
+          sites.rows(),
+          "sitesProblem",
+          sites.problem());
     }
     Matcher curve = CURVE.matcher(route);
     RunAdmission.require(curve.matches(), "not found");

@@ -4,6 +4,8 @@ package anabranch.server.runs;
 import com.fasterxml.jackson.annotation.JsonAutoDetect;
 import com.fasterxml.jackson.annotation.JsonInclude;
 import java.time.Instant;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
@@ -98,6 +100,14 @@ final class RunStatus {
   /** By site, for those that report it. */
   @JsonInclude(JsonInclude.Include.NON_EMPTY)
   Map<String, Long> downloadedBytes = new TreeMap<>();
+
+  /** By site, for those that have started. */
+  @JsonInclude(JsonInclude.Include.NON_EMPTY)
+  Map<String, Provenance> provenance = new TreeMap<>();
+
+  /** The releases of the server that have run it, oldest first. */
+  @JsonInclude(JsonInclude.Include.NON_EMPTY)
+  List<String> serverReleases = new ArrayList<>();
 
   /** Whether the run has a job, and that job is paused. */
   @JsonInclude(JsonInclude.Include.NON_DEFAULT)

@@ -62,10 +62,14 @@ public record RunStore(Path folder) {
 
   Run get(int id) throws IOException {
     if (!Files.isDirectory(folderOf(id))) {
-      throw new IllegalArgumentException(
-          "there is no run %d: see 'anabranch run list'".formatted(id));
+      throw missing(id);
     }
     return Run.read(folderOf(id));
+  }
+
+  static IllegalArgumentException missing(int id) {
+    return new IllegalArgumentException(
+        "there is no run %d: see 'anabranch run list'".formatted(id));
   }
 
   /** Whether no run may have a job. Maintenance may restart the server, so this is stored. */

@@ -14,12 +14,13 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
+import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /** The rows of the dashboard's table of runs. It reads only the files that have changed. */
 final class RunSummaries {
-  private record Cached(Object stamp, ObjectNode row, Scores scores) {}
+  private record Cached(Object stamp, Run run, ObjectNode row, Scores scores) {}
 
   private final RunStore store;
   private Map<Path, Cached> cache = Map.of();
@@ -35,18 +36,28 @@ final class RunSummaries {
     // Every site and every round report has these, so they are no secrets.
     fixed.extra().forEach((name, value) -> settings.put("training.extra." + name, value));
     ObjectNode summary = Documents.JSON.valueToTree(run.status());
+    run.status()
+        .provenance
+        .forEach(
+            (site, used) -> {
+              if (used.dataChanged()) {
+                summary.withArray("dataChangedAt").add(site);
+              }
+            });
     return summary
         .put("id", run.id())
         .put("task", fixed.task())
         .put("app", fixed.app())
         .put("code", fixed.code())
         .put("from", fixed.from())
+        .put("submitter", fixed.submitter())
+        .put("statistics", fixed.origin() == null ? null : fixed.origin().statistics())
         .put("submittedAt", fixed.submittedAt())
         .putPOJO("settings", settings);
   }
 
   /** Returns the rows by id. A damaged run has none. */
-  synchronized List<JsonNode> all() throws IOException {
+  synchronized List<JsonNode> all(Predicate<Run> shown) throws IOException {
     Map<Path, Cached> next = new HashMap<>();
     List<JsonNode> rows = new ArrayList<>();
     try (Stream<Path> entries = Files.list(store.folder())) {
@@ -55,6 +66,9 @@ final class RunSummaries {
         try {
           Cached run = read(folder);
           next.put(folder, run);
+          if (!shown.test(run.run())) {
+            continue;
+          }
           run.scores().refresh();
           rows.add(
               run.row()
@@ -83,7 +97,8 @@ final class RunSummaries {
       return known;
     }
     Run run = Run.read(folder);
-    ObjectNode row = full(run).remove(List.of("settings", "flink", "downloadedBytes"));
+    ObjectNode row =
+        full(run).remove(List.of("settings", "flink", "downloadedBytes", "provenance"));
     // Hundreds of sites in each of a thousand runs would be sent with every poll.
     row.putPOJO(
         "sites",
@@ -102,6 +117,7 @@ final class RunSummaries {
     boolean keepsScores = known != null && !run.status().hasEnded();
     return new Cached(
         stamp,
+        run,
         row,
         keepsScores ? known.scores() : new Scores(run.reports(), run.definition().effective()));
   }

@@ -156,7 +156,7 @@ final class RunTopics implements AutoCloseable {
     }
   }
 
-  private static Right right(AclOperation operation, String topic) {
+  static Right right(AclOperation operation, String topic) {
     return new Right(
         operation, new ResourcePattern(ResourceType.TOPIC, topic, PatternType.LITERAL), "runs");
   }

@@ -56,6 +56,18 @@ final class SiteList {
       List<Request> awaitingApproval,
       Fault lastError) {
 
+    /** The same without any mention of other runs. */
+    Row within(Set<Integer> ids) {
+      return new Row(
+          name,
+          state,
+          lastSeen,
+          release,
+          runs.stream().filter(part -> ids.contains(part.id())).toList(),
+          awaitingApproval.stream().filter(request -> ids.contains(request.run())).toList(),
+          lastError != null && ids.contains(lastError.run()) ? lastError : null);
+    }
+
     private Row withoutTime() {
       return new Row(name, state, null, release, runs, awaitingApproval, lastError);
     }

@@ -5,7 +5,7 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * An operator's request for a run.
+ * A request for a run.
  *
  * @param task {@code training}, {@code statistics}, {@code evaluation} or {@code analysis}
  * @param input data for the sites, such as the columns to summarize; or null
@@ -14,6 +14,7 @@ import java.util.Map;
  * @param signatures of reviewers, which sites verify
  * @param sites empty for all enrolled sites
  * @param from the result that the initial weights come from, or null
+ * @param statistics the run whose result is the input, or null
  */
 record Submission(
     String task,
@@ -23,4 +24,5 @@ record Submission(
     List<String> signatures,
     List<String> sites,
     Map<String, String> settings,
-    String from) {}
+    String from,
+    Integer statistics) {}

@@ -37,7 +37,8 @@ class SuspensionsTest {
             Map.of(),
             Map.of(),
             null,
-            "");
+            "",
+            null);
     runs.add(new Run(Path.of("unused"), definition, status));
     return status;
   }
