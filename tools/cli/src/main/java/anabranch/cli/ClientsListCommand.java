@@ -7,10 +7,13 @@ import anabranch.job.config.ConfigException;
 import anabranch.job.config.FederationConfig;
 import anabranch.kafka.broker.LoginTraffic;
 import anabranch.kafka.security.Logins;
+import anabranch.kafka.security.Role;
 import anabranch.protocol.message.Enrolment;
+import anabranch.server.runs.Researcher;
 import java.io.IOException;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
+import java.util.HashMap;
 import java.util.Map;
 import java.util.concurrent.Callable;
 import org.apache.kafka.clients.admin.Admin;
@@ -52,6 +55,9 @@ final class ClientsListCommand implements Callable<Integer> {
           client.maxSamples() == null ? "" : client.maxSamples());
     }
     table.print(spec.commandLine().getOut());
+    for (Researcher each : ResearcherOptions.invited(config)) {
+      spec.commandLine().getOut().printf("%s is a %s%n", each.name(), each.rights());
+    }
     return 0;
   }
 
@@ -61,6 +67,8 @@ final class ClientsListCommand implements Callable<Integer> {
           spec.commandLine(), "--logins requires a running 'serve --address'");
     }
     TextTable table = new TextTable("name", "role", "user", "bytes sent", "refused");
+    Map<String, Role> roles = new HashMap<>();
+    ResearcherOptions.invited(config).forEach(each -> roles.put(each.principal(), each.role()));
     Map<String, LoginTraffic> traffic;
     try (Admin admin = Admin.create(config.kafka().clientProperties())) {
       traffic = LoginTraffic.read(admin);
@@ -70,7 +78,9 @@ final class ClientsListCommand implements Callable<Integer> {
         LoginTraffic bytes = traffic.getOrDefault(login.user(), LoginTraffic.NONE);
         table.row(
             login.name(),
-            login.role() == null ? "revoked" : login.role(),
+            login.role() == null
+                ? "revoked"
+                : roles.getOrDefault("User:" + login.user(), login.role()),
             login.user(),
             bytes.sent(),
             bytes.refused());

@@ -7,6 +7,8 @@ import anabranch.job.config.ConfigException;
 import anabranch.job.config.FederationConfig;
 import anabranch.protocol.Topic.Party;
 import anabranch.protocol.message.Enrolment;
+import anabranch.server.runs.ResearcherRegistry;
+import java.io.IOException;
 import java.time.Instant;
 import java.util.List;
 import java.util.Set;
@@ -26,6 +28,7 @@ import picocli.CommandLine.Spec;
     description = {
       "Revoke a client's key. The client is no longer selected, and its records are rejected.",
       "With 'serve --address' its login loses all access at once, even on open connections.",
+      "It also revokes a researcher or viewer, whose runs stay as they are.",
       "An update that was already complete stays in its round."
     })
 final class ClientsRevokeCommand implements Callable<Integer> {
@@ -37,14 +40,20 @@ final class ClientsRevokeCommand implements Callable<Integer> {
   private String id;
 
   @Override
-  public Integer call() throws ConfigException, InterruptedException, ExecutionException {
+  public Integer call()
+      throws ConfigException, InterruptedException, ExecutionException, IOException {
     FederationConfig config = options.load();
     RosterTopic roster = new RosterTopic(FederationOptions.reach(config), config.topics());
     Enrolment enrolment = roster.read().get(id);
+    boolean usedRuns;
+    try (ResearcherRegistry registry =
+        new ResearcherRegistry(config, FederationOptions.reach(config))) {
+      usedRuns = registry.revoke(id);
+    }
     boolean hadLogin =
         LocalLogin.find(config.kafka().bootstrapServers()).isPresent()
             && new SiteLogin(config, id).revoke();
-    if (enrolment == null && !hadLogin) {
+    if (enrolment == null && !hadLogin && !usedRuns) {
       throw new ParameterException(
           spec.commandLine(),
           "federation '%s' has no client '%s' on its roster".formatted(config.federation(), id));
@@ -58,7 +67,7 @@ final class ClientsRevokeCommand implements Callable<Integer> {
     config
         .kafka()
         .principalOf(id)
-        .filter(principal -> !hadLogin)
+        .filter(principal -> !hadLogin && enrolment != null)
         .ifPresent(principal -> tellAcls(config, principal));
     if (hadLogin) {
       Set<String> active =

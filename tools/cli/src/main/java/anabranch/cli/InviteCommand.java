@@ -39,7 +39,7 @@ import picocli.CommandLine.Spec;
     name = "invite",
     sortOptions = false,
     description = {
-      "Write an invitation file for one site: brokers, certificates, its login and,"
+      "Write an invitation file for one site or researcher: brokers, certificates, its login and,"
           + " with 'auth: signed', a newly enrolled key.",
       "With 'serve --address' it also creates the login, its ACLs and its quota. For other brokers"
           + " that require authentication, pass the site's login with --properties or --property."
@@ -65,8 +65,8 @@ final class InviteCommand implements Callable<Integer> {
       names = "--role",
       paramLabel = "ROLE",
       description =
-          "site (default) trains, evaluator only evaluates, follower only reads the model, opener is an unmasking server."
-              + " Only the first two get a signing key.")
+          "site (default) trains, evaluator only evaluates, follower only reads the model, opener is an unmasking server,"
+              + " researcher submits and reads runs from another machine, viewer only reads them.")
   private Role role = Role.SITE;
 
   @Option(
@@ -120,6 +120,7 @@ final class InviteCommand implements Callable<Integer> {
   private boolean force;
 
   @Mixin private SampleBoundOption sampleBound;
+  @Mixin private ResearcherOptions researcher;
 
   /** Null unless the broker is a secured {@code serve}. */
   private LocalLogin serve;
@@ -155,11 +156,10 @@ final class InviteCommand implements Callable<Integer> {
       if (serve != null) {
         requireNameIsFree(config);
       }
-      if (invitation.key() != null) {
-        enrol(invitation.key(), config, out);
-      }
-      if (serve != null) {
-        createLogin(invitation, config, out);
+      if (role.usesRuns()) {
+        register(invitation, config, out);
+      } else {
+        admit(invitation, config, out);
       }
       Files.move(prepared, file, StandardCopyOption.REPLACE_EXISTING);
     } finally {
@@ -169,7 +169,39 @@ final class InviteCommand implements Callable<Integer> {
     return 0;
   }
 
+  private void admit(Invitation invitation, FederationConfig config, PrintWriter out) {
+    if ((serve != null || invitation.key() != null)
+        && ResearcherOptions.invited(config).stream().anyMatch(each -> each.name().equals(name))) {
+      throw usage(
+          "%s is a researcher or viewer: choose another name, or run 'anabranch clients revoke %1$s' first",
+          name);
+    }
+    if (invitation.key() != null) {
+      enrol(invitation.key(), config, out);
+    }
+    if (serve != null) {
+      createLogin(invitation, config, out);
+    }
+  }
+
+  private void register(Invitation invitation, FederationConfig config, PrintWriter out)
+      throws IOException {
+    Runnable login = serve == null ? null : () -> createLogin(invitation, config, out);
+    try {
+      out.printf(
+          "%s is a %s%n",
+          name, researcher.register(invitation, role, config, force, login).rights());
+    } catch (IllegalArgumentException e) {
+      throw new ParameterException(spec.commandLine(), e.getMessage(), e);
+    }
+  }
+
   private void requireUsableOptions(FederationConfig config) {
+    String problem = researcher.problem(role, name, config, serve != null);
+    if (problem != null || role.usesRuns() && withoutKey) {
+      throw usage(
+          "%s", problem == null ? "a " + role + " signs requests: remove --without-key" : problem);
+    }
     if (role != Role.SITE && sampleBound.value(config, spec.commandLine()) != null) {
       throw usage("--max-samples has no effect with --role %s, which does not train", role);
     }
@@ -249,7 +281,9 @@ final class InviteCommand implements Callable<Integer> {
           serve == null
               ? KafkaAccess.ofSite(config.kafka().properties(), site)
               : new SiteLogin(config, name).generate(serve),
-          config.signed() && !withoutKey && role.isSite() ? ClientKey.generate() : null);
+          config.signed() && !withoutKey && (role.isSite() || role.usesRuns())
+              ? ClientKey.generate()
+              : null);
     } catch (IllegalArgumentException e) {
       throw new ParameterException(spec.commandLine(), e.getMessage(), e);
     }
@@ -307,6 +341,15 @@ final class InviteCommand implements Callable<Integer> {
           "remote sites cannot reach localhost: start serve with --address, or pass a cluster's"
               + " address with --brokers");
     }
+    if (role.usesRuns()) {
+      if (config.kafka().users().isEmpty()) {
+        out.println(
+            "the brokers have no ACLs from kafka.users, so nothing keeps it from other topics");
+      } else if (config.kafka().users().getOrDefault(Party.CLIENT, List.of()).contains("User:*")) {
+        out.println("with User:* in kafka.users.clients, it also has a client's ACLs outside runs");
+      }
+      return;
+    }
     if (!role.isSite()) {
       out.println("--role only omits the key here: the brokers' ACLs decide what it may do");
     }
@@ -324,7 +367,9 @@ final class InviteCommand implements Callable<Integer> {
   }
 
   private void tellUse(Path file, FederationConfig config, PrintWriter out) {
-    if (role == Role.FOLLOWER) {
+    if (role.usesRuns()) {
+      out.printf("On any machine: anabranch run list --invitation %s%n", file);
+    } else if (role == Role.FOLLOWER) {
       out.printf("In Python: anabranch.follow(\"%s\", model)%n", file);
     } else if (role == Role.OPENER) {
       out.printf(
