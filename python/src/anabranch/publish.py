@@ -2,6 +2,7 @@
 """A federation's model as it begins."""
 from __future__ import annotations
 
+import abc
 import contextlib
 import hashlib
 import os
@@ -23,7 +24,7 @@ from anabranch._model.layout import AVERAGED, Layout
 from anabranch._model.manifest import Division, manifest_of, matching
 from anabranch._model.model import Model, TorchModel, model_of
 from anabranch._model.own_segments import with_own_segments
-from anabranch._wire.records import Fields
+from anabranch._wire.records import Fields, Records
 from anabranch._model.spans import costs
 from anabranch._transport.topics import Topics
 from anabranch._transport.transaction import Transaction
@@ -35,6 +36,21 @@ MAX_MANIFEST = 900_000  # bytes; the job reads no larger record
 UNDER_WAY = 2 << 20  # bytes; two requests, so that the next is ready when one is acknowledged
 VISIBLE = 15  # seconds
 _WHOLE, _LAYERS = "whole", "layers"  # values of schedule.blocks and of `blocks`
+_ANNOUNCEMENT = b"announcement/0"
+
+
+class _Recorder(abc.ABC):
+    """Takes the records of an initial model that the server publishes, with timestamps that count from 0."""
+
+    federation = "new-run"
+
+    @abc.abstractmethod
+    def expect(self, size: int) -> None:
+        """Raises AnabranchError if it cannot take so many bytes."""
+
+    @abc.abstractmethod
+    def add(self, key: bytes, segment: int, timestamp: int, value: bytes) -> None:
+        """The announcement comes last."""
 
 
 def publish(model: Any, where: str | os.PathLike[str] | Invitation, *, local: Collection[str] = (),
@@ -76,8 +92,9 @@ def publish(model: Any, where: str | os.PathLike[str] | Invitation, *, local: Co
              ring=ring, example=example, micro_batches=micro_batches, base=base, stages=stages, blocks=blocks)
 
 
-def _publish(model: Model, where: Invitation, schedule: str, rounding: float | None = None, **options: Any
-             ) -> None:
+def _publish(model: Model, where: Invitation | _Recorder, schedule: str = _WHOLE,
+             rounding: float | None = None,
+             **options: Any) -> None:
     """schedule: the value of schedule.blocks"""
     manifest = describe(model, schedule=schedule, **options)
     write(model, _first_version.with_rounding(manifest, rounding), where)
@@ -91,19 +108,22 @@ def _announced_schedule(where: Invitation) -> str:
         return _WHOLE
 
 
-def write(model: Model, manifest: Fields, where: Invitation) -> None:
+def write(model: Model, manifest: Fields, where: Invitation | _Recorder) -> None:
     """Writes the manifest and version 0 in one transaction. model: the one that `describe` was given."""
     _write_vectors(model, manifest, first_version(model, manifest, where.federation), where)
 
 
-def _write_vectors(model: Model, manifest: Fields, vectors: dict[int, Sliced], where: Invitation) -> None:
-    topics = Topics(where)
-    name, now, encode = topics.name, int(time.time() * 1000), topics.records.encode
-    raw = encoded_manifest(topics, manifest)
-    # A download starts at its block's timestamp. Stages need blocks at different times, and with one
-    # timestamp would read those before it again.
-    times = {block: now + block if manifest["stages"] else now for block in vectors}
+def _write_vectors(model: Model, manifest: Fields, vectors: dict[int, Sliced], where: Invitation | _Recorder
+                   ) -> None:
     size = sum(4 * len(vector) for vector in vectors.values())
+    if isinstance(where, _Recorder):
+        where.expect(size)
+        raw = _encoded(records := Records(), manifest)
+        for record in _initial_records(model, manifest, vectors, raw, records, where.federation, 0):
+            where.add(*record)
+        return
+    topics, now = Topics(where), int(time.time() * 1000)
+    name, raw = topics.name, encoded_manifest(topics, manifest)
     # A reader reports a refused login or proxy at once, whereas the producer would retry for a minute.
     with contextlib.suppress(Away):
         partitions_of(topics.cluster, name("model"))
@@ -111,27 +131,36 @@ def _write_vectors(model: Model, manifest: Fields, vectors: dict[int, Sliced], w
             topics.cluster, f"anabranch-{topics.federation}-init", size, UNDER_WAY) as transaction:
         require_none(topics)  # whoever does the same at the same time is fenced by now
         partitions = partitions_of(topics.cluster, name("model"))
-        digests = {block: hashlib.sha256() for block in vectors}
-        transaction.send(name("model"), raw, b"manifest", 0, now)
-        for segment, version, values in _first_records(model, manifest, vectors):
-            block, index = segment["block"], segment["index"]
-            if version == 0:
-                digests[block].update(hashlib.sha256(values).digest())
-            slot = "packed" if version else 0
-            at = _first_version.copy_time(manifest, times[block]) if version else times[block]
-            transaction.send(
-                name("model"), encode("ModelSegment", {
-                    "block": block, "segment": index, "version": version, "values": values}),
-                f"{block}/{index}/{slot}".encode(), index % partitions, at)
-        transaction.send(name("plans"), encode("Announcement", {
-            "federation": topics.federation, "incarnation": 0, "sequence": 0, "modelVersion": 0,
-            "manifest": hashlib.sha256(raw).digest(),
-            "blocks": [{"block": block, "version": 0, "issued": 0, "publishedAt": times[block],
-                        "snapshot": None, "digest": digest.digest()} for block, digest in digests.items()],
-            "state": "RUNNING", "stateReason": "", "plan": None, "receipts": None}),
-            b"announcement/0", 0, now)
+        for key, index, at, value in _initial_records(model, manifest, vectors, raw, topics.records,
+                                                      topics.federation, now):
+            transaction.send(name("plans" if key == _ANNOUNCEMENT else "model"), value, key,
+                             index % partitions, at)
         transaction.commit()
     await_visible(topics)
+
+
+def _initial_records(model: Model, manifest: Fields, vectors: dict[int, Sliced], raw: bytes, records: Records,
+                     federation: str, now: int) -> Iterator[tuple[bytes, int, int, bytes]]:
+    """Yields the key, segment, timestamp and value of each record. raw: the encoded manifest"""
+    # A download starts at its block's timestamp. Stages need blocks at different times, and with one
+    # timestamp would read those before it again.
+    times = {block: now + block if manifest["stages"] else now for block in vectors}
+    digests = {block: hashlib.sha256() for block in vectors}
+    yield b"manifest", 0, now, raw
+    for segment, version, values in _first_records(model, manifest, vectors):
+        block, index = segment["block"], segment["index"]
+        if version == 0:
+            digests[block].update(hashlib.sha256(values).digest())
+        slot = "packed" if version else 0
+        at = _first_version.copy_time(manifest, times[block]) if version else times[block]
+        yield f"{block}/{index}/{slot}".encode(), index, at, records.encode("ModelSegment", {
+            "block": block, "segment": index, "version": version, "values": values})
+    yield _ANNOUNCEMENT, 0, now, records.encode("Announcement", {
+        "federation": federation, "incarnation": 0, "sequence": 0, "modelVersion": 0,
+        "manifest": hashlib.sha256(raw).digest(),
+        "blocks": [{"block": block, "version": 0, "issued": 0, "publishedAt": times[block],
+                    "snapshot": None, "digest": digest.digest()} for block, digest in digests.items()],
+        "state": "RUNNING", "stateReason": "", "plan": None, "receipts": None})
 
 
 def _first_records(model: Model, manifest: Fields, vectors: dict[int, Sliced]
@@ -221,10 +250,14 @@ def first_version(model: Model, manifest: Fields, federation: str) -> dict[int, 
 
 def encoded_manifest(topics: Topics, manifest: Fields) -> bytes:
     """The manifest's record. AnabranchError if the model exceeds the protocol's limits."""
+    return _encoded(topics.records, manifest)
+
+
+def _encoded(records: Records, manifest: Fields) -> bytes:
     if any(segment["offset"] + segment["length"] > MAX_BLOCK for segment in manifest["segments"]):
         raise AnabranchError(f"a block of the model has more than {MAX_BLOCK:,} values: freeze its base and "
                              'publish it with base="external"')
-    raw = topics.records.encode("ModelManifest", manifest)
+    raw = records.encode("ModelManifest", manifest)
     if len(raw) > MAX_MANIFEST:
         tensors = sum(len(block["tensors"]) for block in manifest["blocks"])
         raise AnabranchError(

@@ -27,7 +27,7 @@ from anabranch.errors import AnabranchError, SitOut
 from anabranch.invitation import Invitation
 from anabranch.privacy import exact_sums
 from anabranch.privacy.floor import PrivacyFloor
-from anabranch.publish import _write_vectors, describe, first_version, publish
+from anabranch.publish import _publish, _Recorder, _write_vectors, describe, first_version
 
 TENSOR = "anabranch.totals"
 IS_LAST = "anabranch.last-round"  # a metric that ends the run
@@ -46,8 +46,8 @@ def settings_for(layout: Layout | None, given: Mapping[str, object]) -> dict[str
             "round.limit": str(len(layout or ())), "schedule.blocks": "sequential"}
 
 
-def publish_totals(in_digits: Layout | None, where: Invitation, module: Any = None, base: str = "kafka"
-                   ) -> None:
+def publish_totals(in_digits: Layout | None, where: Invitation | _Recorder, module: Any = None,
+                   base: str = "kafka") -> None:
     """Publishes empty totals.
 
     in_digits: the layout if the run cannot use exact sums
@@ -56,7 +56,7 @@ def publish_totals(in_digits: Layout | None, where: Invitation, module: Any = No
     name, size = (TENSOR, in_digits.size) if in_digits else (exact_sums.TENSOR, exact_sums.DIGEST_BYTES)
     zeros = np.zeros(size, np.float32)
     if module is None:
-        publish({name: zeros}, where)
+        _publish(model_of({name: zeros}), where)
         return
     model = model_of(module)
     manifest = describe(model, base=base)
