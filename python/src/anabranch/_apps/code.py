@@ -11,6 +11,7 @@ import pathlib
 import sys
 import threading
 import types
+import weakref
 from collections.abc import Collection, Iterator, Mapping
 from typing import Any
 
@@ -40,6 +41,26 @@ class _Paths(dict[str, pathlib.Path]):
                  code: pathlib.Path | None) -> None:
         super().__init__(paths)
         self._public, self._code = public, code
+        self.read: set[str] = set()
+
+    def __getitem__(self, name: str) -> pathlib.Path:
+        self.read.add(name)
+        return super().__getitem__(name)
+
+    def get(self, name: str, default: Any = None) -> Any:
+        return self[name] if name in self else default
+
+    def __iter__(self) -> Iterator[str]:
+        self.read.update(super().keys())
+        return super().__iter__()
+
+    def values(self) -> Any:
+        self.read.update(super().keys())
+        return super().values()
+
+    def items(self) -> Any:
+        self.read.update(super().keys())
+        return super().items()
 
     def __missing__(self, name: str) -> pathlib.Path:
         # An app could have computed the name from its data.
@@ -59,6 +80,7 @@ class AppCode:
                 raise ShareableError(f"{MAIN} must define {function}; see docs/apps.md")
         self._module, self._extra, self._seed = module, dict(extra), seed
         self._statistics = statistics
+        self.datasets: set[str] = set()  # that load_data has asked for
         declared = [each for name in ("make_model", "load_data") if (each := self._parameter(name))]
         if statistics and not declared:
             raise AnabranchError("the app does not use statistics: give load_data or make_model a parameter "
@@ -88,6 +110,7 @@ class AppCode:
         # Not the run's seed: a random split must hold out the same rows in all runs.
         with seeded(0):
             options = self._call("load_data", given)
+        self.datasets = given.read
         _require_options("load_data", options, DATA_OPTIONS)
         if not trains:
             if options.get("test") is None and options.get("evaluate") is None:
@@ -102,6 +125,16 @@ class AppCode:
             options = self._call("publish_options") if hasattr(self._module, "publish_options") else {}
         _require_options("publish_options", options, PUBLISH_OPTIONS)
         return dict(options)
+
+    def predict(self, model: Any, path: pathlib.Path) -> Any:
+        if not callable(getattr(self._module, "predict", None)):
+            raise AnabranchError(f"the run's {MAIN} defines no predict(model, path, extra); see "
+                                 "docs/apps.md. "
+                                 "In Python, anabranch.load_export(FOLDER).model is the trained model")
+        if not self._statistics and (wanted := self._parameter("predict")) and wanted.default is wanted.empty:
+            raise AnabranchError("the app's predict needs statistics, but the run was submitted without any")
+        with seeded(self._seed):
+            return self._call("predict", model, path)
 
     def fit(self, model: Any, ask: Ask, *data: Any) -> Any:
         """Seeds each round, so that a restarted site trains as it would have. DP-SGD needs secret seeds."""
@@ -122,27 +155,42 @@ def import_app(folder: pathlib.Path) -> types.ModuleType:
     return importlib.import_module(MAIN.removesuffix(".py"))
 
 
+class ImportedApp:
+    """Exactly what the sites get, in a temporary folder. Other apps can use the same module names."""
+
+    def __init__(self, archive: Archive) -> None:
+        require_installed(archive.files)
+        own = {name.split("/")[0].removesuffix(".py") for name in archive.files if name.endswith(".py")}
+        self._own = own - {"anabranch", "__main__", *sys.stdlib_module_names}
+        self._modules: dict[str, types.ModuleType] = {}
+        files = contextlib.ExitStack()
+        self._folder = pathlib.Path(files.enter_context(held_files.temporary_folder()), "app")
+        self.close = weakref.finalize(self, files.close)
+        archive.unpack(self._folder)
+        for name, text in archive.files.items():  # a traceback is printed after the folder is gone
+            path = str(self._folder / name)
+            linecache.cache[path] = len(text), None, text.splitlines(True), path
+
+    def _unload(self) -> dict[str, types.ModuleType]:
+        return {name: sys.modules.pop(name) for name in list(sys.modules) if name.split(".")[0] in self._own}
+
+    @contextlib.contextmanager
+    def active(self) -> Iterator[types.ModuleType]:
+        """Yields the main module, which is imported the first time."""
+        with _importing:
+            hidden = self._unload()
+            sys.modules.update(self._modules)
+            arguments, sys.argv = sys.argv, sys.argv[:1]  # as at a site, the app's parser gets no options
+            try:
+                yield import_app(self._folder)
+            finally:
+                sys.argv = arguments
+                sys.path.remove(str(self._folder))
+                self._modules = self._unload()
+                sys.modules.update(hidden)
+
+
 @contextlib.contextmanager
 def imported(archive: Archive) -> Iterator[types.ModuleType]:
-    """Imports exactly what the sites will get. Afterwards, another app can use the same module names."""
-    require_installed(archive.files)
-    own = {name.split("/")[0].removesuffix(".py") for name in archive.files if name.endswith(".py")}
-    own -= {"anabranch", "__main__", *sys.stdlib_module_names}
-
-    def unload() -> dict[str, types.ModuleType]:
-        return {name: sys.modules.pop(name) for name in list(sys.modules) if name.split(".")[0] in own}
-
-    with _importing, held_files.temporary_folder() as temporary:
-        folder = pathlib.Path(temporary, "app")
-        archive.unpack(folder)
-        for name, text in archive.files.items():  # a traceback is printed after the folder is gone
-            linecache.cache[str(folder / name)] = len(text), None, text.splitlines(True), str(folder / name)
-        hidden = unload()
-        arguments, sys.argv = sys.argv, sys.argv[:1]  # as at a site, the app's parser gets no options
-        try:
-            yield import_app(folder)
-        finally:
-            sys.argv = arguments
-            sys.path.remove(str(folder))
-            unload()
-            sys.modules.update(hidden)
+    with contextlib.closing(ImportedApp(archive)) as app, app.active() as module:
+        yield module

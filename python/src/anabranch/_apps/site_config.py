@@ -35,6 +35,8 @@ class SiteConfig:
     tables: the formats that the site states, for `table_format.declare`
     analyses: the permitted columns, by dataset and kind
     trees: the limits on boosting, by their keys under privacy
+    researchers: the only ones whose runs it accepts; None for all
+    shares_provenance: whether the server gets its row count and the digest of its data
     """
 
     file: pathlib.Path
@@ -52,6 +54,8 @@ class SiteConfig:
     tables: dict[str, dict[str, Any]]
     analyses: dict[str, dict[str, list[str]]]
     trees: dict[str, int]
+    researchers: list[str] | None
+    shares_provenance: bool
 
     @staticmethod
     def read(path: str | os.PathLike[str]) -> SiteConfig:
@@ -62,7 +66,8 @@ class SiteConfig:
         keys = _Keys(file)
         max_memory = keys.one("max_memory", _size, "a size such as 2gb", None)
         launch = keys.many("launch", shell_words.split)
-        metrics = keys.many("privacy.metrics", _names)
+        metrics, noise = keys.many("privacy.metrics", _names), keys.word("privacy.noise", NOISES)
+        researchers = [name.strip() for name in keys.many("researchers", re.compile(r"[^\s,]+").findall)]
         data = {key.removeprefix("data."): keys.path(key, "") for key in keys.starting_with("data.")}
         config = SiteConfig(
             file, keys.path("state", "site-state"), data, max_memory,
@@ -70,7 +75,7 @@ class SiteConfig:
             keys.one("max_runs", _count, "a whole number from 1", 1 if max_memory or launch else 2),
             launch, [key.lower() for key in keys.many("reviewers", re.compile(r"[^\s,]+").findall)],
             keys.flag("share_errors"), keys.word("privacy.protection", PROTECTIONS) or "plain",
-            {"noise": keys.word("privacy.noise", NOISES), "allow_signs": keys.flag("privacy.allow_signs"),
+            {"noise": noise, "allow_signs": keys.flag("privacy.allow_signs"),
              "epsilon": keys.one("privacy.epsilon", _between(0, math.inf), "a number above 0", 0.0),
              "delta": keys.one("privacy.delta", _between(0, 1), "a number between 0 and 1", 1e-5),
              "min_rows": keys.one("privacy.min_rows", _count, "a whole number from 1", 1),
@@ -82,7 +87,10 @@ class SiteConfig:
             read_tables(file, keys.take_all("tables."), data), _analyses(file, keys, data),
             {"max_tree_depth": keys.one("privacy.max_tree_depth", _count, WHOLE, DEFAULT_DEPTH),
              "max_tree_bins": keys.one("privacy.max_tree_bins", _count, WHOLE, DEFAULT_BINS),
-             "allow_small_tree_cells": keys.flag("privacy.allow_small_tree_cells")})
+             "allow_small_tree_cells": keys.flag("privacy.allow_small_tree_cells")},
+            researchers if keys.starting_with("researchers") else None,
+            # Differential privacy hides whether the data has changed.
+            keys.flag("privacy.provenance", default=noise is None))
         keys.require_all_used()
         if not all(re.fullmatch("[0-9a-f]{64}", key) for key in config.reviewers):
             raise AnabranchError(f"{file}: each of the reviewers is a public key of 64 hexadecimal digits")

@@ -36,7 +36,8 @@ def print_status(config: SiteConfig, folder: SiteFolder, style: str, command: st
                  f"{byte_count(disk['run_bytes'])}; {byte_count(disk['free_bytes'])} free")])
     for rows in ([{"approval": each["kind"], "of": each["id"][:SHORT_HASH], "app": each["app"],
                    "decision": each["decision"], "at": each["at"]} for each in status["approvals"]],
-                 [{**{key: run[key] for key in ("run", "task", "app")}, "code": run["code"][:SHORT_HASH],
+                 [{**{key: run[key] for key in ("run", "task", "app", "submitter")},
+                   "code": run["code"][:SHORT_HASH],
                    "state": run["state"], "changed": run["changed_at"], "disk": byte_count(run["bytes"]),
                    "detail": _detail_text(run)} for run in status["runs"]]):
         if rows:
@@ -65,7 +66,8 @@ def _run(run: SiteRun, is_stopped: bool) -> Document:
     return {"run": run.name, "task": run.task, "app": run.app, "code": run.code, "state": state,
             "detail": run.detail, "bytes": size_of(run.folder.resolve()),
             "log": str(log) if (log := run.folder / "log.txt").exists() else None,
-            "changed_at": changed.isoformat(timespec="seconds") if run.changed_at else None}
+            "changed_at": changed.isoformat(timespec="seconds") if run.changed_at else None,
+            "submitter": run.submitter}
 
 
 def _approvals(config: SiteConfig, folder: SiteFolder, runs: list[SiteRun]) -> list[Document]:

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import pathlib
+import time
 from collections.abc import Mapping
 
 from anabranch._analysis import kinds
@@ -19,6 +20,7 @@ from anabranch._apps.site_config import SiteConfig
 from anabranch._base import documents
 from anabranch._base.documents import Document
 from anabranch._base.shareable import ShareableError
+from anabranch._daemon import provenance
 from anabranch._memory.process import Meter
 from anabranch._totals.tables import normalized
 from anabranch._transport.console import Console
@@ -67,9 +69,12 @@ def analyze(invitation: Invitation, folder: pathlib.Path, task: Document, paths:
         if meter and meter.highest() > limit:
             raise ShareableError("the app's analysis has exceeded this site's max_memory")
 
-    site = AnalysisSite(analysis, kinds.rows_of(paths[analysis.dataset], analysis, limit),
-                        Limits(task["min_cell"], floor.protection == "masked"), floor.min_rows, generator,
+    read_at, is_masked = time.time(), floor.protection == "masked"
+    rows = kinds.rows_of(paths[analysis.dataset], analysis, limit)
+    site = AnalysisSite(analysis, rows, Limits(task["min_cell"], is_masked), floor.min_rows, generator,
                         require_budget)
+    is_secret = is_masked or len(rows) < (task["min_cell"] or 1)
+    provenance.note_inputs(folder, [analysis.dataset], read_at, None if is_secret else len(rows))
     outcome = site.take_part(invitation, folder / "state", floor, Console())
     document = report(analysis, outcome, site.cohort)
     documents.write(folder / "result.json", document)
@@ -81,7 +86,9 @@ def analyze(invitation: Invitation, folder: pathlib.Path, task: Document, paths:
 
 def evaluate(invitation: Invitation, folder: pathlib.Path, task: Document, paths: Mapping[str, pathlib.Path],
              floor: PrivacyFloor) -> None:
-    found = scored(FittedModel.read(task["input"]), paths[task["input"]["dataset"]], task["max_memory"])
+    read_at, dataset = time.time(), task["input"]["dataset"]
+    found = scored(FittedModel.read(task["input"]), paths[dataset], task["max_memory"])
+    provenance.note_inputs(folder, [dataset], read_at)
     scorer = ModelScorer(str(invitation.client), folder / "state", *found, floor, task["min_cell"],
                          task["needs_masks"])
     scorer.take_part(invitation, Console())

@@ -34,6 +34,8 @@ def objection(offer: Offer, config: SiteConfig, folder: SiteFolder) -> Status | 
     """Returns why the run's code may not be started, or None if it may."""
     if (reason := folder.declined(folder.run(offer).name)) is not None:
         return Status("refused", ": ".join(filter(None, ["the site has declined this run", reason])))
+    if config.researchers is not None and offer.submitter not in config.researchers:
+        return Status("refused", f"researchers in site.yaml lacks {offer.submitter}")
     if offer.task not in ("training", "statistics", "evaluation", "analysis"):
         return Status("refused", "the site needs a newer release for this kind of run")
     unapproved = _unapproved(offer, config, folder) if offer.has_app else None

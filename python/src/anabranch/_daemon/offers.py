@@ -50,6 +50,7 @@ class Offer:
     group: None unless the run is masked and its unmasking servers have agreed on their keys
     input: the SHA-256 of the columns to summarize, the analysis, a fitted model, or an app's statistics
     attempt: increases whenever the operator resumes the run
+    submitter: a researcher's name or "operator", as the server states it
     """
 
     id: int
@@ -66,6 +67,7 @@ class Offer:
     task: str
     input: str | None
     attempt: int
+    submitter: str
 
     @property
     def has_app(self) -> bool:
@@ -105,7 +107,8 @@ def _offer(run: Document, group: Document | None) -> Offer:
         {name: str(value) for name, value in run["extra"].items()}, printable(run["protection"]),
         printable(run["noise"]), int(_matching("-?[0-9]{1,19}", run["seed"])), keys,
         printable(run.get("task", "training")), run.get("input") and _matching(_KEY, run["input"]),
-        int(_matching("[0-9]{1,19}", run.get("attempt") or 0)))
+        int(_matching("[0-9]{1,19}", run.get("attempt") or 0)),
+        _matching(_NAME, run.get("submitter") or "operator"))
 
 
 def _matching(pattern: str, value: Any) -> str:

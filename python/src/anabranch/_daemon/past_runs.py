@@ -41,6 +41,7 @@ class SiteRun:
     detail: str
     is_open: bool
     changed_at: float
+    submitter: str
 
     @property
     def is_in_use(self) -> bool:
@@ -61,7 +62,7 @@ def all_runs(folder: SiteFolder) -> list[SiteRun]:
         own, entry = folder.path / "runs" / name, folder.path / HISTORY / f"{name}.json"
         known = _read(entry) or _read(own / "task.json")
         if offer := offers.get(name):
-            known |= {"app": offer.app, "task": offer.task, "code": offer.code}
+            known |= {"app": offer.app, "task": offer.task, "code": offer.code, "submitter": offer.submitter}
         is_suspended = any(uid.startswith(str(known.get("uid", prefix))) for uid in suspended)
         state, detail = _state(known, _read(own / "finished.json"), offer is not None, is_suspended)
         if state != "finished" and (declined := folder.declined(name)) is not None:
@@ -70,7 +71,8 @@ def all_runs(folder: SiteFolder) -> list[SiteRun]:
         code = known["code"] if task != "statistics" and is_app(known.get("code", "")) else ""
         runs.append(SiteRun(number if ids.count(number) == 1 else name, own,
                             known.get("app") or apps.get(code, ""), task, code, state, detail,
-                            offer is not None or is_suspended, _changed_at(own, entry)))
+                            offer is not None or is_suspended, _changed_at(own, entry),
+                            known.get("submitter", "operator")))
     return runs
 
 

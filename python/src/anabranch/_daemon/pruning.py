@@ -7,13 +7,14 @@ import pathlib
 import shutil
 
 from anabranch._base import held_files
+from anabranch._daemon import provenance
 from anabranch._daemon.past_runs import SiteRun
 from anabranch._daemon.site_folder import SiteFolder
 from anabranch._site import sent_log
 from anabranch.errors import AnabranchError
 
 # These say what the run was, and keep a restored server from having the site answer it a second time.
-_MARKERS = "task.json", "finished.json", "closed"
+_MARKERS = "task.json", "finished.json", "closed", provenance.FILE
 # The records of what has left the site.
 _ACCOUNTS = sent_log.FILE, "releases"
 

@@ -46,7 +46,8 @@ def summary(offer: Offer, config: SiteConfig, folder: SiteFolder) -> Iterator[st
         lines += [_statistics(given)] if offer.input and offer.task != "analysis" else []
         lines += [f"extra = {offer.extra}"]
         yield f"Run {folder.name_of(offer)}: {offer.task} with the app {offer.app} ({offer.code[:12]})"
-    lines += [f"protection.kind={offer.protection}, noise.by={offer.noise}"]
+    lines += [f"submitted by {offer.submitter}",
+              f"protection.kind={offer.protection}, noise.by={offer.noise}"]
     lines += [str(obstacle)] if obstacle else [] if UNREADABLE in lines else ["permitted"]
     yield from (f"  {printable(line)}" for line in lines)
 

@@ -20,8 +20,10 @@ from anabranch._base.schedule import Backoff
 from anabranch._base.version import installed_version
 from anabranch._daemon import downloads, watchdog
 from anabranch._daemon.config_watch import ConfigWatch
+from anabranch._daemon.gate import FINISHED, RUNNING
 from anabranch._daemon.mailbox import HEARTBEAT_SECONDS, Mailbox
 from anabranch._daemon.offers import Offer, offers_of, suspended_in
+from anabranch._daemon.provenance import ProvenanceWatch
 from anabranch._daemon.site_folder import SiteFolder
 from anabranch._daemon.status_file import StatusFile
 from anabranch._daemon.supervisor import Supervisor
@@ -57,14 +59,15 @@ def serve(invite: pathlib.Path, config: SiteConfig, key: pathlib.Path | None) ->
             Supervisor(invite.absolute(), invitation.federation, folder, mailbox.download, _say)))
         _say(f"{invitation.client} waits for runs of '{invitation.federation}'; its state is {folder.path}")
         own_key = signatures.signed(Signer(invitation.key), signatures.SITE_KEY, folder.public_key)
-        _Loop(ConfigWatch(config, _say), folder, mailbox, supervisor, own_key, status).run()
+        provenance = stack.enter_context(contextlib.closing(ProvenanceWatch(folder, _say)))
+        _Loop(ConfigWatch(config, _say), folder, mailbox, supervisor, own_key, status, provenance).run()
 
 
 class _Loop:
     def __init__(self, settings: ConfigWatch, folder: SiteFolder, mailbox: Mailbox, supervisor: Supervisor,
-                 own_key: str, status: StatusFile) -> None:
+                 own_key: str, status: StatusFile, provenance: ProvenanceWatch) -> None:
         self._settings, self._folder, self._mailbox, self._supervisor = settings, folder, mailbox, supervisor
-        self._backoff = Backoff()
+        self._backoff, self._provenance = Backoff(), provenance
         self._identity = {"key": own_key, "features": [LAYOUT_FEATURE, _shared_low_rank.NAME, SUMS_FEATURE],
                           "release": installed_version(),
                           "heartbeatSeconds": HEARTBEAT_SECONDS}
@@ -89,8 +92,18 @@ class _Loop:
                 self._supervise(has_news)
             self._status.update(self._outage or None, self._offers or [], self._runs)
             if self._offers is not None:
-                self._mailbox.report({**self._identity, "maxRuns": self._settings.config.max_runs,
-                                      "runs": self._runs, "downloadedBytes": self._downloaded})
+                self._mailbox.report(self._report())
+
+    def _report(self) -> Document:
+        # The server stops listening to a site that has finished.
+        runs = {uid: RUNNING._asdict() if own == FINISHED._asdict() and self._provenance.is_behind(uid)
+                else own
+                for uid, own in self._runs.items()}
+        config = self._settings.config
+        return {**self._identity, "maxRuns": config.max_runs, "runs": runs,
+                "downloadedBytes": self._downloaded,
+                "provenance": self._provenance.report(config.shares_provenance
+                                                      and not self._settings.is_broken)}
 
     @contextlib.contextmanager
     def _outliving(self, step: str) -> Iterator[None]:
@@ -114,6 +127,8 @@ class _Loop:
                 self._offers or [], settings.config, may_start, settings.is_broken, self._suspended)
             self._runs = {uid: each._asdict() for uid, each in statuses.items()}
             self._downloaded = downloads.totals(self._folder, self._offers or [])
+            self._provenance.follow({offer.uid: (str(offer.id), run) for offer in self._offers or []
+                                     if (run := self._folder.run(offer)).exists()})
 
     def _receive(self) -> bool:
         try:

@@ -43,6 +43,7 @@ class StatusFile:
             if offer.uid in statuses:
                 self._write(f"{HISTORY}/{self._folder.run(offer).name}.json", {
                     "uid": offer.uid, "app": offer.app, "task": offer.task, "code": offer.code,
+                    "submitter": offer.submitter, "protection": offer.protection, "noise": offer.noise,
                     **statuses[offer.uid]})
 
     def _connection(self, state: str, detail: str = "") -> None:

@@ -92,7 +92,8 @@ class Supervisor:
             if name != str(offer.id) and offer.uid not in self._printed:
                 self._say(f"the server uses the id {offer.id} again, as it does when it was restored from a "
                           f"backup; this site calls the new run {name}")
-            line = f"run {name} ({offer.app}): {status}{hint}"
+            by = "" if offer.submitter == "operator" else f", from {offer.submitter}"
+            line = f"run {name} ({offer.app}{by}): {status}{hint}"
             if line != self._printed.get(offer.uid):
                 self._say(line)
             self._printed[offer.uid] = line

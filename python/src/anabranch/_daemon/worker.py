@@ -25,7 +25,7 @@ from anabranch._base import documents, held_files
 from anabranch._base._durable import replacing
 from anabranch._base.file_lock import locked
 from anabranch._base.vectors import chunks
-from anabranch._daemon import analysis_runs, downloads, failure, watchdog, working_folder
+from anabranch._daemon import analysis_runs, downloads, failure, provenance, watchdog, working_folder
 from anabranch._daemon.run_process import CANNOT_WRITE
 from anabranch._model.model import model_of
 from anabranch._model.wrappers import unwrap
@@ -107,9 +107,12 @@ def _take_part(folder: pathlib.Path, task: documents.Document, saves: bool) -> s
     token_source.callback_for(invitation)  # before the app's modules could be taken for those that it imports
     paths, state = {name: pathlib.Path(path) for name, path in task["data"].items()}, folder / "state"
     declare(task["tables"])
+    read_at = time.time()
     if task["task"] == "statistics":
         query = Query.read(task["input"])
         own = SiteStatistics(paths[query.dataset], query, floor.min_rows, task["min_cell"] or 1)
+        provenance.note_inputs(folder, [query.dataset], read_at,
+                               None if floor.protection == "masked" else own.shared_rows)
         contribute(invitation, state, layout_of(query), own, floor, Console())
         return "the statistics are complete"
     sys.argv[1:] = []  # some libraries parse it
@@ -121,6 +124,8 @@ def _take_part(folder: pathlib.Path, task: documents.Document, saves: bool) -> s
         return "the evaluation is complete"
     code = AppCode(import_app(folder / "code"), task["extra"], task["seed"], task["input"])
     options = {**code.load_data(paths, task["task"] == "training"), "max_memory": task["max_memory"]}
+    if saves:
+        provenance.note_inputs(folder, code.datasets, read_at)
     if task["task"] == "evaluation":
         evaluate(invitation, code.make_model, state, floor, task["min_cell"], task["needs_masks"], **options)
         return "the evaluation is complete"

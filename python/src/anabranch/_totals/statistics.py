@@ -48,6 +48,11 @@ class SiteStatistics:
             raise ShareableError(f"the column {self._withheld[0]!r} has fewer than {self._least} values, the "
                                  f"minimum for this site. To withhold it, the site {NEEDS_LAYOUT}")
 
+    @property
+    def shared_rows(self) -> int | None:
+        """None if the site's limits keep the number of its rows out of its totals."""
+        return self._rows if self._rows >= self._least else None
+
     def _cuts(self, column: Column, earlier: list[Totals]) -> Array:
         asked = Progress(column, earlier, self._query.layout).asked
         return np.concatenate([[], *(cuts for each in asked for cuts in each.values())])
