@@ -55,7 +55,7 @@ def start_kafka(study):
     admin = AdminClient({**root.kafka, "bootstrap.servers": root.brokers[0]})
     scram = ScramCredentialInfo(ScramMechanism.SCRAM_SHA_512, 4096)
     logins = [UserScramCredentialUpsertion(user, scram, f"secret-{user}".encode())
-              for user in ("operator", "job", "notary", *SITES)]
+              for user in ("operator", "job", "notary", "sa-9", *SITES)]
     for done in admin.alter_user_scram_credentials(logins).values():
         done.result()
     (study.home("operator") / "admin.properties").write_text(f"sasl.jaas.config={jaas('operator')}")
@@ -238,3 +238,29 @@ def test_a_job_that_restarts_forever_says_why(study):
     assert "Flink job" in shown and "\n    at org.apache.kafka." in shown and "secret-job" not in shown
     assert study.runs.show(run).state == "running"
     assert study.runs.stop(run).flink["state"] == "CANCELED"
+
+
+def test_a_researcher_works_through_the_clusters_brokers_until_revoked(study):
+    def invite(name, user, *more, status=0):
+        return study.command("operator", "invite", name, "--role=researcher", AS_ADMIN, *more,
+                             f"--property=sasl.jaas.config={jaas(user)}", status=status)
+
+    def connected(file):
+        with contextlib.suppress(anabranch.AnabranchError):
+            runs = anabranch.Runs(invitation=study.home("operator") / file)
+            return runs.sites() and runs
+
+    assert "User:east is in kafka.users" in invite("alice", "east", status=2)
+    invite("alice", "sa-9", "--sites=east,west")
+    first = study.until(lambda: connected("alice.invite"))
+    run = first.wait(first.submit(study.app))
+    assert (run.state, list(run.sites), run.submitter) == ("finished", ["east", "west"], "alice")
+
+    invite("alice", "sa-9", "--force", "--output=second.invite")  # with the same login
+    second = study.until(lambda: connected("second.invite"))
+    with pytest.raises(anabranch.AnabranchError, match="revoked"):
+        first.delete(run)
+    study.command("operator", "clients", "revoke", "alice", AS_ADMIN)
+    with pytest.raises(anabranch.AnabranchError, match="revoked"):
+        second.delete(run)
+    assert study.runs.show(run).state == "finished"

@@ -14,6 +14,7 @@ from anabranch._base.version import installed_version as _installed_version
 from anabranch._loop.ask import Ask
 from anabranch._runs.analyses import replay_analysis
 from anabranch._runs.client import Runs
+from anabranch._runs.exported import ExportedRun, load_export
 from anabranch._runs.run import Run
 from anabranch._totals.frames import read_table
 from anabranch._totals.simulation import simulate_statistics
@@ -28,9 +29,10 @@ from anabranch.publish import publish
 from anabranch.simulate import simulate
 
 __all__ = ["AnabranchError", "AnabranchWarning", "AnalysisResult", "Ask", "BoostingResult", "ClientMethod",
-           "Invitation", "MethodRound", "ModelVersion", "PrivacyFloor", "RegressionResult", "Result", "Run",
-           "Runs", "SurvivalResult", "dp_sgd", "export_adapter", "follow", "join", "publish", "read_table",
-           "replay_analysis", "simulate", "simulate_analysis", "simulate_statistics"]
+           "ExportedRun", "Invitation", "MethodRound", "ModelVersion", "PrivacyFloor", "RegressionResult",
+           "Result", "Run", "Runs", "SurvivalResult", "dp_sgd", "export_adapter", "follow", "join",
+           "load_export", "publish", "read_table", "replay_analysis", "simulate", "simulate_analysis",
+           "simulate_statistics"]
 __version__ = _installed_version()
 
 _moved.keep_attributes(__name__)

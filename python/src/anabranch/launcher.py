@@ -31,7 +31,9 @@ def main() -> NoReturn:
     line = CommandLine.parse(sys.argv[1:])
     if line.command is None and not line.wants_version:
         _print_overview(line)
-    if line.command in _SERVER_COMMANDS and not line.wants_version:
+    is_researcher = line.command == "run" and (
+        os.environ.get("ANABRANCH_INVITATION") or any(each.startswith("--inv") for each in line.arguments))
+    if line.command in _SERVER_COMMANDS and not line.wants_version and not is_researcher:
         try:
             refuse_windows(f"'{line.command}'")
         except AnabranchError as problem:

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 HELP = "-h", "--help"
 # Options with a value that many commands share. They may come before the command's name.
-SHARED = "-c", "--config", "--set", "--plugin", "--run", "--state", "--format"
+SHARED = "-c", "--config", "--set", "--plugin", "--run", "--state", "--format", "--invitation"
 _GROUPS = "run", "clients", "model"  # whose second word matters before a JVM starts
 
 

@@ -22,16 +22,19 @@ from anabranch._commands.totals_options import (
     print_statistics,
 )
 from anabranch._runs import comparison
-from anabranch._runs.client import Runs
+from anabranch._runs.client import VARIABLE, Runs
 from anabranch._runs.manager import is_serving
-from anabranch._runs.run import ENDED, VERSIONS, Run
+from anabranch._runs.remote_dashboard import RemoteDashboard
+from anabranch._runs.run import ENDED, FETCHERS, VERSIONS, Run
+from anabranch.errors import AnabranchError
 
 Given = argparse.Namespace
 
 
 def run(program: str, arguments: Sequence[str]) -> None:
     given = _parser().parse_args(arguments)
-    given.action(Runs(given.state), given)
+    trusts = getattr(given, "trust_code", False)
+    given.action(Runs(given.state, invitation=given.invitation, trust_code=trusts), given)
 
 
 def _parser() -> argparse.ArgumentParser:
@@ -41,7 +44,8 @@ def _parser() -> argparse.ArgumentParser:
 
     def add(action: Callable[[Runs, Given], None], text: str, takes_run: bool = True, prints: bool = True
             ) -> argparse.ArgumentParser:
-        parser = commands.add_parser(action.__name__.strip("_"), help=text, description=text)
+        parser = commands.add_parser(action.__name__.strip("_").replace("_", "-"), help=text,
+                                     description=text)
         parser.set_defaults(action=action)
         if takes_run:
             parser.add_argument("run", metavar="RUN", help="the run's id")
@@ -49,6 +53,8 @@ def _parser() -> argparse.ArgumentParser:
             parser.add_argument("--format", choices=FORMATS, default="table",
                                 help="the output format (default: table)")
         parser.add_argument("--state", metavar="DIR", help="the server's folder (default: runs/FEDERATION)")
+        parser.add_argument("--invitation", metavar="FILE",
+                            help=f"a researcher's or viewer's, in place of --state (default: ${VARIABLE})")
         return parser
 
     submit = add(_submit, "queue a run of an app", takes_run=False)
@@ -82,7 +88,8 @@ def _parser() -> argparse.ArgumentParser:
                         help="sites that will not return, separated by commas or spaces")
     resume.add_argument("--savepoint", metavar="PATH",
                         help="under run-manager, the job's savepoint if the manager has missed it")
-    for parser in submit, resume, add(_show, "show a run's settings, sites and rounds"):
+    show = add(_show, "show a run's settings, sites and rounds")
+    for parser in submit, resume, show:
         parser.add_argument("--wait", action="store_true",
                             help="follow the run to its end, and exit with 1 unless it finishes")
     compare = add(_compare, "show the differing settings and last metrics of runs", takes_run=False)
@@ -101,6 +108,14 @@ def _parser() -> argparse.ArgumentParser:
     export.add_argument("--mlflow", metavar="URI", help="write the settings and metrics to MLflow")
     export.add_argument("--tensorboard", metavar="DIR", help="write the metrics to this log directory")
     add(_delete, "delete a run with its results; this cannot be undone", prints=False)
+    for parser in evaluate, show, export:
+        parser.add_argument("--trust-code", action="store_true",
+                            help="let the code of another researcher's run execute on this machine")
+    dashboard = add(_dashboard, "open the server's dashboard on a researcher's machine, until Ctrl-C",
+                    takes_run=False, prints=False)
+    dashboard.add_argument("--port", type=int, default=0, help="the port on localhost (default: a free one)")
+    add(_audit_log, "list who has submitted, stopped, exported, deleted, invited and revoked what",
+        takes_run=False)
     return root
 
 
@@ -175,7 +190,8 @@ def _list(runs: Runs, given: Given) -> None:
 
 
 def _warn_if_outdated(shown: Sequence[Run]) -> None:
-    if any(run.state not in ENDED for run in shown) and not is_serving(shown[0].folder.parent):
+    unfinished = [run for run in shown if run.state not in ENDED and run.folder.parent not in FETCHERS]
+    if unfinished and not is_serving(unfinished[0].folder.parent):
         say("The server is not running, so this is the state in which it has left its runs.")
 
 
@@ -228,6 +244,20 @@ def _export(runs: Runs, given: Given) -> None:
                 tensorboard=given.tensorboard)
     places = given.output, given.mlflow and "MLflow", given.tensorboard  # a URI may hold a password
     print(f"exported run {given.run} to {' and '.join(filter(None, places))}")
+
+
+def _dashboard(runs: Runs, given: Given) -> None:
+    if not runs._remote:
+        raise AnabranchError("this command needs --invitation. The operator opens the link that the server "
+                             "has printed")
+    runs.sites()  # reports a revoked invitation before the browser is opened
+    with RemoteDashboard(runs._remote.invitation, runs._remote.channel, given.port) as dashboard:
+        print(f"the dashboard is at {dashboard.address}", flush=True)
+        dashboard.serve_forever()
+
+
+def _audit_log(runs: Runs, given: Given) -> None:
+    print_rows(runs.audit_log(), given.format)
 
 
 def _delete(runs: Runs, given: Given) -> None:

@@ -7,6 +7,7 @@ import datetime
 import re
 import time
 
+from anabranch._runs.provenance import changed_sites
 from anabranch._runs.run import Run
 
 MAX_NAMES = 5
@@ -30,6 +31,8 @@ def note_of(run: Run, with_round: bool = True) -> str:
     reason = _RESUME.sub(f"'anabranch resume --run {run.id}'", run.reason if run.state != "finished" else "")
     if run.paused and run.state == "running":
         reason = f"paused {reason}".strip() if reason.startswith("by ") or not reason else f"paused, {reason}"
+    if changed := changed_sites(run):
+        lost.append(f"the data changed during the run at {', '.join(changed)}")
     return "; ".join(filter(None, [reason, waiting(run) if with_round else "", *lost]))
 
 

@@ -15,7 +15,7 @@ from anabranch._base.documents import Document
 from anabranch._base.printable import printable
 from anabranch._commands.run_notes import duration, epoch_seconds, round_age, state_of, waiting
 from anabranch._runs.client import Runs
-from anabranch._runs.run import ENDED, Run
+from anabranch._runs.run import ENDED, REPORTS, Run
 from anabranch._runs.scores import metrics_of, partial_network
 from anabranch._transport.console import measured
 
@@ -35,7 +35,8 @@ def follow(runs: Runs, run: Run, for_result: bool = False) -> Run:
     reports: list[Document] = []
     try:
         while True:
-            run, file, lines = runs.show(run), run.folder / "reports.jsonl", []
+            run, lines = runs._current(run), []
+            file = run._file(REPORTS)
             if run.task == "training" and file.exists() and file.stat().st_size != size:
                 size = file.stat().st_size
                 news = [run._report(line) for line in run._report_lines()[len(reports):]]

@@ -12,9 +12,9 @@ from anabranch._base.printable import printable
 from anabranch._commands.output import SHORT_HASH, print_json, print_rows, print_table, table_cell
 from anabranch._commands.run_notes import note_of, state_of
 from anabranch._commands.run_progress import say
-from anabranch._runs import comparison, scores
+from anabranch._runs import comparison, provenance, scores
 from anabranch._runs.comparison import Row
-from anabranch._runs.run import Run
+from anabranch._runs.run import FETCHERS, OPERATOR, Run
 
 LAST_ROUNDS = 10
 NOT_POOLED = ("A mean of site scores differs from the score of the pooled data. 'anabranch run evaluate RUN' "
@@ -28,7 +28,8 @@ def _summary(run: Run) -> Row:
             "metric": score and score.name, "value": score and score.value,
             "submitted": f"{run.submitted_at[:19]}Z", "note": note_of(run),
             "metric_version": score and score.version, "name": run.name, "tags": run.tags,
-            "waiting_for": list(run.open_round["waiting_for"]) if run.open_round else []}
+            "waiting_for": list(run.open_round["waiting_for"]) if run.open_round else [],
+            "submitter": run.submitter}
 
 
 def print_runs(runs: Sequence[Run], style: str) -> None:
@@ -37,6 +38,9 @@ def print_runs(runs: Sequence[Run], style: str) -> None:
         for row in rows:
             row["value"] = _with_version(row["value"], row.pop("metric_version"))
             del row["waiting_for"]  # the note has them
+            if all(run.submitter == OPERATOR for run in runs):
+                del row["submitter"]
+        rows = [{key: row[key] for key in sorted(row, key="note".__eq__)} for row in rows]
         rows = _renamed(rows, {"value": "mean of sites"})
     _print(rows, style)
 
@@ -93,14 +97,18 @@ def print_run(run: Run, style: str) -> None:
 
 def describe(run: Run) -> None:
     facts = {"run": f"{run.id} ({run.federation})", "name": run.name, "tags": _text(run.tags) or None,
-             "app": run.app, "code": run.code, "state": state_of(run),
+             "submitted by": run.submitter, "app": run.app, "code": run.code,
+             "statistics": run.statistics and f"run {run.statistics}", "state": state_of(run),
              "deadline": run.open_round and run.open_round["deadline"], "from": run.start_from,
              "newest version" if run.resumable_until else "final version": run.version,
              "best version": run.best_version, "digest": run.digest,
-             "Flink job": run.flink and run.flink["state"], "folder": run.folder}
+             "Flink job": run.flink and run.flink["state"], "server release": ", ".join(run.server_releases)
+             or None,
+             "folder": None if run.folder.parent in FETCHERS else run.folder}
     print_table([fact for fact in facts.items() if fact[1] is not None])
     for rows in ([{"setting": key, "value": value} for key, value in run.settings.items()],
-                 [{"site": name, **site} for name, site in run.sites.items()],
+                 [{"site": name, "state": site["state"], **provenance.of_site(run, name), **site}
+                  for name, site in run.sites.items()],
                  [_round(report) for report in run.reports()[-LAST_ROUNDS:]]):
         print()
         print_rows(rows, "table")

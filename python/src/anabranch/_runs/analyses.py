@@ -26,19 +26,19 @@ from anabranch.privacy.exact_sums import TENSOR, Runs
 
 
 def stored_sums(run: Run) -> Iterator[Runs]:
-    with open_safetensors(run.folder / "final.safetensors", "np") as stored:
+    with open_safetensors(run._file("final.safetensors"), "np") as stored:
         model = stored.get_tensor(TENSOR)
     digest = hashlib.sha256(combined_digest([model.tobytes()])).hexdigest()
     if run.task == "analysis" and digest != run.digest:
         raise AnabranchError(f"the sums in {run.folder} are not those of run {run.id}: restore the folder "
                              "from a backup")
-    return SumLog(run.folder / FILE).leading_to(model)
+    return SumLog(run._file(FILE)).leading_to(model)
 
 
 def decode(run: Run) -> Document:
     """This runs the code of an app's own analysis."""
-    analysis = Analysis.of(documents.read(run.folder / "input.json"))
-    archive = Archive.read((run.folder / "app.tar").read_bytes(), run.code) if analysis.kind == APP else None
+    analysis = Analysis.of(documents.read(run._file("input.json")))
+    archive = Archive.read(run._file("app.tar").read_bytes(), run.code) if analysis.kind == APP else None
     with generator_of(archive, extra_of(run.settings)) as analyze:
         outcome = kinds.replay(analysis, stored_sums(run), analyze)
     completed = [each for each in run.reports() if each["outcome"] == "COMPLETED"]

@@ -20,38 +20,103 @@ from anabranch._analysis.prediction import FittedModel
 from anabranch._analysis.reports import require_result
 from anabranch._analysis.results import AnalysisResult, result_from
 from anabranch._apps.analyses import Given, read_analysis
+from anabranch._apps.archive import is_app
 from anabranch._apps.folder import EXTRA, AppFolder
 from anabranch._base.documents import Document
 from anabranch._base.optional import optional
-from anabranch._runs import analyses, comparison, tracking
+from anabranch._runs import analyses, audit_record, comparison, tracking
+from anabranch._runs.channel import Unanswered
+from anabranch._runs.export import export_folder, require_new
 from anabranch._runs.manager import Manager, find_store, is_serving
+from anabranch._runs.provenance import changed_sites
+from anabranch._runs.remote import Remote, remote_of
 from anabranch._runs.results import result_of
-from anabranch._runs.run import ENDED, Run, read_run
+from anabranch._runs.run import ENDED, OPERATOR, Run, read_run
 from anabranch._runs.sites import FILE as SITES
-from anabranch._runs.sites import sites_of_runs, stored_sites
+from anabranch._runs.sites import rows_of, sites_of_runs, stored_sites
 from anabranch._runs.submission import App, Submission, Weights
 from anabranch._totals.query import Categories, Numeric, Query
 from anabranch._totals.summary import as_frame
 from anabranch.errors import AnabranchError, AnabranchWarning
+from anabranch.invitation import Invitation
+from anabranch.invitation import invitation as read_invitation
 
+VARIABLE = "ANABRANCH_INVITATION"
 POLL_SECONDS = 0.2
+REMOTE_POLL_SECONDS = 1
 COMMAND_SECONDS = 300
 
 
 class Runs:
-    """The runs of a server on this machine. Reading and exporting them works while it is stopped.
+    """The runs of a server. On its own machine, reading and exporting them works while it is stopped.
 
-        runs = anabranch.Runs()
+        runs = anabranch.Runs()                             # the operator
+        runs = anabranch.Runs(invitation="alice.invite")    # a researcher or viewer, on any machine
         run = runs.wait(runs.submit("readmission", {"training.learning-rate": 0.01}))
 
     Methods take a run or its id, and raise AnabranchError for problems that you must fix.
 
     Args:
         state: The server's state folder. The default is the one that `serve` uses in the working directory.
+        invitation: A researcher's or viewer's `Invitation`, or the path of its file, in place of `state`. The
+            default is the file that the environment variable `ANABRANCH_INVITATION` names, if it is set.
+        trust_code: Whether the code of other researchers' runs may run in this process. Evaluating their
+            models and decoding the analyses of their apps needs that.
     """
 
-    def __init__(self, state: str | os.PathLike[str] | None = None) -> None:
-        self._store = find_store(state)
+    def __init__(self, state: str | os.PathLike[str] | None = None, *,
+                 invitation: str | os.PathLike[str] | Invitation | None = None, trust_code: bool = False
+                 ) -> None:
+        if state is not None and invitation is not None:
+            raise AnabranchError("name the server's state folder or an invitation, but not both")
+        if state is not None and os.path.isfile(state):
+            invitation = state
+        elif state is None and invitation is None:
+            invitation = os.environ.get(VARIABLE) or None
+        self._remote = None if invitation is None else remote_of(read_invitation(invitation))
+        self._store = self._remote.store if self._remote else find_store(state)
+        self._trust_code = trust_code
+
+    def _manager(self) -> Manager | Remote:
+        return self._remote or Manager(self._store)
+
+    def _submission(self, sites: Iterable[str] | None, name: str | None, tags: Mapping[str, object] | None
+                    ) -> Submission:
+        return Submission(self._remote or self._store, sites, name, tags)
+
+    def _trusts(self, run: Run) -> bool:
+        """Another researcher's code would get this user's rights. The operator has all of them already."""
+        own = self._remote.invitation.client if self._remote else OPERATOR
+        return self._trust_code or run.submitter in (own, OPERATOR) or not is_app(run.code)
+
+    def _require_trust(self, run: Run) -> None:
+        if not self._trusts(run):
+            raise AnabranchError(
+                f"this would run the code that {run.submitter} has submitted in run {run.id}, with your "
+                "rights. "
+                f"Read it in the app.tar of 'anabranch run export {run.id} --output FOLDER', and then pass "
+                "--trust-code, or trust_code=True to Runs")
+
+    def _needs_code(self, run: Run) -> bool:
+        return run.task == "analysis" and run.state == "finished" and not run._file("result.json").exists()
+
+    def _decoded(self, run: Run, task: str) -> Document:
+        if task == "analysis" and self._needs_code(run):
+            self._require_trust(run)
+        return result_of(run, task)
+
+    def _current(self, run: Run | int, deadline: float = math.inf) -> Run:
+        """Like `show`, but waits through an outage of a remote server."""
+        has_warned = False
+        while True:
+            try:
+                return self.show(run)
+            except Unanswered as problem:
+                if time.monotonic() > deadline:
+                    raise TimeoutError(str(problem)) from None
+                if not has_warned:
+                    warnings.warn(f"{problem}; retrying", AnabranchWarning, stacklevel=2)
+                has_warned = True
 
     def submit(self, app: str | os.PathLike[str], settings: Mapping[str, object] | None = None, *,
                sites: Iterable[str] | None = None, start_from: Run | int | str | None = None,
@@ -72,16 +137,19 @@ class Runs:
             The new `Run`.
         """
         weights = None if start_from is None else self._model(start_from)[1]
-        code = App.of_folder(AppFolder(app), settings, self._statistics(statistics))
-        return self.show(Submission(self._store, sites, name, tags).training(code, weights))
+        code = self._with_statistics(App.of_folder(AppFolder(app), settings), statistics)
+        return self.show(self._submission(sites, name, tags).training(code, weights))
 
     def _model(self, name: object) -> tuple[Run, Weights]:
         earlier, _, version = str(getattr(name, "id", name)).partition(":")
         run = self.show(earlier)
         return run, Weights(f"{run.id}:{version or 'final'}", run.model_file(version or "final"))
 
-    def _statistics(self, run: Run | int | None) -> Document | None:
-        return None if run is None else result_of(self.show(run), "statistics")
+    def _with_statistics(self, app: App, run: Run | int | None) -> App:
+        if run is None:
+            return app
+        found = self.show(run)
+        return app._replace(statistics=result_of(found, "statistics"), statistics_run=found.id)
 
     def submit_statistics(self, dataset: str, numeric: Numeric = (), categories: Categories = None, *,
                           settings: Mapping[str, object] | None = None, sites: Iterable[str] | None = None,
@@ -103,7 +171,7 @@ class Runs:
             The new `Run`, which `Runs.statistics` takes.
         """
         query = Query.of(dataset, numeric, categories)
-        return self.show(Submission(self._store, sites, name, tags).statistics(query, settings or {}))
+        return self.show(self._submission(sites, name, tags).statistics(query, settings or {}))
 
     def statistics(self, run: Run | int) -> Any:
         """Waits for a statistics run, and returns a pandas DataFrame with a row for each column.
@@ -133,10 +201,10 @@ class Runs:
         asked, given, code = read_analysis(analysis, app is not None), dict(settings or {}), None
         if app is not None:
             own = {key: given.pop(key) for key in [*given] if key.startswith(EXTRA)}
-            code = App.of_folder(AppFolder(app), own, None)
+            code = App.of_folder(AppFolder(app), own)
             if "protection.kind" in code.settings:
                 given.setdefault("protection.kind", code.settings["protection.kind"])
-        return self.show(Submission(self._store, sites, name, tags).analysis(asked, given, code))
+        return self.show(self._submission(sites, name, tags).analysis(asked, given, code))
 
     def analysis(self, run: Run | int) -> AnalysisResult:
         """Waits for an analysis run, and returns its result as `simulate_analysis` does.
@@ -181,9 +249,11 @@ class Runs:
                 if app is not None or statistics is not None or isinstance(model, str) and ":" in model:
                     raise AnabranchError(f"run {run.id} is an analysis, so it has one model, and takes no "
                                          "app or statistics")
-                found = require_result(result_of(run, "analysis"))
-                return self.show(Submission(self._store, sites, name, tags).evaluation_of_fit(
+                found = require_result(self._decoded(run, "analysis"))
+                return self.show(self._submission(sites, name, tags).evaluation_of_fit(
                     FittedModel.read(found), str(run.id), dataset or "test", given))
+            if app is None:
+                self._require_trust(run)
             weights, code = self._model(model)[1], App.of_run(run)
         elif os.path.isfile(str(model)):
             weights = Weights(os.path.basename(str(model)), pathlib.Path(str(model)))
@@ -193,11 +263,13 @@ class Runs:
             raise AnabranchError("an app chooses its own test data, so only an analysis takes a dataset")
         if app is not None:
             own = {key: given.pop(key) for key in [*given] if key.startswith(EXTRA)}
-            code = App.of_folder(AppFolder(app), own, code.statistics if code else None)
+            named = App.of_folder(AppFolder(app), own)
+            code = named._replace(statistics=code.statistics,
+                                  statistics_run=code.statistics_run) if code else named
         if code is None:
             raise AnabranchError(f"{model} has only weights: name the app that builds its model (--app)")
-        code = code._replace(statistics=self._statistics(statistics) or code.statistics)
-        return self.show(Submission(self._store, sites, name, tags).evaluation(code, weights, given))
+        code = self._with_statistics(code, statistics)
+        return self.show(self._submission(sites, name, tags).evaluation(code, weights, given))
 
     def evaluation(self, runs: Iterable[Run | int] | Run | int) -> Any:
         """Waits for evaluation runs, and returns a pandas DataFrame of models by sites.
@@ -217,13 +289,17 @@ class Runs:
         return frame.set_index("model") if results else frame
 
     def _result(self, run: Run | int, task: str) -> Document:
-        result = result_of(self.wait(run) if self.show(run).task == task else self.show(run), task)
-        for note in result["notes"]:
+        result = self._decoded(self.wait(run) if self.show(run).task == task else self.show(run), task)
+        changed = changed_sites(self.show(run))
+        for note in [*result["notes"],
+                     *[f"the data changed during the run at {', '.join(changed)}"] * bool(changed)]:
             warnings.warn(note, AnabranchWarning, stacklevel=3)
         return result
 
     def list(self) -> builtins.list[Run]:
         """Returns all runs, oldest first."""
+        if self._remote:
+            return self._remote.runs()
         runs = []
         for folder in self._store.iterdir():
             try:
@@ -239,6 +315,8 @@ class Runs:
         A row has the "site", its "state", such as "online", when it was "last_seen", its "release", its state
         in each of its unfinished "runs", the ids of those "awaiting_approval" there, and its "last_error".
         """
+        if self._remote:
+            return rows_of(self._remote.get("overview"), True, "the server's list of sites")
         if not (self._store / SITES).exists():
             if rows := sites_of_runs(self.list()):
                 warnings.warn("a server of release 0.3 keeps no list of sites, so these are the sites of its "
@@ -256,6 +334,8 @@ class Runs:
             run: The run or its id.
         """
         name = str(run.id if isinstance(run, Run) else run)
+        if self._remote and name.isdecimal() and int(name) < 10**9:
+            return self._remote.run(int(name))
         with contextlib.suppress(FileNotFoundError):
             if name.isdecimal():
                 return read_run(self._store / str(int(name)))
@@ -272,15 +352,15 @@ class Runs:
             timeout: The seconds after which to raise TimeoutError. The run continues in that case.
         """
         deadline = time.monotonic() + timeout
-        while (current := self.show(run)).state not in ENDED:
+        while (current := self._current(run, deadline)).state not in ENDED:
             if time.monotonic() > deadline:
                 raise TimeoutError(f"run {current.id} is still {current.state}: {current.reason}")
-            time.sleep(POLL_SECONDS)
+            time.sleep(REMOTE_POLL_SECONDS if self._remote else POLL_SECONDS)
         return current
 
     def compare(self, runs: Iterable[Run | int] | None = None, metrics: Sequence[str] = ()
                 ) -> builtins.list[dict[str, Any]]:
-        """Returns a row for each run, with the settings that differ and the last value of each metric.
+        """Returns a row for each run, with the settings and inputs that differ and each metric's last value.
 
         A metric is a weighted mean of the sites' own values, and not a score of their pooled data. A column
         such as "heldOutAuc_version" has the version of the model that it describes. That is None for a metric
@@ -301,7 +381,7 @@ class Runs:
         Args:
             run: The run or its id.
         """
-        Manager(self._store).send(f"{self.show(run).id}/stop")
+        self._manager().send(f"{self.show(run).id}/stop")
         return self.wait(run, COMMAND_SECONDS)
 
     def resume(self, run: Run | int, *, without: Iterable[str] = (), savepoint: str | None = None) -> Run:
@@ -317,7 +397,7 @@ class Runs:
         Returns:
             The `Run`, which `Runs.wait` takes.
         """
-        manager, found = Manager(self._store), self.show(run)
+        manager, found = self._manager(), self.show(run)
         if found.state == "ending":
             self.wait(found, COMMAND_SECONDS)
         manager.send(f"{found.id}/resume", savepoint=savepoint,
@@ -334,7 +414,7 @@ class Runs:
             undo: Ends the drain instead.
         """
         deadline = time.monotonic() + COMMAND_SECONDS
-        while (busy := Manager(self._store).send("undrain" if undo else "drain")["busy"]) and not undo:
+        while (busy := self._manager().send("undrain" if undo else "drain")["busy"]) and not undo:
             if time.monotonic() > deadline:
                 raise TimeoutError(f"the server is still ending the job of run {busy[0]}: "
                                    f"{self.show(busy[0]).reason}")
@@ -347,8 +427,8 @@ class Runs:
             run: The run or its id.
         """
         found, deadline = self.show(run), time.monotonic() + COMMAND_SECONDS
-        Manager(self._store).send(f"{found.id}/delete")
-        while found.folder.exists():
+        self._manager().send(f"{found.id}/delete")
+        while self._remote.has(found.id) if self._remote else found.folder.exists():
             if time.monotonic() > deadline:
                 raise TimeoutError(f"run {found.id} will be deleted when the server can reach its clusters")
             time.sleep(POLL_SECONDS)
@@ -360,33 +440,50 @@ class Runs:
 
         Args:
             run: The run or its id.
-            output: A `.safetensors` file for one model, or a new folder for the models, code, settings and
-                reports. For an analysis, a `.csv` file gets its table, and a `.json` file its boosted trees.
+            output: A `.safetensors` file for one model, or a new folder that `load_export` opens, with the
+                models, code, settings and reports. For an analysis, a `.csv` file gets its table, and a
+                `.json` file its boosted trees.
             version: Which model to write to a file: "final" (the default), "best" or "average".
             mlflow: An MLflow tracking URI for the settings and metrics.
             tensorboard: A TensorBoard log directory for the metrics.
         """
         found, target = self.show(run), pathlib.Path(output).expanduser() if output else None
-        has_result = found.task != "training" and found.state == "finished"
+        has_result = found.task != "training" and found.state == "finished" and (
+            self._trusts(found) or not self._needs_code(found))
         result = result_of(found, found.task) if has_result else {}
         if not (target or mlflow or tensorboard):
             raise AnabranchError("say where to export the run: an output, mlflow or tensorboard")
         if target and target.suffix[1:].isalpha() and found.task == "analysis":
-            analyses.export_file(result_of(found, found.task), target)
+            analyses.export_file(self._decoded(found, found.task), target)
         elif target and target.suffix.lower() == ".safetensors":
             shutil.copyfile(found.model_file(version or "final"), target)
         elif version or target and target.suffix[1:].isalpha():
             raise AnabranchError("one model is exported to a file that ends with .safetensors, and all "
                                  "results to a folder without a suffix")
         elif target:
-            if target.exists() and (not target.is_dir() or any(target.iterdir())):
-                raise AnabranchError(f"{target} already exists and is not empty: choose another output")
-            unfinished = ["checkpoints", "*.unfinished", *([] if found.state in ENDED else ["*.safetensors"])]
-            shutil.copytree(found.folder, target, dirs_exist_ok=True,
-                            ignore=shutil.ignore_patterns(*unfinished))
-            if result and found.task == "analysis":
-                analyses.export_beside(result, target)
+            require_new(target)
+            if self._remote:
+                self._remote.fetch_all(found)
+            export_folder(found, result, target)
         if mlflow:
             tracking.to_mlflow(found, mlflow)
         if tensorboard:
             tracking.to_tensorboard(found, tensorboard)
+        is_file = target and target.suffix[1:].isalpha()
+        places = [target and (f"{version or 'final'} model" if is_file else "folder"), mlflow and "MLflow",
+                  tensorboard and "TensorBoard"]
+        what = ", ".join(str(place) for place in places if place)
+        if self._remote:
+            self._remote.send(f"{found.id}/exported", what=what)
+        else:
+            audit_record.record_export(self._store, found.id, what)
+
+    def audit_log(self) -> builtins.list[dict[str, Any]]:
+        """Returns the record of who has submitted, stopped, exported, deleted, invited and revoked what.
+
+        Only the operator can read it. A row has the time "at", "who", the "action", the "run" or the "member"
+        that it concerns, and a "detail".
+        """
+        if self._remote:
+            raise AnabranchError("only the operator can read the audit record")
+        return audit_record.read_record(self._store)

@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
+from anabranch._runs import provenance
 from anabranch._runs.run import Run
 from anabranch._runs.scores import SCORES, last_score, metrics_of, partial_network
 from anabranch.errors import AnabranchError
@@ -53,7 +54,8 @@ def compare(runs: Sequence[Run], metrics: Sequence[str]) -> list[Row]:
                              f"{', '.join(sorted(reported)) or 'no rounds'}")
     shown = metrics or [name for name in (*SCORES, "epsilon") if name in reported]
     table = []
-    for run, own, own_reports, history in zip(runs, facts, reports, histories, strict=True):
+    for run, own, own_reports, history, inputs in zip(runs, facts, reports, histories,
+                                                      provenance.differences(runs), strict=True):
         last = newest(history)
         row = {
             "run": run.id, "app": run.app, "state": run.state, **{key: own.get(key) for key in differing},
@@ -63,7 +65,7 @@ def compare(runs: Sequence[Run], metrics: Sequence[str]) -> list[Row]:
         # Later columns follow those of release 0.3, which a program may read by position.
         later = {"downloaded_bytes": _downloaded(run, own_reports), "averaging": AVERAGING,
                  **{f"{name}{VERSION}": _version(own_reports, name) for name in shown if name not in FIXED},
-                 "name": run.name, "tags": dict(run.tags)}
+                 "name": run.name, "tags": dict(run.tags), **inputs}
         table.append(row | {key: value for key, value in later.items() if key not in row})
     return table
 

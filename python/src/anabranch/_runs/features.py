@@ -8,6 +8,7 @@ from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from anabranch._runs.manager import Manager
+from anabranch._runs.remote import Remote
 from anabranch.errors import AnabranchError
 from anabranch.privacy.exact_sums import FEATURE as SUMS
 
@@ -22,8 +23,8 @@ class Features(NamedTuple):
     others: dict[str, list[str] | None]
 
     @staticmethod
-    def ask(manager: Manager, task: str, sites: Sequence[str], settings: Mapping[str, str], waits: bool
-            ) -> Features:
+    def ask(manager: Manager | Remote, task: str, sites: Sequence[str], settings: Mapping[str, str],
+            waits: bool) -> Features:
         """waits: for the sites' first reports. Unmasking servers can report only after this call"""
         deadline = time.monotonic() + FIRST_REPORT_SECONDS
         while True:

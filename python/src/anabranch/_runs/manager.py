@@ -29,7 +29,7 @@ def find_store(state: str | os.PathLike[str] | None) -> pathlib.Path:
     if not os.path.isdir(store):
         raise AnabranchError(f"no server keeps runs in {store.parent}. Work in the folder and as the user "
                              "that started 'anabranch serve', or name its state folder with --state, "
-                             "such as SERVER/runs/default")
+                             "such as SERVER/runs/default. A researcher passes --invitation instead")
     return store
 
 

@@ -32,7 +32,7 @@ def result_of(run: Run, task: str) -> Document:
         hint = ". A site of release 0.3 was offline at submission: submit the run again" * (
             OTHER_LAYOUT in run.reason)
         raise AnabranchError(f"run {run.id} has no result ({run.state}): {run.reason}{hint}")
-    file = run.folder / "result.json"
+    file = run._file("result.json")
     if file.exists():
         return documents.read(file)
     result = analyses.decode(run) if task == "analysis" else _of_totals(run, task)
@@ -42,16 +42,16 @@ def result_of(run: Run, task: str) -> Document:
 
 
 def totals_of(run: Run, layout: Layout) -> list[Totals]:
-    if (run.folder / sum_log.FILE).exists():
+    if run._file(sum_log.FILE).exists():
         return layout_sums.decode(layout, analyses.stored_sums(run))
-    with open_safetensors(run.folder / "final.safetensors", "np") as stored:
+    with open_safetensors(run._file("final.safetensors"), "np") as stored:
         return layout.decode(stored.get_tensor(TENSOR))
 
 
 def _of_totals(run: Run, task: str) -> Document:
     reports = [report for report in run.reports() if report["outcome"] == "COMPLETED"]
     rounds = [{each["clientId"]: metrics_of(each) for each in report["contributions"]} for report in reports]
-    asked = documents.read(run.folder / "input.json") if task == "statistics" else {}
+    asked = documents.read(run._file("input.json")) if task == "statistics" else {}
     query = Query.read(asked) if asked else None
     layout = layout_of(query) if query else outcomes.LAYOUT
     if not layout.is_complete(totals := totals_of(run, layout)):

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import dataclasses
 import pathlib
+from collections.abc import Callable
 from typing import Any
 
 from anabranch._base import documents
@@ -13,6 +14,10 @@ from anabranch.errors import AnabranchError
 
 ENDED = "finished", "stopped", "failed"
 VERSIONS = "final", "best", "average"
+OPERATOR = "operator"
+REPORTS = "reports.jsonl"
+# By the folder with the copies of a remote server's runs: what brings a file in it up to date.
+FETCHERS: dict[pathlib.Path, Callable[[pathlib.Path], None]] = {}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -37,7 +42,8 @@ class Run:
         version: The version number of the final model, once the run has ended.
         digest: The digest of the final model. Equal weights have equal digests.
         best_version: The version number of the best model, if the run has kept one.
-        folder: Where the server keeps the run.
+        folder: Where the server keeps the run. For a researcher, it is a temporary folder with the files that
+            have been read so far.
         task: "training", "statistics", "evaluation" or "analysis".
         resumable_until: Until when `Runs.resume` can continue a suspended run, in ISO 8601 format. It is None
             for any other run.
@@ -51,6 +57,12 @@ class Run:
             20 of those by name. It is None unless a round has been open for two seconds.
         downloaded_bytes: The bytes of model values that each site has downloaded, by site name. Sites of
             release 0.3 are missing.
+        submitter: The name of the researcher who has submitted it, or "operator".
+        statistics: The id of the statistics run whose result the app has got, or None.
+        server_releases: The releases of the server that have run it. It is empty for release 0.3.
+        provenance: By site name, a dict with the site's "release", the versions of its "packages", its
+            "rows", a keyed digest of its "data", and "data_changed" if that has changed during the run. The
+            rows and the digest are None if the site withholds them.
     """
 
     id: int
@@ -78,13 +90,23 @@ class Run:
     paused: bool = dataclasses.field(default=False, repr=False)
     open_round: dict[str, Any] | None = dataclasses.field(default=None, repr=False)
     downloaded_bytes: dict[str, int] = dataclasses.field(default_factory=dict, repr=False)
+    submitter: str = dataclasses.field(default=OPERATOR, repr=False)
+    statistics: int | None = dataclasses.field(default=None, repr=False)
+    server_releases: list[str] = dataclasses.field(default_factory=list, repr=False)
+    provenance: dict[str, dict[str, Any]] = dataclasses.field(default_factory=dict, repr=False)
+
+    def _file(self, name: str) -> pathlib.Path:
+        """The path of one of the run's files, which need not exist."""
+        if fetch := FETCHERS.get(self.folder.parent):
+            fetch(self.folder / name)
+        return self.folder / name
 
     def reports(self) -> list[dict[str, Any]]:
         """The round reports so far; see docs/rounds.md."""
         return [self._report(line) for line in self._report_lines()]
 
     def _report_lines(self) -> list[bytes]:
-        file = self.folder / "reports.jsonl"
+        file = self._file(REPORTS)
         # The text after the last line break is being written.
         return file.read_bytes().split(b"\n")[:-1] if file.exists() else []
 
@@ -108,12 +130,13 @@ class Run:
         if self.state not in ENDED:
             raise AnabranchError(f"run {self.id} is {self.state}, and its models are stored when it ends: "
                                  f"wait for it, or run 'anabranch run stop {self.id}'")
-        file = self.folder / f"{version}.safetensors"
+        file = self._file(f"{version}.safetensors")
         if not file.exists():
             why = {"best": "that needs a score or loss from the sites, without noise",
                    "average": "that needs average.decay"}.get(version, f"{file} is missing")
+            has_started = self.digest or self.state == "finished"  # a site's export has no digest
             raise AnabranchError(
-                f"run {self.id} has no {version} model: {why if self.digest else 'it has never started'}")
+                f"run {self.id} has no {version} model: {why if has_started else 'it has never started'}")
         return file
 
 
@@ -135,12 +158,19 @@ def read_run(folder: pathlib.Path) -> Run:
             opened = {"number": opened["number"], "opened_at": opened["openedAt"],
                       "deadline": opened.get("deadline"), "waiting": opened.get("waiting", 0),
                       "delivered": opened.get("delivered", 0), "waiting_for": opened.get("waitingFor") or {}}
+        origin = fixed.get("origin") or {}
+        used = {site: {"release": own.get("release"), "packages": own.get("packages") or {},
+                       "rows": own.get("rows"), "data": own.get("data"),
+                       "data_changed": bool(own.get("dataChanged"))}
+                for site, own in status.get("provenance", {}).items()}
         return Run(
             fixed["id"], fixed["app"], fixed["code"], status["state"].lower(), reason,
             {site: status["sites"].get(site, unknown) for site in fixed["sites"]}, fixed["settings"],
             effective, fixed["from"], fixed["federation"], fixed["submittedAt"], status["startedAt"],
             status["endedAt"], result.get("version"), result.get("digest"), result.get("bestVersion"), folder,
             fixed.get("task", "training"), until, job, status.get("name") or None, status.get("tags") or {},
-            is_running and bool(status.get("paused")), opened, status.get("downloadedBytes") or {})
+            is_running and bool(status.get("paused")), opened, status.get("downloadedBytes") or {},
+            origin.get("submitter", OPERATOR), origin.get("statistics"), status.get("serverReleases", []),
+            used)
     except (KeyError, TypeError, AttributeError) as problem:
         raise AnabranchError(f"{folder} is damaged ({problem!r}): restore it from a backup") from None

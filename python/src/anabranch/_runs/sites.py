@@ -16,14 +16,18 @@ FILE = "sites.json"
 
 def stored_sites(store: pathlib.Path, is_current: bool) -> list[Document]:
     """is_current: whether the server is running. Otherwise nobody knows which sites are online"""
+    return rows_of(documents.read(store / FILE), is_current, store / FILE)
+
+
+def rows_of(listing: Document, is_current: bool, source: object) -> list[Document]:
     try:
         return [{"site": site["name"], "state": _state(site["state"], is_current),
                  "last_seen": site.get("lastSeen"), "release": site.get("release"),
                  "runs": {each["id"]: each["state"] for each in site.get("runs") or ()},
                  "awaiting_approval": [each["run"] for each in site.get("awaitingApproval") or ()],
-                 "last_error": site.get("lastError")} for site in documents.read(store / FILE)["sites"]]
+                 "last_error": site.get("lastError")} for site in listing["sites"]]
     except (KeyError, TypeError, AttributeError) as problem:
-        raise AnabranchError(f"{store / FILE} is damaged ({problem!r}): restart the server") from None
+        raise AnabranchError(f"{source} is damaged ({problem!r}): restart the server") from None
 
 
 def _state(stored: str, is_current: bool) -> str:

@@ -7,8 +7,9 @@ import base64
 import contextlib
 import dataclasses
 import pathlib
+import tempfile
 import warnings
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from anabranch._analysis import kinds
@@ -28,7 +29,9 @@ from anabranch._base.randomness import seeded
 from anabranch._model.model import model_of
 from anabranch._runs.features import Features
 from anabranch._runs.manager import Manager
+from anabranch._runs.remote import Remote
 from anabranch._runs.run import Run, read_run
+from anabranch._runs.upload import Upload
 from anabranch._runs.weights import load_weights
 from anabranch._totals import layout_sums, outcomes
 from anabranch._totals.digits import MAX_SITES
@@ -44,25 +47,25 @@ MAX_INPUT_BYTES = 800 << 10
 
 
 class App(NamedTuple):
-    """Code with its settings, and the statistics that it gets."""
+    """Code with its settings, and the statistics that it gets, with the id of their run."""
 
     name: str
     archive: Archive
     signatures: Sequence[str]
     settings: dict[str, str]
-    statistics: Document | None
+    statistics: Document | None = None
+    statistics_run: int | None = None
 
     @staticmethod
-    def of_folder(folder: AppFolder, settings: Mapping[str, object] | None, statistics: Document | None
-                  ) -> App:
-        return App(folder.name, folder.archive, folder.signatures(), folder.settings(settings), statistics)
+    def of_folder(folder: AppFolder, settings: Mapping[str, object] | None) -> App:
+        return App(folder.name, folder.archive, folder.signatures(), folder.settings(settings))
 
     @staticmethod
     def of_run(run: Run) -> App:
-        statistics = run.folder / "input.json"
-        return App(run.app, Archive.read((run.folder / "app.tar").read_bytes(), run.code),
+        statistics = run._file("input.json")
+        return App(run.app, Archive.read(run._file("app.tar").read_bytes(), run.code),
                    documents.read(run.folder / "run.json")["signatures"], run.settings,
-                   documents.read(statistics) if statistics.exists() else None)
+                   documents.read(statistics) if statistics.exists() else None, run.statistics)
 
 
 class Weights(NamedTuple):
@@ -70,16 +73,26 @@ class Weights(NamedTuple):
     file: pathlib.Path
 
 
+@dataclasses.dataclass
+class _Draft:
+    """A run whose initial model is being built. A researcher's gets its id only afterwards."""
+
+    id: int
+    sites: Collection[str]
+    settings: Mapping[str, str]
+    effective_settings: Mapping[str, str]
+
+
 class Submission:
     """Each method returns the id of a queued run, or leaves no run behind."""
 
-    def __init__(self, store: pathlib.Path, sites: Iterable[str] | None, name: str | None = None,
+    def __init__(self, store: pathlib.Path | Remote, sites: Iterable[str] | None, name: str | None = None,
                  tags: Mapping[str, object] | None = None) -> None:
         if not isinstance(tags, Mapping | None):
             raise AnabranchError(f"tags is {tags!r}, but must be a dict such as {{'study': 'sepsis'}}")
         texts = {str(key): "" if value is None else str(value) for key, value in (tags or {}).items()}
         self._labels = {key: value for key, value in (("name", name and str(name)), ("tags", texts)) if value}
-        self._store, self._manager = store, Manager(store)
+        self._store, self._manager = store, store if isinstance(store, Remote) else Manager(store)
         self._sites = [sites] if isinstance(sites, str) else [] if sites is None else list(sites)
         if sites is not None and not self._sites:
             raise AnabranchError("the list of sites is empty: name some, or leave it out for all")
@@ -150,33 +163,58 @@ class Submission:
 
     @contextlib.contextmanager
     def _created(self, task: str, name: str, settings: Mapping[str, str], data: Document | None,
-                 app: App | None = None, origin: str | None = None) -> Iterator[tuple[Run, Invitation]]:
-        answer = self._manager.send(
-            "submit", task=task, app=name, archive=_text(app.archive.content if app else b""),
-            input=data and _text(documents.encode(data)), signatures=app.signatures if app else [],
-            sites=self._sites, settings=settings, **{"from": origin}, **self._labels)
+                 app: App | None = None, origin: str | None = None
+                 ) -> Iterator[tuple[_Draft, Invitation | Upload]]:
+        request = {"task": task, "app": name, "archive": _text(app.archive.content if app else b""),
+                   "input": data and _text(documents.encode(data)), "signatures": app.signatures if app
+                   else [],
+                   "sites": self._sites, "settings": settings, "from": origin,
+                   "statistics": app and app.statistics_run, **self._labels}
+        with (_uploaded(self._store, request) if isinstance(self._store, Remote)
+              else self._published(self._store, request)) as (run, where):
+            if task != "training" and len(run.sites) > MAX_SITES:
+                raise AnabranchError(f"exact totals are limited to {MAX_SITES} sites: choose some")
+            yield run, where
+
+    @contextlib.contextmanager
+    def _published(self, store: pathlib.Path, request: Document) -> Iterator[tuple[_Draft, Invitation]]:
+        manager = Manager(store)
+        answer = manager.send("submit", **request)
         try:
             if self._labels.keys() - answer.keys():
                 warnings.warn("a server of release 0.3 stores no name or tags: upgrade and restart it",
-                              AnabranchWarning, stacklevel=5)
+                              AnabranchWarning, stacklevel=7)
             for warning in answer["warnings"]:
-                warnings.warn(warning, AnabranchWarning, stacklevel=5)
-            run = read_run(self._store / str(answer["id"]))
-            if task != "training" and len(run.sites) > MAX_SITES:
-                raise AnabranchError(f"exact totals are limited to {MAX_SITES} sites: choose some")
-            yield run, self._manager.invitation(run.federation)
+                warnings.warn(warning, AnabranchWarning, stacklevel=7)
+            run = read_run(store / str(answer["id"]))
+            yield (_Draft(run.id, run.sites, run.settings, run.effective_settings),
+                   manager.invitation(run.federation))
         except BaseException as problem:
             with contextlib.suppress(AnabranchError):
-                self._manager.send(f"{answer['id']}/delete")
+                manager.send(f"{answer['id']}/delete")
             if isinstance(problem, Away):
                 raise AnabranchError(f"the model was not published ({problem}): submit again") from None
             raise
         # The server may have restarted during a long upload.
-        Manager(self._store).send(f"{run.id}/enqueue")
+        Manager(store).send(f"{run.id}/enqueue")
 
 
 @contextlib.contextmanager
-def _code(app: App, run: Run) -> Iterator[AppCode]:
+def _uploaded(remote: Remote, request: Document) -> Iterator[tuple[_Draft, Upload]]:
+    """The server checks the submission before the model is built, and creates the run once it has that."""
+    preview = remote.send("preview", **{**request, "archive": "", "input": None})
+    run = _Draft(0, preview["sites"], preview["settings"], preview["effective"])
+    with tempfile.TemporaryFile() as file:
+        upload = Upload(file, request, preview["maxBytes"])
+        yield run, upload
+        answer = upload.submit(remote.channel)
+    run.id = answer["id"]
+    for warning in answer["warnings"]:
+        warnings.warn(warning, AnabranchWarning, stacklevel=7)
+
+
+@contextlib.contextmanager
+def _code(app: App, run: _Draft) -> Iterator[AppCode]:
     with imported(app.archive) as module:
         yield AppCode(module, extra_of(run.settings), int(run.effective_settings["seed"]), app.statistics)
 
