@@ -15,7 +15,7 @@ from typing import Any
 
 
 class ConnectProxy(http.server.ThreadingHTTPServer):
-    """Listens on a free loopback port.
+    """Listens on a free port, by default on loopback.
 
     routes: the loopback port for each allowed HOST:PORT; other targets get 403
     login: USER:PASSWORD, if one is required
@@ -24,10 +24,11 @@ class ConnectProxy(http.server.ThreadingHTTPServer):
     uploaded: the bytes that clients have sent through tunnels
     """
 
-    def __init__(self, routes: dict[str, int], login: str = "", tls: ssl.SSLContext | None = None) -> None:
-        super().__init__(("127.0.0.1", 0), _Handler)
+    def __init__(self, routes: dict[str, int], login: str = "", tls: ssl.SSLContext | None = None,
+                 host: str = "127.0.0.1") -> None:
+        super().__init__((host, 0), _Handler)
         self.routes, self.login, self.tls = routes, login, tls
-        self.address = f"127.0.0.1:{self.server_port}"
+        self.address = f"{host}:{self.server_port}"
         self.tunnels: list[str] = []
         self.uploaded = 0
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()

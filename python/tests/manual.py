@@ -14,6 +14,7 @@ BLOCK = re.compile(r"^ *```py(?:thon3?)?\b[^\n]*\n(.*?)^ *```", re.DOTALL | re.M
 RUN_ELSEWHERE = [
     ("docs/analyses.md", "python/tests/test_analyses_in_runs.py", ["def analyze("]),
     ("docs/analyses.md", "python/tests/test_exact_sums.py", ["simulate_analysis("]),
+    ("docs/exports.md", "python/tests/test_exports.py", ["load_export("]),
     ("docs/extending.md", "python/tests/test_plugins.py", ["fednova"]),
     ("docs/fine-tuning.md", "python/tests/test_fine_tuning_page.py",
      ["def load_base(", "anabranch.publish(", "anabranch.join(", "export_adapter(", "anabranch.follow("]),

@@ -45,11 +45,21 @@ def load_data(paths: dict[str, Path], extra: dict[str, str]) -> dict[str, Any]:
 
 def read_rows(path: Path) -> tuple[np.ndarray, np.ndarray]:
     table = anabranch.read_table(path, FEATURES, {LABEL: CLASSES}, categorical_features=CATEGORIES)
+    return encode(table), table[LABEL].to_numpy()
+
+
+def encode(table: Any) -> np.ndarray:
     center, spread = np.transpose(list(FEATURES.values()))
     scaled = ((table[list(FEATURES)] - center) / spread).fillna(0)
     indicators = [table[name] == value for name, values in CATEGORIES.items() for value in values]
-    x = np.column_stack([scaled, *indicators])
-    return x, table[LABEL].to_numpy()
+    return np.column_stack([scaled, *indicators])
+
+
+def predict(model: Weights, path: Path, extra: dict[str, str]) -> dict[str, np.ndarray]:
+    """Scores new rows for `anabranch predict`. They need no label."""
+    table = anabranch.read_table(path, FEATURES, categorical_features=CATEGORIES)
+    probabilities = model.predict(encode(table))
+    return {f"{LABEL}={value}": column for value, column in zip(CLASSES, probabilities.T, strict=True)}
 
 
 def fit(model: Weights, ask: anabranch.Ask, x: np.ndarray, y: np.ndarray) -> None:

@@ -17,7 +17,7 @@ from anabranch.errors import AnabranchError, AnabranchWarning
 
 # Each is a function in this module of the package, which is imported only when it is needed.
 COMMANDS = {"new": "app_commands", "simulate": "app_commands", "run": "run_command", "site": "site_command",
-            "sign": "app_commands"}
+            "sign": "app_commands", "predict": "predict_command"}
 _format_warning = warnings.formatwarning
 
 

@@ -14,6 +14,7 @@ from anabranch._apps.site_config import FILE, SiteConfig
 from anabranch._base import shell_words
 from anabranch._commands import site_runs
 from anabranch._commands.site_check import check
+from anabranch._commands.site_export import export
 from anabranch._commands.site_status import print_status
 from anabranch._daemon import review
 from anabranch._daemon.service import serve
@@ -29,12 +30,13 @@ USAGE = """
   %(prog)s reject SHA256        never run this code, and stop it if it is running
   %(prog)s confirm FINGERPRINT  accept the keys for secure aggregation
   %(prog)s decline RUN          stay out of one run, and stop it if it is running
+  %(prog)s export RUN           write a finished run to the folder --output, for 'anabranch predict'
   %(prog)s prune [RUN]          delete the models and logs of one run, or of all old runs"""
-WITH_VALUE = "approve", "reject", "confirm", "decline"
+WITH_VALUE = "approve", "reject", "confirm", "decline", "export"
 OPTIONAL_VALUE = "review", "prune"
 ACTIONS = "status", "check", *WITH_VALUE, *OPTIONAL_VALUE
 OWN_OPTIONS = {"format": "status", "reason": "decline", "undo": "decline", "older_than": "prune",
-               "dry_run": "prune"}
+               "dry_run": "prune", "output": "export"}
 
 
 def _parser() -> argparse.ArgumentParser:
@@ -49,6 +51,7 @@ def _parser() -> argparse.ArgumentParser:
     parser.add_argument("--reason", metavar="TEXT", help="for decline: what the operator is told")
     parser.add_argument("--undo", action="store_true", default=None,
                         help="for decline: take part in the run after all")
+    parser.add_argument("--output", metavar="DIR", type=pathlib.Path, help="for export: a new folder")
     parser.add_argument("--older-than", metavar="DAYS", type=_days,
                         help=f"for prune: the age of an old run (default: {site_runs.DEFAULT_DAYS})")
     parser.add_argument("--dry-run", action="store_true", default=None,
@@ -75,6 +78,8 @@ def _parse(arguments: Sequence[str]) -> argparse.Namespace:
     for option, action in OWN_OPTIONS.items():
         if getattr(given, option) is not None and given.action != action:
             parser.error(f"--{option.replace('_', '-')} is an option of {action}")
+    if given.action == "export" and not given.output:
+        parser.error("export needs --output")
     if given.value and given.older_than is not None:
         parser.error("prune takes a run or --older-than, but not both")
     return given
@@ -99,6 +104,8 @@ def site(program: str, arguments: Sequence[str]) -> None:
         print(_review(config, folder, given.value, f"{program} site{option}"))
     elif given.action == "decline":
         site_runs.decline(folder, given.value, given.reason or "", bool(given.undo))
+    elif given.action == "export":
+        export(folder, config, given.value, given.output.expanduser())
     elif given.action == "prune":
         site_runs.prune(folder, given.value, given.older_than, bool(given.dry_run))
     elif given.action == "confirm":

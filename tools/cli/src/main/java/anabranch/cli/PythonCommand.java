@@ -15,6 +15,7 @@ record PythonCommand(String name) implements Callable<Integer> {
     add(root, "new", "Write a working app to start from.");
     add(root, "simulate", "Run an app on this machine, with simulated sites.");
     add(root, "run", "Submit, list, show, compare, stop, export and delete runs.");
+    add(root, "predict", "Score new rows with an exported run.");
     add(root, "site", "Take part in a server's runs, and review and approve their code.");
     add(root, "sign", "Sign an app as a reviewer.");
   }

@@ -1,0 +1,71 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`anabranch predict`."""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import pathlib
+import sys
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import numpy as np
+
+from anabranch._base.tabulation import Lines, write_csv
+from anabranch._runs.exported import ExportedRun, load_export
+from anabranch._runs.run import VERSIONS
+from anabranch.errors import AnabranchError
+
+COLUMN = "prediction"
+
+
+def predict(program: str, arguments: Sequence[str]) -> None:
+    parser = argparse.ArgumentParser(
+        "anabranch predict", description="Score new rows with an exported run, and print them as CSV. This "
+                                         "runs the app's code. See docs/exports.md.")
+    parser.add_argument("folder", metavar="FOLDER", help="from 'run export' or 'site export'")
+    parser.add_argument("file", metavar="FILE", type=pathlib.Path, help="the new rows")
+    parser.add_argument("--output", metavar="FILE", type=pathlib.Path, help="write the CSV to this new file")
+    parser.add_argument("--model", choices=VERSIONS, default="final", help="which model (default: final)")
+    parser.add_argument("--code", metavar="SHA256", help="refuse any code but this, which you have reviewed")
+    given = parser.parse_args(arguments)
+    if given.output and given.output.exists():
+        raise AnabranchError(f"{given.output} already exists: choose another output")
+    with contextlib.redirect_stdout(sys.stderr):  # the app may print
+        exported = load_export(given.folder, version=given.model, code=given.code)
+        columns = _columns(exported.predict(given.file), _classes(exported))
+    lines: Lines = [["row", *columns],
+                    *([row, *cells] for row, cells in enumerate(zip(*columns.values(), strict=True), 1))]
+    if given.output:
+        with given.output.open("x", encoding="utf-8", newline="") as stream:
+            write_csv(lines, stream)
+    else:
+        write_csv(lines, sys.stdout)
+
+
+def _classes(exported: ExportedRun) -> Sequence[object]:
+    analysis = exported.model.analysis if exported.run.task == "analysis" else {}
+    return list((analysis.get("categories") or {}).get(analysis.get("outcome"), ()))
+
+
+def _columns(predicted: Any, classes: Sequence[object]) -> dict[str, list[Any]]:
+    """A value for each row in each column. An array with several gives one column for each class."""
+    is_named = isinstance(predicted, Mapping) or hasattr(predicted, "columns")
+    columns = {}
+    for name, values in predicted.items() if is_named else [(COLUMN, predicted)]:
+        if hasattr(values, "detach"):  # NumPy has no bfloat16
+            values = (values.detach().double() if values.is_floating_point() else values).cpu()
+        array = np.asarray(values)
+        if array.ndim not in (1, 2):
+            raise AnabranchError("predict must return one value or one row of values for each row, or a dict "
+                                 "or "
+                                 f"DataFrame of those, but {name} has the shape {array.shape}")
+        matrix = array.reshape(len(array), 1) if array.ndim == 1 else array
+        labels = classes if len(classes) == matrix.shape[1] else range(matrix.shape[1])
+        for label, column in zip(labels, matrix.T.tolist(), strict=True):
+            columns[f"{name}_{label}" if matrix.shape[1] > 1 else str(name)] = [
+                None if isinstance(cell, float) and np.isnan(cell) else cell for cell in column]
+    if len(set(map(len, columns.values()))) != 1:
+        raise AnabranchError("predict must return at least one column, and all of the same length")
+    return columns

@@ -1,0 +1,191 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Loads exported folders and predicts with them, without a server."""
+
+import csv
+import hashlib
+import io
+import json
+import pathlib
+import shutil
+import subprocess
+import sys
+
+import numpy as np
+import pytest
+import torch
+from manual import example, needs_manual
+from safetensors.numpy import load_file, save_file
+
+import anabranch
+from anabranch import AnabranchError, AnabranchWarning
+from anabranch._apps.archive import Archive
+from anabranch._apps.scaffold import write_app
+from anabranch._base import documents
+from anabranch._commands.predict_command import predict
+from anabranch._commands.site_export import _convert
+from anabranch._daemon.worker import _save_tensors
+
+FIXTURES = pathlib.Path(__file__).parent / "fixtures"
+# The statistics are optional, so without them this app would give wrong scores and no error.
+SCALED = """
+import numpy as np
+
+import anabranch
+
+fit = print
+
+
+def load_data(paths, extra, statistics=None):
+    pass
+
+
+def make_model(extra):
+    return {"w": np.zeros(2, np.float32)}
+
+
+def predict(model, path, extra, statistics=None):
+    from link import apply
+
+    print("scoring")
+    table = anabranch.read_table(path, ["age", "income"])
+    if statistics is not None:
+        table = (table - statistics["mean"]) / statistics["std"]
+    return apply(table[["age", "income"]].to_numpy() @ model["w"], float(extra["scale"]))
+"""
+STATISTICS = {"rows": 90, "sites": ["a"], "columns": [{"column": "age", "mean": 50.0, "std": 10.0},
+                                                      {"column": "income", "mean": 4e4, "std": 2e4}]}
+
+
+def exported(tmp_path, files, weights, statistics=None, **definition):
+    """Exports a stored training run whose code, weights and statistics have been replaced."""
+    state = shutil.copytree(FIXTURES / "runs-1", tmp_path / "state")
+    folder, archive = state / "run-store/8", Archive.of(files)
+    (folder / "app.tar").write_bytes(archive.content)
+    save_file(weights, folder / "final.safetensors")
+    if statistics:
+        (folder / "input.json").write_bytes(documents.encode(statistics))
+        definition["input"] = hashlib.sha256(documents.encode(statistics)).hexdigest()
+    documents.write(folder / "run.json",
+                    documents.read(folder / "run.json") | {"code": archive.sha256, **definition})
+    anabranch.Runs(state).export(8, tmp_path / "export")
+    shutil.rmtree(state)
+    return tmp_path / "export"
+
+
+@pytest.fixture
+def scaled(tmp_path):
+    (tmp_path / "new.csv").write_bytes("\ufeffincome;Station;age\r\n60000,5;Süd;30\r\n;Nord;70\r\n".encode())
+    return exported(tmp_path, {"app.py": SCALED, "link.py": "def apply(x, scale):\n    return scale * x\n"},
+                    {"w": np.array([2, -1], np.float32)}, STATISTICS, settings={"training.extra.scale": "3"})
+
+
+def test_new_rows_get_the_statistics_and_settings_of_the_run(scaled, tmp_path, capsys):
+    predict("anabranch", [str(scaled), str(tmp_path / "new.csv")])
+    rows = list(csv.reader(io.StringIO(capsys.readouterr().out)))
+    assert rows[0] == ["row", "prediction"] and rows[2] == ["2", ""]
+    assert float(rows[1][1]) == pytest.approx(3 * (2 * (30 - 50) / 10 - (60000.5 - 4e4) / 2e4), rel=1e-12)
+    assert anabranch.load_export(scaled).statistics["mean"]["age"] == 50 and "link" not in sys.modules
+
+
+@needs_manual
+def test_the_manuals_example(scaled, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    scaled.rename("result")
+    (tmp_path / "new.csv").rename("new-patients.csv")
+    exec(example("docs/exports.md", "load_export("), names := {})
+    assert names["risks"][0] == pytest.approx(-15.000075) and names["settings"]["training.extra.scale"] == "3"
+
+
+def test_two_exports_keep_their_own_modules(scaled, tmp_path):
+    other = exported(tmp_path / "other",
+                     {"app.py": SCALED, "link.py": "def apply(x, scale):\n    return -x\n"},
+                     {"w": np.array([1, 0], np.float32)}, settings={"training.extra.scale": "3"})
+    first, second = anabranch.load_export(scaled), anabranch.load_export(other)
+    assert [each.predict(tmp_path / "new.csv")[0] for each in (second, first, second)] == pytest.approx(
+        [-30, -15.000075, -30])
+
+
+@pytest.mark.parametrize(("file", "content", "message"), [
+    ("app.tar", Archive.of({"app.py": "raise SystemExit('it has run')"}).content, "is not the code of run 8"),
+    ("input.json", documents.encode(STATISTICS | {"rows": 91}), "does not have the statistics"),
+    ("input.json", None, "lacks input.json"), ("run.json", None, "is not the folder of an exported run"),
+    ("final.safetensors", b"half", "is not a safetensors file")], ids=lambda each: str(each)[:12])
+def test_a_changed_or_incomplete_folder_is_refused(scaled, file, content, message):
+    (scaled / file).unlink()
+    if content:
+        (scaled / file).write_bytes(content)
+    with pytest.raises(AnabranchError, match=message):
+        anabranch.load_export(scaled)
+
+
+def test_only_the_reviewed_code_is_loaded(scaled):
+    code = json.loads((scaled / "run.json").read_text())["code"]
+    assert anabranch.load_export(scaled, code=code.upper()).model["w"].tolist() == [2, -1]
+    with pytest.raises(AnabranchError, match=f"has the SHA-256 {code}, and not 0"):
+        anabranch.load_export(scaled, code="0" * 64)
+
+
+def test_the_template_scores_rows_without_labels_in_evaluation_mode(tmp_path):
+    write_app(app := tmp_path / "risk")
+    namespace = {}
+    exec(source := (app / "app.py").read_text(), namespace)
+    model = namespace["make_model"]({"features": "4", "hidden": "5"})
+    x, _ = namespace["read_rows"](app / "sites/site-1/test.csv")
+    model(3 * x + 1)  # moves the running statistics
+    folder = exported(tmp_path, {"app.py": source}, {key: each.numpy() for key,
+                                                     each in model.state_dict().items()},
+                      settings={"training.extra.features": "4", "training.extra.hidden": "5"})
+    np.savetxt(tmp_path / "new.csv", x[:1], delimiter=",", header="a,b,c,d")
+    predict("anabranch", [str(folder), str(tmp_path / "new.csv"), "--output", str(tmp_path / "out.csv")])
+    (row,) = csv.DictReader((tmp_path / "out.csv").open())
+    assert float(row["probability"]) == torch.sigmoid(model.eval()(x[:1])).item()
+    with pytest.raises(AnabranchError, match="already exists"):
+        predict("anabranch", [str(folder), str(tmp_path / "new.csv"), "--output", str(tmp_path / "out.csv")])
+
+
+def test_a_run_of_release_0_3_loads_and_says_that_it_cannot_predict(tmp_path):
+    anabranch.Runs(shutil.copytree(FIXTURES / "runs-1", tmp_path / "state")).export(8, tmp_path / "old")
+    loaded = anabranch.load_export(tmp_path / "old", version="best")
+    assert np.array_equal(loaded.model["w"], load_file(tmp_path / "old/best.safetensors")["w"])
+    done = subprocess.run([sys.executable, "-m", "anabranch", "predict", tmp_path / "old", __file__],
+                          capture_output=True, text=True)
+    assert done.returncode == 1 and "defines no predict(model, path, extra)" in done.stderr
+
+
+def test_the_report_has_the_runs_facts_as_text(tmp_path):
+    folder = exported(tmp_path, {"app.py": SCALED}, {"w": np.zeros(2)}, STATISTICS, app="<script>x</script>",
+                      origin={"submitter": "alice", "statistics": 3})
+    page = (folder / "report.html").read_text("utf-8")
+    last = json.loads((folder / "reports.jsonl").read_text().splitlines()[-1])["metrics"]["heldOutScore"]
+    assert "<script" not in page and "&lt;script&gt;x" in page and "<polyline" in page
+    for fact in "by alice", "statistics of run 3: 90 rows", "no differential privacy", f"<td>{last:.4g}</td>":
+        assert fact in page
+
+
+@pytest.mark.parametrize("run", [2, 3, 4, 5, 6, 9, 10])
+def test_every_stored_run_gets_a_report_and_an_audit_entry(tmp_path, run):
+    runs = anabranch.Runs(shutil.copytree(FIXTURES / "runs-1", tmp_path / "state"))
+    runs.export(run, tmp_path / "out")
+    assert f"<h1>Run {run}: " in (tmp_path / "out/report.html").read_text("utf-8")
+    assert [(row["action"], row["run"], row["detail"]) for row in runs.audit_log()] == [("exported", run,
+                                                                                         "folder")]
+
+
+def test_the_audit_record_continues_after_a_line_that_a_crash_has_cut(tmp_path):
+    runs = anabranch.Runs(state := shutil.copytree(FIXTURES / "runs-1", tmp_path / "state"))
+    (state / "run-store/audit.jsonl").write_bytes('{"format":1,"who":"ü'.encode()[:-1])
+    runs.export(8, tmp_path / "model.safetensors", version="best")
+    with pytest.warns(AnabranchWarning, match="line 1 of"):
+        assert [row["detail"] for row in runs.audit_log()] == ["best model"]
+
+
+def test_a_sites_weights_become_an_equal_safetensors_file(tmp_path):
+    model = torch.nn.Sequential(torch.nn.Linear(3, 2).half(), torch.nn.BatchNorm1d(2),
+                                torch.nn.Linear(2, 2).bfloat16())
+    model.register_buffer("mask", torch.tensor([True, False]))
+    _save_tensors(model, tmp_path / "model.npz")
+    _convert(tmp_path / "model.npz", tmp_path / "model.safetensors")
+    converted = load_file(tmp_path / "model.safetensors")
+    assert converted.keys() == model.state_dict().keys()
+    for name, tensor in model.state_dict().items():
+        assert converted[name].tolist() == tensor.tolist()
