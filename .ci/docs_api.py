@@ -20,7 +20,7 @@ SECTIONS = {
     "Reading data": ["read_table"],
     "Simulation": ["simulate", "simulate_statistics"],
     "Publishing and reading models": ["publish", "follow", "ModelVersion", "export_adapter", "Invitation"],
-    "Managing runs": ["Runs", "Run"],
+    "Managing runs": ["Runs", "Run", "load_export", "ExportedRun"],
     "Analyses": ["simulate_analysis", "replay_analysis", "AnalysisResult", "RegressionResult",
                  "SurvivalResult", "BoostingResult"],
     "Privacy": ["PrivacyFloor", "dp_sgd"],

@@ -59,6 +59,8 @@ nav:
       - Secure aggregation: docs/secure-aggregation.md
   - Guides:
       - Runs: docs/runs.md
+      - Researchers: docs/researchers.md
+      - Using and tracing results: docs/exports.md
       - Dashboard: docs/dashboard.md
       - Apps: docs/apps.md
       - Running a site: docs/sites.md

@@ -233,14 +233,16 @@ for site in "hospital-1", "hospital-2":
         with Firewall(self.advertised, self.bound):
             sites = [self.approve(site, number) for number, site in enumerate((self.direct, self.proxied), 1)]
             self.assertRegex(self.operator.run(FOLLOW), "final version +10")
-            self.assertRegex(self.operator.run(COMPARE), r"\n1 +risk +finished +10 +16 .*\n2 .* 5 +64 ")
+            compared = self.operator.run(COMPARE)
+            self.assertRegex(compared, r"\n1 +risk +finished +10 +16 .*\n2 .* 5 +64 ")
+            self.assertRegex(compared, r"\nrow,probability\n1,0\.\d+\n2,")
             for site in sites:
                 site.await_output(r"run 2 \(risk\): finished")
                 site.process.terminate()
                 site.finish()
         self.operator.run("""python -c '
 import glob, numpy, safetensors.numpy
-exported = safetensors.numpy.load_file("model.safetensors")
+exported = safetensors.numpy.load_file("result/final.safetensors")
 one, other = map(numpy.load, glob.glob("../hospital-?/study/site-state/runs/2-*/model.npz"))
 assert exported and all((kept[name] == exported[name]).all() for name in exported
                         for kept in (one, other))'""")
