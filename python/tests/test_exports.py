@@ -118,6 +118,29 @@ def test_a_changed_or_incomplete_folder_is_refused(scaled, file, content, messag
         anabranch.load_export(scaled)
 
 
+def test_a_site_scores_files_in_the_format_that_it_has_stated(scaled, tmp_path, capsys, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    for name in "test.csv", "later.csv":
+        (tmp_path / name).write_text("Alter,income\n30,40000\n-99,40000\n")
+    (tmp_path / "site.yaml").write_text(
+        "data: {test: test.csv}\ntables: {test: {missing: [-99], rename: {Alter: age}}}")
+    for arguments in ["test.csv"], ["later.csv", "--dataset=test"]:
+        predict("anabranch", [str(scaled), *arguments])
+        assert capsys.readouterr().out == "row,prediction\n1,-12.0\n2,\n"
+    with pytest.warns(AnabranchWarning, match="pass --dataset test"):
+        predict("anabranch", [str(scaled), "new.csv"])
+
+
+def test_the_export_of_an_unfinished_run_says_that_it_has_no_model(tmp_path):
+    runs = anabranch.Runs(state := shutil.copytree(FIXTURES / "runs-1", tmp_path / "state"))
+    status = state / "run-store/8/status.json"
+    documents.write(status, documents.read(status) | {"state": "RUNNING"})
+    with pytest.warns(AnabranchWarning, match="run 8 is running, so the folder has no model"):
+        runs.export(8, tmp_path / "early")
+    with pytest.raises(AnabranchError, match="exported while run 8 was running.*export it again"):
+        anabranch.load_export(tmp_path / "early")
+
+
 def test_only_the_reviewed_code_is_loaded(scaled):
     code = json.loads((scaled / "run.json").read_text())["code"]
     assert anabranch.load_export(scaled, code=code.upper()).model["w"].tolist() == [2, -1]
@@ -162,13 +185,14 @@ def test_the_report_has_the_runs_facts_as_text(tmp_path):
         assert fact in page
 
 
+@pytest.mark.filterwarnings("ignore:run 10 is running")
 @pytest.mark.parametrize("run", [2, 3, 4, 5, 6, 9, 10])
 def test_every_stored_run_gets_a_report_and_an_audit_entry(tmp_path, run):
     runs = anabranch.Runs(shutil.copytree(FIXTURES / "runs-1", tmp_path / "state"))
     runs.export(run, tmp_path / "out")
     assert f"<h1>Run {run}: " in (tmp_path / "out/report.html").read_text("utf-8")
-    assert [(row["action"], row["run"], row["detail"]) for row in runs.audit_log()] == [("exported", run,
-                                                                                         "folder")]
+    entry, = runs.audit_log()
+    assert (entry["action"], entry["run"], entry["detail"]) == ("exported", run, "folder")
 
 
 def test_the_audit_record_continues_after_a_line_that_a_crash_has_cut(tmp_path):

@@ -85,7 +85,7 @@ def test_a_change_during_a_run_is_reported_with_the_first_digest(images, tmp_pat
     time.sleep(0.02)  # a file system's clock is coarse
     change(images)
     assert run.finished() == first | ({"dataChanged": True} if is_reported else {})
-    assert ["data.train have changed during run 1" in line for line in run.said] == [True] * is_reported
+    assert ["data.train has changed during run 1" in line for line in run.said] == [True] * is_reported
     assert run.watch.report(False)["uid"].keys() == {"release", "packages"}
 
 

@@ -5,17 +5,22 @@ from __future__ import annotations
 
 import argparse
 import contextlib
+import dataclasses
+import os
 import pathlib
 import sys
+import warnings
 from collections.abc import Mapping, Sequence
 from typing import Any
 
 import numpy as np
 
+from anabranch._apps.site_config import FILE, SiteConfig
 from anabranch._base.tabulation import Lines, write_csv
 from anabranch._runs.exported import ExportedRun, load_export
 from anabranch._runs.run import VERSIONS
-from anabranch.errors import AnabranchError
+from anabranch._totals.table_format import TableFormat, Tables, declared, format_of
+from anabranch.errors import AnabranchError, AnabranchWarning
 
 COLUMN = "prediction"
 
@@ -29,10 +34,13 @@ def predict(program: str, arguments: Sequence[str]) -> None:
     parser.add_argument("--output", metavar="FILE", type=pathlib.Path, help="write the CSV to this new file")
     parser.add_argument("--model", choices=VERSIONS, default="final", help="which model (default: final)")
     parser.add_argument("--code", metavar="SHA256", help="refuse any code but this, which you have reviewed")
+    parser.add_argument("--dataset", metavar="NAME",
+                        help=f"read FILE in the format that {FILE} in this folder states for data.NAME")
     given = parser.parse_args(arguments)
     if given.output and given.output.exists():
         raise AnabranchError(f"{given.output} already exists: choose another output")
-    with contextlib.redirect_stdout(sys.stderr):  # the app may print
+    with declared(_formats(given.file,
+                           given.dataset)), contextlib.redirect_stdout(sys.stderr):  # the app may print
         exported = load_export(given.folder, version=given.model, code=given.code)
         columns = _columns(exported.predict(given.file), _classes(exported))
     lines: Lines = [["row", *columns],
@@ -42,6 +50,24 @@ def predict(program: str, arguments: Sequence[str]) -> None:
             write_csv(lines, stream)
     else:
         write_csv(lines, sys.stdout)
+
+
+def _formats(file: pathlib.Path, dataset: str | None) -> Tables:
+    """At a site, a missing code must not pass for a number here either."""
+    if dataset is None and not os.path.exists(FILE):
+        return {}
+    config = SiteConfig.read(FILE)
+    if dataset is not None and dataset not in config.data:
+        raise AnabranchError(f"{config.file} has no data.{dataset}")
+    with declared(config.tables):
+        if dataset is not None:
+            stated = dataclasses.asdict(format_of(config.data[dataset]))
+            return {os.path.abspath(file): {key: stated[key] for key in stated if key != "is_shared"}}
+        described = [name for name, path in config.data.items() if format_of(path) != TableFormat()]
+        if described and format_of(file) == TableFormat():
+            warnings.warn(f"{FILE} states no format for {file}. If it is like data.{described[0]}, pass "
+                          f"--dataset {described[0]}", AnabranchWarning, stacklevel=2)
+    return config.tables
 
 
 def _classes(exported: ExportedRun) -> Sequence[object]:

@@ -123,9 +123,8 @@ class ProvenanceWatch:
                 run.own = run.own | self._data(run.own, datasets, inputs["readAt"])
                 run.scan_at = time.monotonic() + max(SCAN_SECONDS, 20 * (time.monotonic() - began))
                 if run.own.get("dataChanged") and not before.get("dataChanged"):
-                    self._say(f"warning: the files of data.{', data.'.join(datasets)} have changed during "
-                              "run "
-                              f"{run.name}, so its result may rest on either version")
+                    self._say(f"warning: a file of data.{' or data.'.join(datasets)} has changed during run "
+                              f"{run.name}, so the result may rest on either version")
         own = run.own | {"isFinal": True} if is_final else run.own
         if own != before:
             with contextlib.suppress(OSError, AnabranchError):  # the server keeps it too

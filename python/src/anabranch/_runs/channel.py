@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
+import re
 import secrets
 import threading
 import time
@@ -83,10 +84,11 @@ class Channel:
                 raise Unanswered(f"the server does not answer, so it may not be running: {away}") from None
             except BaseException as problem:
                 self.close()
-                if isinstance(problem, AnabranchError) and "has no topic" in str(problem):
+                if isinstance(problem, AnabranchError) and re.search("has no topic|denies access",
+                                                                     str(problem)):
                     raise AnabranchError(
                         f"the server does not know {self._invitation.client} as a researcher or viewer: the "
-                        "invitation has been revoked or has another role, or run-manager has not been "
+                        "invitation has been revoked or is a site's, or run-manager has not been "
                         "started since it was written") from None
                 raise
 

@@ -221,7 +221,7 @@ class Runs:
                           settings: Mapping[str, object] | None = None, sites: Iterable[str] | None = None,
                           name: str | None = None, tags: Mapping[str, object] | None = None,
                           dataset: str | None = None) -> Run:
-        """Queues a run in which sites score a model on their test data. See docs/evaluation.md.
+        """Queues a run in which sites score a model on their test data. See docs/statistics.md.
 
         Args:
             model: A run, which stands for its final model, a string such as "3:best", or a safetensors file.
@@ -448,6 +448,8 @@ class Runs:
             tensorboard: A TensorBoard log directory for the metrics.
         """
         found, target = self.show(run), pathlib.Path(output).expanduser() if output else None
+        if found.state == "ending" and (self._remote or is_serving(self._store)):
+            found = self.wait(found, COMMAND_SECONDS)
         has_result = found.task != "training" and found.state == "finished" and (
             self._trusts(found) or not self._needs_code(found))
         result = result_of(found, found.task) if has_result else {}
@@ -465,6 +467,9 @@ class Runs:
             if self._remote:
                 self._remote.fetch_all(found)
             export_folder(found, result, target)
+            if found.state not in ENDED:
+                warnings.warn(f"run {found.id} is {found.state}, so the folder has no model or result yet",
+                              AnabranchWarning, stacklevel=2)
         if mlflow:
             tracking.to_mlflow(found, mlflow)
         if tensorboard:

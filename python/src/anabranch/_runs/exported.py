@@ -20,7 +20,7 @@ from anabranch._base import documents
 from anabranch._base.factory import built
 from anabranch._model.adapter import WEIGHTS as ADAPTER_WEIGHTS
 from anabranch._model.wrappers import unwrap
-from anabranch._runs.run import Run, read_run
+from anabranch._runs.run import ENDED, Run, read_run
 from anabranch._runs.weights import load_weights
 from anabranch._totals.summary import as_frame
 from anabranch.errors import AnabranchError
@@ -107,6 +107,9 @@ def load_export(folder: str | os.PathLike[str], *, version: str = "final", code:
     run = read_run(path)
     if run.task not in ("training", "analysis"):
         raise AnabranchError(f"run {run.id} has no model, because its task is {run.task}")
+    if run.state not in ENDED:
+        raise AnabranchError(f"{path} was exported while run {run.id} was {run.state}, so it has no model: "
+                             "export it again once the run has ended")
     if run.task == "analysis" and version != "final":
         raise AnabranchError(f"run {run.id} is an analysis, which has only its final model")
     if code is not None and code.strip().lower() != run.code:

@@ -28,6 +28,7 @@ body { font: 13px/1.35 system-ui, sans-serif; max-width: 800px; margin: 1.5em au
 h1 { font-size: 20px; margin: 0 } h2 { font-size: 14px; margin: 1em 0 .2em; border-bottom: 1px solid #ccc }
 table { border-collapse: collapse } p { margin: .3em 0 } .warning { color: #b00020 }
 th, td { padding: 0 1em 0 0; text-align: left; vertical-align: top; overflow-wrap: anywhere }
+ul { columns: 2; list-style: none; margin: 0; padding: 0; overflow-wrap: anywhere }
 figure { display: inline-block; margin: .4em 1em 0 0 } svg text { font-size: 10px; fill: #555 }
 @media print { body { margin: 0; font-size: 11px } }"""
 
@@ -48,7 +49,7 @@ def write_report(folder: pathlib.Path, run: Run, rounds: Sequence[Row], site: st
              "<h2>Protection</h2>", _pairs(_protection(run, rounds, epsilon)),
              "<h2>Results</h2>", *(_training(rounds, site) if run.task == "training"
                                    else _result(run, result)),
-             "<h2>Settings</h2>", _note(_settings(run))]
+             "<h2>Settings</h2>", _settings(run)]
     page = (f'<!DOCTYPE html>\n<html lang="en">\n<meta charset="utf-8">\n<title>{_text(title)}</title>\n'
             f"<style>{STYLE}\n</style>\n" + "\n".join(filter(None, parts)) + "\n</html>\n")
     (folder / FILE).write_text(page, "utf-8")
@@ -110,7 +111,8 @@ def _training(rounds: Sequence[Row], site: str | None) -> list[str]:
     source = f"the scores of {site}" if site else "weighted means of the sites' scores, and not pooled scores"
     return ["".join(_curve(name, curves[name]) for name in list(curves)[:MAX_CURVES]),
             _table(lines_of(scores)),
-            _note(f"These are {source}. A held-out score describes the version that its round started from.")]
+            _note(f"These are {source}. A held-out score describes the version that its round started from. "
+                  "For the final model's score, evaluate the run.")]
 
 
 def _is_number(value: object) -> bool:
@@ -153,7 +155,9 @@ def _result(run: Run, result: Document) -> list[str]:
 
 def _settings(run: Run) -> str:
     shown = {key: run.effective_settings[key] for key in ALWAYS_SHOWN if key in run.effective_settings}
-    return "; ".join(f"{key}={value}" for key, value in sorted((shown | run.settings).items()))
+    lines = "".join(f"<li>{_text(key)}: {_text(value)}" for key,
+                    value in sorted((shown | run.settings).items()))
+    return f"<ul>{lines}</ul>"
 
 
 def _pairs(pairs: Iterable[Sequence[object]]) -> str:

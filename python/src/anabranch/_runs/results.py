@@ -31,7 +31,8 @@ def result_of(run: Run, task: str) -> Document:
     if run.state != "finished":
         hint = ". A site of release 0.3 was offline at submission: submit the run again" * (
             OTHER_LAYOUT in run.reason)
-        raise AnabranchError(f"run {run.id} has no result ({run.state}): {run.reason}{hint}")
+        reason = run.reason or f"wait for it with 'anabranch run show {run.id} --wait'"
+        raise AnabranchError(f"run {run.id} has no result ({run.state}): {reason}{hint}")
     file = run._file("result.json")
     if file.exists():
         return documents.read(file)

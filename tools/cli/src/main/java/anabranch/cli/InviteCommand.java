@@ -373,7 +373,7 @@ final class InviteCommand implements Callable<Integer> {
       out.printf("In Python: anabranch.follow(\"%s\", model)%n", file);
     } else if (role == Role.OPENER) {
       out.printf(
-          "At the server: anabranch opener --invitation %s%n  for a directly published model, add --key KEY --members FILE%n",
+          "At the unmasking server: anabranch opener --invitation %s%n  for a directly published model, add --key KEY --members FILE%n",
           file);
     } else {
       boolean ownKey = config.signed() && withoutKey;

@@ -31,7 +31,7 @@ function addPlot(plots, title, x, y, xLabel) {
   const svg = figure.append("svg").attr("viewBox", [0, 0, width, height]).attr("role", "img").attr("aria-label", title);
   x.range([left, width - 10]);
   y.range([height - bottom, 8]);
-  svg.append("g").attr("transform", `translate(0,${height - bottom})`).call(d3.axisBottom(x).ticks(4));
+  svg.append("g").attr("transform", `translate(0,${height - bottom})`).call(d3.axisBottom(x).ticks(4, d3.max(x.domain(), Math.abs) >= 1e4 ? "~s" : undefined));
   svg.append("g").attr("transform", `translate(${left},0)`).call(d3.axisLeft(y).ticks(4));
   svg.append("text").attr("x", (left + width) / 2).attr("y", height - 4).attr("text-anchor", "middle")
     .attr("fill", "currentColor").text(xLabel);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.server.runs;
 
+import anabranch.protocol.model.Digest;
 import com.fasterxml.jackson.annotation.JsonInclude;
 import java.util.Collection;
 import java.util.HashMap;
@@ -67,7 +68,9 @@ record RunDefinition(
 
   /** For the audit record. */
   String summary() {
-    return "%s, %s, code %s, at %s".formatted(task, app, code, String.join(", ", sites));
+    boolean hasApp = !code.equals(Digest.ofContent(new byte[0], 0, 0).toHex());
+    return "%s, %s, %sat %s"
+        .formatted(task, app, hasApp ? "code " + code + ", " : "", String.join(", ", sites));
   }
 
   List<String> members() {
