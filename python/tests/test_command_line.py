@@ -4,6 +4,7 @@
 import importlib.metadata
 import pathlib
 import re
+import shutil
 import subprocess
 import sys
 
@@ -96,8 +97,8 @@ def test_the_version_is_printed_from_any_position(command, arguments):
 
 
 def test_export_keeps_its_own_version_option(command, tmp_path):
-    file = tmp_path / "best.safetensors"
-    assert command("run", "export", "4", "--version", "best", "--output", str(file), "--state", STATE)[0] == 0
+    file, state = tmp_path / "best.safetensors", str(shutil.copytree(STATE, tmp_path / "state"))
+    assert command("run", "export", "4", "--version", "best", "--output", str(file), "--state", state)[0] == 0
     assert file.read_bytes() == pathlib.Path(STATE, "run-store/4/best.safetensors").read_bytes()
     assert "need the server's jars" in command("model", "export", "--version", "best", jars=False)[0]
 

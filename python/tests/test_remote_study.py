@@ -6,6 +6,7 @@ import csv
 import io
 import json
 import os
+import socket
 import subprocess
 import sys
 import threading
@@ -24,6 +25,7 @@ from anabranch._apps.folder import AppFolder
 pytestmark = pytest.mark.full
 SITES = "north", "south", "west"
 COLUMNS = "mean_area", "mean_smoothness", "worst_texture", "worst_concavity"
+HOST = socket.gethostname().lower()  # a proxy is never used for the name localhost
 GATEWAY = "198.18.77.1"  # in the range that is reserved for tests
 APP = f"""
 import numpy as np
@@ -68,7 +70,7 @@ def predict(model, path, extra, statistics):
 
 @contextlib.contextmanager
 def namespace():
-    """Its only link leads to this machine, whose server listens on loopback."""
+    """Its only link leads to this machine, and it has no route to the server's name."""
     name = f"study-{os.getpid()}"
     if subprocess.run(["ip", "netns", "add", name]).returncode:
         pytest.skip("needs the right to create a network namespace")
@@ -102,10 +104,13 @@ def study(tmp_path_factory):
     table = data.data.rename(columns=lambda name: name.replace(" ", "_")).assign(benign=data.target)
     table = table[[*COLUMNS, "benign"]].sample(frac=1, random_state=1)
     with Study(tmp_path_factory.mktemp("remote")) as study, namespace() as study.namespace, \
-            contextlib.closing(ConnectProxy({f"localhost:{study.public}": study.public},
+            contextlib.closing(ConnectProxy({f"{HOST}:{study.public}": study.public},
                                             host=GATEWAY)) as proxy:
         study.proxy, study.tunnels, study.table = f"http://{proxy.address}", proxy.tunnels, table
-        study.serve()
+        study.start("operator", "serve", f"--address={HOST}:{study.public}", f"--port={study.page}",
+                    f"--bind=0.0.0.0:{study.public}", f"--web-port={study.web}",
+                    f"--set=kafka.bootstrap-servers=localhost:{study.local}")
+        study.said("operator", "for a model")
         study.app = write_app(study.home("alice") / "tumor", APP,
                               "round.limit: 4\ntraining.extra: {width: 4}")
         for site, rows in zip(SITES, (table[:60], table[60:200], table[200:]), strict=True):
@@ -136,7 +141,7 @@ def column(text):
 
 
 def test_statistics_two_experiments_an_evaluation_and_predictions(study):
-    confirming = threading.Thread(target=confirm_keys, args=(study,))
+    confirming = threading.Thread(target=confirm_keys, args=(study,), daemon=True)
     confirming.start()
     masked = "--set=protection.kind=masked"
     found = json.loads(study.researcher("run", "statistics", "train", "--numeric", *COLUMNS, masked,
@@ -173,7 +178,7 @@ def test_statistics_two_experiments_an_evaluation_and_predictions(study):
 def test_an_analysis_predicts_at_the_researcher_and_at_a_site(study):
     formula = "benign ~ mean_area + worst_texture"
     (study.home("alice") / "fit.yaml").write_text(
-        f"kind: glm\nfamily: binomial\ndataset: train\nformula: {formula}\n")
+        "kind: glm\nfamily: binomial\ndataset: train\noutcome: benign\nterms: [mean_area, worst_texture]\n")
     study.researcher("run", "analyze", "fit.yaml")
     run = study.runs.list()[-1].id
     study.researcher("run", "export", run, "--output=fit")

@@ -186,7 +186,7 @@ def test_a_request_needs_the_key_of_the_invitation(study):
 
 
 def test_a_sites_invitation_and_a_researchers_are_not_interchangeable(study):
-    with pytest.raises(AnabranchError, match="denies access"):
+    with pytest.raises(AnabranchError, match="does not know east as a researcher"):
         study.of("east").list()
     (study.home("alice") / "site.yaml").write_text("")
     assert "denies access" in study.command("alice", "site", "own.invite", status=1)
@@ -301,7 +301,7 @@ def test_runs_record_their_inputs_and_compare_shows_a_changed_file(study):
         (study.home(site) / "go").touch()
     later = finished(study.runs.submit(study.app))
     assert finished(held).provenance["east"]["data_changed"]
-    assert "have changed during run" in study.output("east")
+    assert "has changed during run" in study.output("east")
     assert "the data changed during the run at east" in study.command("operator", "run", "show", held.id)
     rows = study.of("victor").compare([first, later])
     assert [row["east.rows"] for row in rows] == [len(table),
