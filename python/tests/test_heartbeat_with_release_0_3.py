@@ -66,6 +66,7 @@ def test_this_server_lists_both_sites_and_takes_a_submission_of_release_0_3(tmp_
 
         subprocess.run([*older, "run", "submit", app], cwd=study.home("operator"), check=True)
         assert study.ended(1).state == "finished"
+        assert {site for site, own in study.runs.show(1).provenance.items() if own.get("data")} == {"new"}
         listing = subprocess.check_output([*older, "run", "list"], cwd=study.home("operator"), text=True)
         assert "finished" in listing
 
@@ -81,4 +82,5 @@ def test_a_server_of_release_0_3_ignores_the_heartbeat(tmp_path, older, monkeypa
         assert study.ended(study.runs.submit(app)).state == "finished"
         study.until(lambda: [each["runs"] for each in reports(study, "new")[-2:]] == [{}, {}])
         assert reports(study, "new")[-1]["heartbeatSeconds"] == 20
+        assert any(each.get("provenance") for each in reports(study, "new"))
         assert study.ended(study.runs.submit(app)).digest == study.runs.show(1).digest
