@@ -150,7 +150,7 @@ class UnresolvableRecordTest(unittest.TestCase):
             self.assert_refused(self_describing(json.dumps(schema), b""), problem)
 
     def test_record_of_7e029bc_names_the_migration(self) -> None:
-        with self.assertRaisesRegex(AnabranchError, "release 7e029bc.*anabranch migrate federation"):
+        with self.assertRaisesRegex(AnabranchError, "the preview release.*anabranch migrate federation"):
             THIS.decode(bytes.fromhex("c301608db6f0c76509f800"))
 
     def test_schema_limits_match_java(self) -> None:

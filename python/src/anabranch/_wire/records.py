@@ -73,8 +73,8 @@ class Records:
         """
         if value[len(MARK):HEADER_BYTES].hex() in LEGACY:
             raise AnabranchError(
-                "the federation was written by release 7e029bc. Its operator must copy it to the current "
-                "format with 'anabranch migrate federation'. See docs/migrating.md")
+                "the federation was written by the preview release (7e029bc). Its operator must copy it to "
+                "the current format with 'anabranch migrate federation'. See docs/migrating.md")
         try:
             return self._decode(value[:HEADER_BYTES], value[HEADER_BYTES:], branches)
         except Exception as problem:  # fastavro reports bad input with many unrelated types

@@ -59,7 +59,7 @@ record LegacyClientState(
       JsonNode tree = JSON.readTree(Files.readAllBytes(file));
       if (!matches(tree)) {
         throw new IOException(
-            "%s is not a client state of release 7e029bc: later states need no migration"
+            "%s is not a client state of the preview release (7e029bc): later states need no migration"
                 .formatted(file));
       }
       LegacyClientState state = JSON.treeToValue(tree, LegacyClientState.class);

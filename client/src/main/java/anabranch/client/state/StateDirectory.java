@@ -146,7 +146,7 @@ final class StateDirectory implements VectorStore, AutoCloseable {
       int format = tree.path("format").asInt();
       if ((format == 1 || format == 2) && tree.has("session") && !tree.has("vectors")) {
         throw new StateException(
-            ("%s was written by release 7e029bc. Convert it with 'anabranch migrate client',"
+            ("%s was written by the preview release (7e029bc). Convert it with 'anabranch migrate client',"
                     + " which leaves the original intact. See docs/migrating.md")
                 .formatted(file));
       }

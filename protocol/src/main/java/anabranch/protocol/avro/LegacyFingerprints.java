@@ -9,7 +9,7 @@ import java.util.Set;
 public final class LegacyFingerprints {
   /** What to tell a user who points this release at topics of 7e029bc. */
   public static final String ADVICE =
-      "the federation was written by release 7e029bc. Copy it to the current format with"
+      "the federation was written by the preview release (7e029bc). Copy it to the current format with"
           + " 'anabranch migrate federation', which leaves the original intact, and run the job"
           + " and all clients with the current release. See docs/migrating.md";
 

@@ -38,7 +38,7 @@ final class LegacySchema {
     if (!LegacyFingerprints.match(bytes)
         || ByteBuffer.wrap(bytes).order(ByteOrder.LITTLE_ENDIAN).getLong(2) != fingerprint) {
       throw new UnreadableRecordException(
-          "the record is not a %s of release 7e029bc".formatted(schema.getName()));
+          "the record is not a %s of the preview release (7e029bc)".formatted(schema.getName()));
     }
     BinaryDecoder body =
         DecoderFactory.get().binaryDecoder(bytes, HEADER_BYTES, bytes.length - HEADER_BYTES, null);
@@ -50,7 +50,7 @@ final class LegacySchema {
       return record;
     } catch (IOException | RuntimeException e) {
       throw new UnreadableRecordException(
-          "a %s of release 7e029bc is damaged: %s".formatted(schema.getName(), e));
+          "a %s of the preview release (7e029bc) is damaged: %s".formatted(schema.getName(), e));
     }
   }
 

@@ -94,7 +94,7 @@ final class MigrateFederationCommand implements Callable<Integer> {
         .orElseThrow(
             () ->
                 new IllegalStateException(
-                    ("%s has no federation '%s' of release 7e029bc: check --from and"
+                    ("%s has no federation '%s' of the preview release (7e029bc): check --from and"
                             + " --from-servers. Federations of later releases need no migration")
                         .formatted(connection.bootstrapServers(), from)));
   }
@@ -103,7 +103,7 @@ final class MigrateFederationCommand implements Callable<Integer> {
   private static void requireOtherTopics(KafkaConnection connection, FederationConfig config) {
     if (LegacyFederation.find(connection, config.topics()).isPresent()) {
       throw new IllegalStateException(
-          ("the topics of '%s' hold a federation of release 7e029bc and must stay unchanged: set"
+          ("the topics of '%s' hold a federation of the preview release (7e029bc) and must stay unchanged: set"
                   + " 'federation' in the configuration to a new name, or use another cluster")
               .formatted(config.federation()));
     }

@@ -30,7 +30,7 @@ public final class UnreadableStateException extends IllegalStateException {
   /** The state is of release 7e029bc, which has to be converted. */
   static UnreadableStateException needsMigration(Throwable cause) {
     return new UnreadableStateException(
-        "the checkpoint or savepoint was written by release 7e029bc. It has not been changed."
+        "the checkpoint or savepoint was written by the preview release (7e029bc). It has not been changed."
             + " Convert it with 'anabranch migrate federation --savepoint', and start from the"
             + " result. See docs/migrating.md",
         cause);

@@ -29,7 +29,7 @@ record LegacyCoordinator(Announcement snapshot, boolean loading, StageProgress s
     int format = in.readInt();
     if (format != FORMAT) {
       throw new IOException(
-          "its coordinator state has format %d, and release 7e029bc wrote format %d"
+          "its coordinator state has format %d, and the preview release (7e029bc) wrote format %d"
               .formatted(format, FORMAT));
     }
     // Snapshot time, phase, failures in a row, two timers, round and last plan id.

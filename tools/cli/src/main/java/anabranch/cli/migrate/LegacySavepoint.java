@@ -39,7 +39,7 @@ record LegacySavepoint(Path directory, LegacyCoordinator coordinator, LegacyValu
     } catch (Exception | OutOfMemoryError e) {
       // Flink's readers declare Exception, and allocate whatever a damaged length asks for.
       throw new IOException(
-          ("%s cannot be migrated: %s. Resume the job from it with release 7e029bc and stop it with"
+          ("%s cannot be migrated: %s. Resume the job from it with the preview release (7e029bc) and stop it with"
                   + " 'flink stop --type canonical', or migrate without --savepoint")
               .formatted(path, e.getClass() == IOException.class ? e.getMessage() : e),
           e);
