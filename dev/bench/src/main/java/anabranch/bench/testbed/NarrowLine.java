@@ -12,6 +12,7 @@ import java.net.ServerSocket;
 import java.net.Socket;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -30,13 +31,13 @@ public final class NarrowLine implements AutoCloseable {
 
   private final ServerSocket server;
   private final int target;
-  private final Bandwidth bandwidth;
+  private final Supplier<BandwidthLimiter> limiters;
   private final Set<Socket> open = ConcurrentHashMap.newKeySet();
 
-  private NarrowLine(ServerSocket server, int target, Bandwidth bandwidth) {
+  private NarrowLine(ServerSocket server, int target, Supplier<BandwidthLimiter> limiters) {
     this.server = server;
     this.target = target;
-    this.bandwidth = bandwidth;
+    this.limiters = limiters;
   }
 
   /**
@@ -46,10 +47,15 @@ public final class NarrowLine implements AutoCloseable {
    * @param bandwidth of each connection, in each direction
    */
   public static NarrowLine to(int target, Bandwidth bandwidth) throws IOException {
+    return to(target, () -> new BandwidthLimiter(bandwidth));
+  }
+
+  /** The same with a limiter for each direction of each connection. */
+  static NarrowLine to(int target, Supplier<BandwidthLimiter> limiters) throws IOException {
     ServerSocket server = new ServerSocket();
     server.setReceiveBufferSize(SOCKET_BUFFER);
     server.bind(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0));
-    NarrowLine line = new NarrowLine(server, target, bandwidth);
+    NarrowLine line = new NarrowLine(server, target, limiters);
     start("line-accept", line::accept);
     return line;
   }
@@ -84,7 +90,7 @@ public final class NarrowLine implements AutoCloseable {
   }
 
   private void carry(Socket from, Socket to) {
-    BandwidthLimiter line = new BandwidthLimiter(bandwidth);
+    BandwidthLimiter line = limiters.get();
     byte[] chunk = new byte[CHUNK];
     try (from;
         to) {

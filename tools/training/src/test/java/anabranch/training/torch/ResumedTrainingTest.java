@@ -43,6 +43,7 @@ class ResumedTrainingTest {
   private static final class Interrupting implements TrainingProgress {
 
     private int left;
+    private int epochs;
     private byte[] bytes;
 
     private Interrupting(int after) {
@@ -63,6 +64,7 @@ class ResumedTrainingTest {
         throw new UncheckedIOException(e);
       }
       bytes = out.toByteArray();
+      epochs++;
       left--;
       if (left == 0) {
         Thread.currentThread().interrupt();
@@ -81,12 +83,16 @@ class ResumedTrainingTest {
         new TrainingTask(MODEL.manifest(4), weights, trained, settings, 1, 1, 0, 0, 5);
     TrainingResult undisturbed = train(task);
 
-    TrainingTask disturbed = task.withProgress(new Interrupting(2));
+    Interrupting whole = new Interrupting(Integer.MAX_VALUE);
+    train(task.withProgress(whole));
+    Interrupting progress = new Interrupting(2);
+    TrainingTask disturbed = task.withProgress(progress);
     assertThatExceptionOfType(InterruptedException.class)
         .isThrownBy(() -> train(disturbed))
         .withMessageContaining("epoch 2");
     TrainingResult resumed = train(disturbed);
 
+    assertThat(progress.epochs).as("no epoch is trained twice").isEqualTo(whole.epochs);
     assertThat(resumed.blocks()).containsOnlyKeys(trained.toArray(Integer[]::new));
     resumed
         .blocks()
