@@ -38,12 +38,13 @@ def row(run: Release) -> str:
     ours = smallest(lambda epsilon: is_within([run], epsilon, DELTA), 0, 100)
     rdp, prv = opacus_epsilon("rdp", run), opacus_epsilon("prv", run)
     needed = smallest(lambda z: is_within([run._replace(multiplier=z)], prv, DELTA), 0.5, 4)
-    return (f"| {run.chance} | {run.multiplier} | {run.times:,} | {ours:.2f} | {rdp:.2f} | {prv:.2f} "
-            f"| {round(100 * (ours / prv - 1))}% | {round(100 * (needed / run.multiplier - 1))}% |")
+    above, extra = round(100 * (ours / prv - 1)), round(100 * (needed / run.multiplier - 1))
+    return (f"| {run.chance} | {run.multiplier} | {run.times:,} | {ours:.2f} ({above}%) "
+            f"| {rdp:.2f} | {prv:.2f} | {extra}% |")
 
 
 if __name__ == "__main__":
-    print("| Sampling rate | Multiplier | Steps | Our ε | RDP | PRV | Above PRV | Extra noise |")
-    print("|---" * 8 + "|")
+    print("| Sampling rate | Multiplier | Steps | Our ε (above PRV) | RDP | PRV | Extra noise |")
+    print("|---" * 7 + "|")
     for each in RUNS:
         print(row(each))

@@ -5,7 +5,9 @@ import java.util.Collection;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.function.IntPredicate;
 import java.util.stream.Collectors;
+import java.util.stream.IntStream;
 import org.apache.commons.math3.stat.descriptive.SummaryStatistics;
 
 /** A Markdown page that is written line by line. Numbers look the same in every locale. */
@@ -44,6 +46,39 @@ public final class Page {
   public void header(String... titles) {
     row(List.of(titles));
     line("|%s", "---|".repeat(titles.length));
+  }
+
+  /**
+   * Moves columns of the table that was just added to a second table, so that both fit a screen.
+   *
+   * @param keys how many leading columns identify a row; both tables have those
+   */
+  public void moveColumns(int keys, String... titles) {
+    int rule = text.lastIndexOf("\n|---|");
+    int start = text.lastIndexOf("\n", rule - 1) + 1;
+    List<List<String>> rows =
+        text.substring(start)
+            .lines()
+            .filter(line -> line.startsWith("| "))
+            .map(line -> List.of(line.substring(2, line.length() - 2).split(" \\| ", -1)))
+            .toList();
+    List<String> header = rows.get(0);
+    if (!header.containsAll(List.of(titles))) {
+      throw new IllegalArgumentException(header + " lacks one of " + List.of(titles));
+    }
+    text.setLength(start);
+    table(rows, column -> !List.of(titles).contains(header.get(column)));
+    space();
+    table(rows, column -> column < keys || List.of(titles).contains(header.get(column)));
+  }
+
+  private void table(List<List<String>> rows, IntPredicate columns) {
+    List<List<String>> kept =
+        rows.stream()
+            .map(row -> IntStream.range(0, row.size()).filter(columns).mapToObj(row::get).toList())
+            .toList();
+    header(kept.get(0).toArray(String[]::new));
+    kept.stream().skip(1).forEach(this::row);
   }
 
   /** Shows plots, each by the name of its file. */

@@ -89,6 +89,6 @@ class RunsTest {
     assertThat(runs.all()).containsExactly(run);
     assertThat(page(runs))
         .contains("| `scalefl` | 0.05 | curriculum | 1.0 | ")
-        .contains("| `scalefl` | 1 | 10.00 | 50 | 1.0 | 10.0 | 20.0 | 10.0 |");
+        .contains("| `scalefl` | 1 | 10.00 | 50 | 1.0 | 10.0, 20.0 | 10.0 |");
   }
 }

@@ -76,8 +76,8 @@ public record OutagePage(Path output, Path runs) {
         """);
     page.append(
         """
-        | System | Model | Rounds | Kills | Exactly once | Repeated epochs | Highest upload, in updates per round | Time |
-        |---|---|---|---|---|---|---|---|
+        | System and model | Rounds | Kills | Exactly once | Repeated epochs | Highest upload, in updates per round | Time |
+        |---|---|---|---|---|---|---|
         """);
     List<String> notes = caveats.values().stream().distinct().toList();
     for (OutageResult result : results) {
@@ -113,7 +113,7 @@ public record OutagePage(Path output, Path runs) {
     double most =
         result.sites().stream().mapToLong(OutageResult.SiteFigures::sentBytes).max().orElse(0);
     return format(
-        "| %s | %d MB | **%d of %d** | %d | %s | %d | %s | %.0f min |%n",
+        "| %s, %d MB | **%d of %d** | %d | %s | %d | %s | %.0f min |%n",
         title(result) + note,
         settings.megabytes(),
         result.completedRounds(),

@@ -117,14 +117,11 @@ final class SuiteTables {
         task.trains()
             ? header(
                 "Link",
-                "Row",
-                "Settings",
+                "Row and settings",
                 "Seeds",
                 "Seconds (range)",
-                "MB down",
-                "MB up",
-                "Accuracy, %",
-                "Against dense",
+                "MB down, up",
+                "Accuracy, % (against dense)",
                 "Counts")
             : header(
                 "Row",
@@ -140,14 +137,14 @@ final class SuiteTables {
           task.trains()
               ? row(
                   group.rate(),
-                  name,
-                  settings,
+                  name + ", " + settings,
                   Integer.toString(group.runs().size()),
                   seconds(group),
-                  number("%.2f", group.mean(SuiteResult::bytesDown) / 1e6),
-                  number("%.2f", group.mean(SuiteResult::bytesUp) / 1e6),
-                  number("%.2f", group.mean(SuiteResult::accuracy)),
-                  number("%+.2f", againstDense(group)),
+                  number("%.2f", group.mean(SuiteResult::bytesDown) / 1e6)
+                      + ", "
+                      + number("%.2f", group.mean(SuiteResult::bytesUp) / 1e6),
+                  number("%.2f", group.mean(SuiteResult::accuracy))
+                      + number(" (%+.2f)", againstDense(group)),
                   counts(group) ? "yes" : "no")
               : row(
                   name,

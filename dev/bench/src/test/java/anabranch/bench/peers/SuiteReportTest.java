@@ -52,7 +52,7 @@ class SuiteReportTest {
         .contains(
             "at 2 Mbit/s | 10.0 | 20.0 | 40.0 | **0.50** |",
             "lossless | 60.0 | – | 80.0 | **0.75** |",
-            "| 83.40 | -0.60 | no |");
+            "| 83.40 (-0.60) | no |");
   }
 
   @Test

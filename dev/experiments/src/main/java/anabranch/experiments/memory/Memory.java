@@ -404,6 +404,7 @@ public final class Memory extends Experiment<MemorySettings> {
           Runs.downlinkBytes(row.values()) / Page.MEGABYTE,
           Runs.mean(row.values(), Run::clientComputeFlops) / Page.TERA);
     }
+    page.moveColumns(1, "Participation (%)", "Upload (MB)", "Download (MB)", "TFLOP");
     page.space();
   }
 

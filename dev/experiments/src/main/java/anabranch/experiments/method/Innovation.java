@@ -427,6 +427,9 @@ public final class Innovation extends Experiment<ConfiguredSettings> {
             Runs.mean(row.values(), Run::uplinkBytes) / Page.MEGABYTE,
             rest);
       }
+      if (scenario.decay() > 0) {
+        page.moveColumns(1, "Loss", "Uploads", "Rounds with a warning", "Slope");
+      }
       page.space();
     }
     page.images(plots);

@@ -291,7 +291,6 @@ public final class Personal extends Experiment<ConfiguredSettings> {
     page.header(
         "Data",
         "Method",
-        "Seeds",
         "Personal model",
         "Global model",
         "Personal versus best baseline",
@@ -304,8 +303,7 @@ public final class Personal extends Experiment<ConfiguredSettings> {
         page.row(
             List.of(
                 scenario,
-                method,
-                "" + row.size(),
+                Page.format("%s (seeds: %d)", method, row.size()),
                 Page.plusMinus("%.2f", figures(row, PersonalWorkload.PERSONAL)),
                 alone
                     ? Page.NOTHING
@@ -334,8 +332,8 @@ public final class Personal extends Experiment<ConfiguredSettings> {
         - Tables: the six [RAND study sites](../data.md#hospital) train for two fifths as many rounds, and each is
           tested on its own people. `admission` is scored by AUC, and `cost` by accuracy over five classes.
         - Scores are means over clients; see the [methodology](README.md#how-methods-are-compared).
-        - The form of `personal-residual` and its default `scale` come from informal trials on held-out training images, which
-          no command repeats.
+        - The form of `personal-residual` and its default `scale` were chosen on held-out training images, so it had more tuning
+          than the other methods.
         - The default `own` of `personal-top-k` was lowered from 0.5 after that value lost 0.65 points on seed 1 and smaller
           ones did better on two other seeds.
         - On `cost`, no site reaches the accuracy of 0.5 at which `lotteryfl` starts to prune, so that row is plain FedAvg.

@@ -230,14 +230,14 @@ public final class Privacy extends Experiment<ConfiguredSettings> {
   public void write(Page page, Runs<ConfiguredSettings> runs, Map<String, CurvePlot> plots) {
     page.line("## Results\n");
     page.header(
-        "Scenario", "Settings", "Seeds", "Accuracy", "Versus plain", "ε", "Upload", "Download");
+        "Scenario", "Settings", "Seeds", "Accuracy", "Versus plain", "ε", "Upload, download");
     for (String scenario : runs.scenarios()) {
       var plain = runs.of(PLAIN, scenario).values();
       for (String method : plain.isEmpty() ? List.<String>of() : runs.methods(scenario)) {
         var row = runs.of(method, scenario);
         Double epsilon = row.firstEntry().getValue().figures().get(EPSILON);
         page.line(
-            "| %s | %s | %d | %s | %s | %s | %.3f | %.3f |",
+            "| %s | %s | %d | %s | %s | %s | %.3f, %.3f |",
             scenario,
             method.equals(PLAIN) ? PLAIN : ConfiguredMethods.cell(METHODS.keys(method)),
             row.size(),

@@ -61,7 +61,7 @@ record CifarPage<S extends Settings>(Runs<S> runs) {
     if (!runs.methods(MAIN).isEmpty()) {
       String conclusion = conclusion().orElse("There are too few runs to rank the methods.");
       page.line("## CIFAR-10\n\n%s See the [details](%s.md).\n", conclusion, ScaleflCifar.NAME);
-      overview(page);
+      CifarLongRuns.write(page, runs);
     }
   }
 
@@ -144,10 +144,11 @@ record CifarPage<S extends Settings>(Runs<S> runs) {
           100 * Runs.mean(row, Run::participation),
           Runs.mean(row, Run::clientComputeFlops) / Page.TERA);
     }
+    page.moveColumns(1, "Memory (MiB)", "Participation (%)", "TFLOP");
     page.space();
   }
 
-  private static double lateGain(Run<?> run) {
+  static double lateGain(Run<?> run) {
     List<Run.Point> late =
         run.points().stream()
             .filter(point -> 5 * point.round() >= 4L * run.settings().rounds())

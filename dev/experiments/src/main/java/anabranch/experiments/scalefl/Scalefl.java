@@ -327,13 +327,12 @@ public final class Scalefl extends Experiment<ScaleflSettings> {
         "Accuracy",
         "Participation (%)",
         "Memory (MiB)",
-        "Upload (MB)",
-        "Download (MB)",
+        "Upload, download (MB)",
         "TFLOP");
     for (String method : methods) {
       var row = runs.of(method, partition).values();
       page.line(
-          "| %s | %d | %s | %.0f | %.1f | %.1f | %.1f | %.1f |",
+          "| %s | %d | %s | %.0f | %.1f | %.1f, %.1f | %.1f |",
           name(runs, method),
           row.size(),
           Page.plusMinus("%.2f", Runs.accuracies(runs.of(method, partition))),

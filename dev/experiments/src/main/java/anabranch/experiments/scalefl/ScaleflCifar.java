@@ -202,6 +202,7 @@ public final class ScaleflCifar extends Experiment<CifarSettings> {
     Map<String, CurvePlot> plots = new LinkedHashMap<>();
     BUDGETS.forEach(
         cost -> plots.put(cost.file(), runs.plot(cost, runs.methods(GROUP_NORM), GROUP_NORM)));
+    plots.put(CifarLongRuns.PLOT, CifarLongRuns.plot(runs));
     return plots;
   }
 

@@ -61,6 +61,13 @@ record SurveyPage(Page page, Runs<SurveySettings> runs) {
               row.differences()));
     }
     page.row(SharedLowRankRow.published().cells());
+    page.moveColumns(
+        1,
+        "Clients",
+        "Experiment",
+        "Rounds on Flink",
+        "Accuracy / FedAvg",
+        "Differences from the paper");
     page.line(
         """
 
