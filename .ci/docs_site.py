@@ -5,7 +5,9 @@ The site has the repository's layout, and every linked source file, directory an
 page. No link needs rewriting, so MkDocs's own validation covers links that leave docs/ too.
 """
 
+import fnmatch
 import json
+import logging
 import posixpath
 import re
 import subprocess
@@ -25,6 +27,14 @@ IMAGES = (".gif", ".jpeg", ".jpg", ".png", ".svg")
 LINK = re.compile(r"(?:\]\(|^\[[^\]]+\]: +)([^)\s]+)", re.MULTILINE)
 NOT_SEARCHED = "---\nsearch:\n  exclude: true\n---\n"
 MAX_SOURCE_CHARACTERS = 100_000
+MAX_MENU_ENTRIES = 50
+LOG = logging.getLogger("mkdocs.hooks.site")
+REDIRECT = """<!DOCTYPE html>
+<meta charset="utf-8">
+<title>Moved</title>
+<script>location.replace("{page}" + (location.hash || "#{section}"))</script>
+<p>This page is now a section of <a href="{page}#{section}">another page</a>.</p>
+"""
 
 
 class GeneratedPage(File):
@@ -109,18 +119,43 @@ def site_file(path: str, repository: set[str], config: MkDocsConfig) -> File | N
     return GeneratedPage(path, source_page(path), config)
 
 
+def linked_appendix(pages: set[str], config: MkDocsConfig) -> set[str]:
+    """Those of the pages to which their parent links. MkDocs reports the others as missing from the menu."""
+    found = set()
+    for parent, patterns in config.extra["appendix"].items():
+        if (ROOT / parent).exists():
+            linked = pages & set(linked_paths(File(parent, str(ROOT), config.site_dir, False)))
+            found.update(page for pattern in patterns for page in fnmatch.filter(linked, pattern))
+    return found
+
+
+def on_post_build(config: MkDocsConfig) -> None:
+    for old, new in config.extra["moved"].items():
+        page, _, section = new.replace(".md#", ".html#").partition("#")
+        if (target := Path(config.site_dir, page)).exists():
+            if f'id="{section}"' not in target.read_text("utf-8"):
+                LOG.warning("%s has moved to %s, which does not exist", old, new)
+            redirect = REDIRECT.format(page=posixpath.relpath(page, posixpath.dirname(old)), section=section)
+            Path(config.site_dir, old).with_suffix(".html").write_text(redirect, "utf-8")
+
+
 def on_files(files: Files, config: MkDocsConfig) -> Files:
     """Replaces the contents of docs/ with the manual's pages and everything that they link to."""
     repository = repository_files()
     manual = {path for path in repository if path.startswith("docs/") and path.endswith(".md")}
-    manual.update(navigation_paths(config.nav))
+    menu = list(navigation_paths(config.nav))
+    if len(menu) > MAX_MENU_ENTRIES:
+        LOG.warning("The menu has more than %d entries: merge pages, or use the appendix", MAX_MENU_ENTRIES)
+    appendix = linked_appendix(manual - set(menu), config)
+    manual.update(menu)
     site = Files(file for file in files if file.src_dir != config.docs_dir)
     pending = sorted(manual)
     while pending:
         path = pending.pop()
         if site.get_file_from_path(path) or not (file := site_file(path, repository, config)):
             continue
-        file.inclusion = InclusionLevel.INCLUDED if path in manual else InclusionLevel.NOT_IN_NAV
+        is_listed = path in manual and path not in appendix
+        file.inclusion = InclusionLevel.INCLUDED if is_listed else InclusionLevel.NOT_IN_NAV
         site.append(file)
         if path.endswith((".md", ".ipynb")):
             pending.extend(linked_paths(file))

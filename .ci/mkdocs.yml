@@ -27,105 +27,81 @@ validation:
   anchors: warn
 
 nav:
-  - Overview: README.md
-  - Installation: docs/installation.md
-  - Tutorials:
-      - Quickstart: docs/quickstart.md
+  - Get started:
+      - Overview: README.md
+      - Installation: docs/installation.md
       - Your first study: docs/tutorial.md
       - Examples: docs/examples.md
-      - Your own model: docs/your-own-model.md
+      - Compared with other systems: docs/comparison.md
+  - Write training code:
+      - Writing fit: python/README.md
+      - Apps: docs/apps.md
+      - Joining with a script: docs/your-own-model.md
+      - Recipes: docs/recipes.md
       - Simulation: docs/simulation.md
-      - Fine-tuning: docs/fine-tuning.md
-      - Notebook of a study: notebooks/study.ipynb
-      - Notebook for sites: notebooks/join.ipynb
-      - Notebook for operators: notebooks/follow.ipynb
-      - Notebook for fine-tuning: notebooks/fine-tuning.ipynb
-  - Concepts:
-      - Architecture: docs/architecture.md
-      - Fault tolerance: docs/fault-tolerance.md
-      - Design decisions: docs/decisions.md
-      - Compared with Flower and FLARE: docs/comparison.md
-      - Glossary: docs/glossary.md
+      - Fine-tuning and frozen tensors: docs/fine-tuning.md
+      - GPUs and torchrun: docs/gpus.md
+      - Consistent data: docs/consistent-data.md
+  - Run a study:
+      - Runs: docs/runs.md
+      - Researchers: docs/researchers.md
+      - Statistics and evaluation: docs/statistics.md
+      - Regression, survival and trees: docs/analyses.md
+      - Dashboard: docs/dashboard.md
+      - Using and tracing results: docs/exports.md
+      - Choosing settings: docs/choosing-settings.md
+  - Run a site:
+      - Running a site: docs/sites.md
+      - Tables: docs/tables.md
+      - What leaves a site: docs/what-leaves.md
+      - Little memory: docs/memory.md
+  - Run a server:
+      - Operations: docs/operations.md
+      - Security: docs/security.md
+      - Backup and restore: docs/backup.md
+      - Upgrading: docs/upgrading.md
+      - Your own cluster: docs/deployment.md
   - Algorithms:
       - Aggregation: docs/aggregation.md
       - Round triggers and sampling: docs/triggers.md
       - Compression: docs/presets.md
-      - Frozen tensors: docs/frozen-tensors.md
       - Client algorithms: docs/methods.md
-      - Low-memory clients: docs/memory.md
-      - SCALEFL: docs/scalefl.md
-      - Stages: docs/stages.md
+      - Block-wise training: docs/scalefl.md
       - Privacy: docs/privacy.md
       - Secure aggregation: docs/secure-aggregation.md
-  - Guides:
-      - Runs: docs/runs.md
-      - Researchers: docs/researchers.md
-      - Using and tracing results: docs/exports.md
-      - Dashboard: docs/dashboard.md
-      - Apps: docs/apps.md
-      - Running a site: docs/sites.md
-      - Python sites: python/README.md
-      - Recipes: docs/recipes.md
-      - Statistics: docs/statistics.md
-      - Regression, survival and trees: docs/analyses.md
-      - Tables: docs/tables.md
-      - Evaluation: docs/evaluation.md
-      - What leaves a site: docs/what-leaves.md
-      - Choosing settings: docs/choosing-settings.md
-      - Consistent data: docs/consistent-data.md
-      - GPUs and torchrun: docs/gpus.md
-      - Deployment: docs/deployment.md
-      - Flink and containers: deploy/README.md
-      - Clients: docs/clients.md
-      - Invitations: docs/invitation.md
-      - Operations: docs/operations.md
-      - Backup and restore: docs/backup.md
-      - Upgrading: docs/upgrading.md
-      - Migrating from the preview release: docs/migrating.md
-      - Security: docs/security.md
-      - Sizing: docs/size.md
-      - Diagnostics: docs/doctor.md
-      - Plug-ins: docs/extending.md
   - Reference:
-      - Configuration: docs/configuration.md
-      - Compatibility: docs/compatibility.md
-      - Python API: docs/python-api.md
       - Commands: docs/commands.md
-      - Datasets and models: docs/data.md
-      - API stability: docs/api.md
-      - Protocol: docs/protocol.md
-      - Topics: docs/topics.md
+      - Python API: docs/python-api.md
+      - Configuration: docs/configuration.md
       - Round reports: docs/rounds.md
-      - Metrics: docs/metrics.md
-  - Experiments:
-      - Methodology: docs/results/README.md
-      - docs/results/survey.md
-      - docs/results/compression.md
-      - docs/results/bytes.md
-      - docs/results/memory.md
-      - docs/results/devices.md
-      - docs/results/scalefl.md
-      - docs/results/scalefl-cifar.md
-      - docs/results/scalefl-setup.md
-      - docs/results/innovation.md
-      - docs/results/personal.md
-      - docs/results/asynchrony.md
-      - docs/results/sampling.md
-      - docs/results/robust.md
-      - docs/results/privacy.md
-      - docs/results/outage.md
-  - Benchmarks:
-      - Methodology: docs/benchmarks/README.md
-      - docs/benchmarks/round.md
-      - docs/benchmarks/pipeline.md
-      - docs/benchmarks/memory.md
-      - docs/benchmarks/pytorch.md
-      - docs/benchmarks/protections.md
-      - docs/benchmarks/runs.md
-      - docs/benchmarks/analyses.md
-      - docs/benchmarks/simulation.md
-      - docs/benchmarks/kernels.md
-  - Development:
+      - Glossary: docs/glossary.md
+  - Internals and Java:
+      - Architecture and decisions: docs/architecture.md
+      - Fault tolerance: docs/fault-tolerance.md
+      - Protocol: docs/protocol.md
+      - Plug-ins: docs/extending.md
+      - Java quickstart and clients: docs/quickstart.md
       - Contributing: CONTRIBUTING.md
-      - Changelog: CHANGELOG.md
-      - Security policy: SECURITY.md
+  - Measurements:
+      - Speed: docs/benchmarks/README.md
+      - Accuracy: docs/results/README.md
+      - Faults: docs/results/outage.md
+
+extra:
+  # Pages that are not in the menu, below the page that must link to them.
+  appendix:
+    docs/operations.md: [docs/doctor.md, docs/metrics.md]
+    docs/security.md: [docs/invitation.md]
+    docs/upgrading.md: [docs/migrating.md, docs/api.md]
+    docs/deployment.md: [docs/size.md, docs/topics.md]
+    docs/choosing-settings.md: [docs/compatibility.md]
+    docs/quickstart.md: [docs/data.md]
+    docs/benchmarks/README.md: [docs/benchmarks/*.md]
+    docs/results/README.md: [docs/results/*.md]
+  # Former pages, whose addresses lead to the section that has their content.
+  moved:
+    docs/clients.md: docs/quickstart.md#clients
+    docs/decisions.md: docs/architecture.md#design-decisions
+    docs/evaluation.md: docs/statistics.md#evaluation
+    docs/frozen-tensors.md: docs/fine-tuning.md#frozen-tensors
+    docs/stages.md: docs/scalefl.md#stages

@@ -47,6 +47,16 @@ class DocsSiteTest(unittest.TestCase):
         found = [entry["location"] for entry in index if "Secure aggregation" in entry["text"]]
         self.assertEqual(found, ["docs/guide.html#size-ab--c"])
 
+    def test_an_appendix_needs_a_link_from_its_parent_and_a_moved_page_leads_to_its_section(self) -> None:
+        settings = FILES[".ci/test.yml"] + (
+            "extra:\n  appendix: {docs/guide.md: [docs/more/*.md]}\n"
+            "  moved: {docs/old.md: 'docs/guide.md#again'}\n")
+        extra = {".ci/test.yml": settings, "docs/more/a.md": "# A\n"}
+        self.assertIn("docs/more/a.md", self.build([], extra).stderr)
+        result = self.build(["more/a.md"], extra)
+        self.assertEqual(result.returncode, 0, result.stderr)
+        self.assertIn('href="guide.html#again"', (self.root / "target/site/docs/old.html").read_text())
+
     def test_every_broken_link_and_unlisted_page_is_reported(self) -> None:
         links = ["gone.md", "gone.png", "../src/Gone.java", "../gone", "../target/ignored.txt", "/README.md"]
         links += ["#gone", "#again_1", "../README.md#gone"]

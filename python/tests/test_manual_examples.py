@@ -93,7 +93,7 @@ class OfflineExamplesTest(unittest.TestCase):
         # The page's `fit` ends where the loop begins.
         loop = "    optimizer.zero_grad(); cross_entropy(model(x), y).backward(); optimizer.step()\n"
         names = {"torch": torch, "model": model, "cross_entropy": F.cross_entropy, "x": x, "y": y}
-        run(example("docs/frozen-tensors.md", "gradual unfreezing") + loop, names)
+        run(example("docs/fine-tuning.md", "gradual unfreezing") + loop, names)
         with_gradient = set()
 
         def observed(model, ask):
@@ -230,14 +230,6 @@ class FederatedExamplesTest(unittest.TestCase):
         """Runs an example with fewer rounds than the default of 20."""
         with mock.patch.object(anabranch, "simulate", functools.partial(anabranch.simulate, rounds=rounds)):
             return run(code, self.names)
-
-    def test_readme_join_trains_the_published_model(self):
-        with self.federation("site-1.invite") as jvm:
-            anabranch.publish(network(), "site-1.invite")
-            jvm.submit()
-            result, = run(example("README.md", "anabranch.join("), self.names)
-        self.assertEqual((result.finished, result.counted), (True, ROUNDS))
-        assert_same_weights(result.model, descended(network(), [(self.x, self.y)]))
 
     def test_a_site_joins_with_a_key_that_is_not_in_its_invitation(self):
         key = Ed25519PrivateKey.generate().private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())

@@ -41,13 +41,13 @@ final class ScheduleKeys {
           new OrWord<>("none", new Choice<>(Preset.class)),
           "none",
           "Defaults for the block schedule and the curriculum that follow"
-              + " [SCALEFL](stages.md#the-scalefl-preset).");
+              + " [SCALEFL](scalefl.md#the-scalefl-preset).");
   static final ConfigKey<StageSchedule.Order> SCHEDULE_BLOCKS =
       TABLE.key(
           "schedule.blocks",
           new Choice<>(StageSchedule.Order.class),
           "whole",
-          "Which [stage](stages.md) each round trains.");
+          "Which [stage](scalefl.md#stages) each round trains.");
   static final ConfigKey<Long> SCHEDULE_ROUNDS_PER_BLOCK =
       TABLE.key(
           "schedule.rounds-per-block",
@@ -68,7 +68,7 @@ final class ScheduleKeys {
           new WholeNumber(1, 1_000),
           "20",
           "rounds",
-          "Window of the [effective movement](stages.md#convergence-of-a-stage).");
+          "Window of the [effective movement](scalefl.md#convergence-of-a-stage).");
   static final ConfigKey<Long> SCHEDULE_FREEZE_EVALUATIONS =
       TABLE.key(
           "schedule.freeze.evaluations",
@@ -109,7 +109,7 @@ final class ScheduleKeys {
           "curriculum.kind",
           new Choice<>(CurriculumKind.class),
           "line",
-          "How λ and γ move through their ranges. See [curriculum](stages.md#curriculum).");
+          "How λ and γ move through their ranges. See [curriculum](scalefl.md#curriculum).");
   static final ConfigKey<Double> CURRICULUM_LAMBDA_FROM =
       curriculum("curriculum.lambda.from", "Initial weight λ of nHSIC(X; Z) in the loss.");
   static final ConfigKey<Double> CURRICULUM_LAMBDA_TO =
