@@ -182,6 +182,24 @@ class BreakDetectionTest {
             "tool run --id: now required");
   }
 
+  @Command(name = "tool")
+  static final class Marked {
+    @Option(names = "--new", description = "Unsupported. Counts something.")
+    int count;
+
+    @Command(description = "Unsupported. Measures something.")
+    void measure() {}
+  }
+
+  @Test
+  void unsupportedOptionsAreNotRecordedButReleasedOnesStayChecked() {
+    List<CommandLine> programs = List.of(new CommandLine(new Marked()));
+
+    assertThat(CommandApi.record(programs)).containsExactly("tool:");
+    assertThat(CommandApi.breaks(List.of("tool --new: 1", "tool --old: 1"), programs))
+        .containsExactly("tool --old: removed");
+  }
+
   @Test
   void configBreaksAreReported() {
     List<String> broken =

@@ -29,6 +29,9 @@ final class CommandApi {
 
   private static final String REQUIRED = "required";
 
+  /** Begins the description of a command or option that may change in any release. */
+  static final String UNSUPPORTED = "Unsupported.";
+
   private CommandApi() {}
 
   /** Returns the launcher's commands and the job's arguments. */
@@ -39,7 +42,7 @@ final class CommandApi {
   }
 
   static List<String> record(List<CommandLine> programs) {
-    return describe(programs).entrySet().stream()
+    return describe(programs, false).entrySet().stream()
         .map(entry -> (entry.getKey() + ": " + String.join(" ", entry.getValue())).strip())
         .toList();
   }
@@ -51,7 +54,7 @@ final class CommandApi {
       String[] parts = line.split(": ?", 2);
       before.put(parts[0], parts[1].isEmpty() ? List.of() : List.of(parts[1].split(" ")));
     }
-    Map<String, List<String>> now = describe(programs);
+    Map<String, List<String>> now = describe(programs, true);
     List<String> breaks = new ArrayList<>();
     before.forEach(
         (name, traits) -> {
@@ -83,15 +86,25 @@ final class CommandApi {
     return trait.equals(REQUIRED) || now.contains(trait);
   }
 
-  private static Map<String, List<String>> describe(List<CommandLine> programs) {
+  private static Map<String, List<String>> describe(
+      List<CommandLine> programs, boolean withUnsupported) {
     Map<String, List<String>> all = new TreeMap<>();
-    programs.forEach(program -> describe(program.getCommandName(), program.getCommandSpec(), all));
+    programs.forEach(
+        program ->
+            describe(program.getCommandName(), program.getCommandSpec(), withUnsupported, all));
     return all;
   }
 
-  private static void describe(String path, CommandSpec command, Map<String, List<String>> all) {
+  private static void describe(
+      String path, CommandSpec command, boolean withUnsupported, Map<String, List<String>> all) {
+    if (!withUnsupported && isUnsupported(command.usageMessage().description())) {
+      return;
+    }
     all.put(path, List.of());
     for (OptionSpec option : command.options()) {
+      if (!withUnsupported && isUnsupported(option.description())) {
+        continue;
+      }
       for (String name : option.names()) {
         List<String> traits = traits(option);
         // An alias may be added to a required option.
@@ -110,7 +123,12 @@ final class CommandApi {
     }
     command
         .subcommands()
-        .forEach((name, sub) -> describe(path + " " + name, sub.getCommandSpec(), all));
+        .forEach(
+            (name, sub) -> describe(path + " " + name, sub.getCommandSpec(), withUnsupported, all));
+  }
+
+  private static boolean isUnsupported(String[] description) {
+    return String.join(" ", description).startsWith(UNSUPPORTED);
   }
 
   private static List<String> traits(ArgSpec argument) {

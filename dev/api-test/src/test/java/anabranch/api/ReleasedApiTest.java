@@ -7,6 +7,7 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
@@ -27,6 +28,22 @@ class ReleasedApiTest {
   @MethodSource("anabranch.api.Baseline#all")
   void commandLinesAreAccepted(Baseline release) throws Exception {
     assertNone(CommandApi.breaks(release.lines("commands.txt"), CommandApi.programs()), release);
+  }
+
+  @Test
+  void newOptionsOfBenchmarksAndExperimentsStayOutOfTheNextBaseline() throws Exception {
+    List<String> released = new ArrayList<>();
+    for (Baseline release : Baseline.all().toList()) {
+      release.lines("commands.txt").forEach(line -> released.add(line.split(":")[0]));
+    }
+
+    assertThat(CommandApi.record(CommandApi.programs()))
+        .map(line -> line.split(":")[0])
+        .filteredOn(name -> name.matches("anabranch (bench|experiment) .*"))
+        .isNotEmpty()
+        .filteredOn(name -> !released.contains(name))
+        .as("options whose description must begin with '%s'", CommandApi.UNSUPPORTED)
+        .isEmpty();
   }
 
   @ParameterizedTest
