@@ -4,8 +4,10 @@ package anabranch.client.file;
 import anabranch.client.topic.GlobalModel;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.model.ModelManifest;
+import anabranch.protocol.model.Tensor;
 import com.fasterxml.jackson.core.JsonProcessingException;
 import com.fasterxml.jackson.databind.ObjectMapper;
+import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.ByteBuffer;
@@ -40,6 +42,7 @@ public record SafetensorsFile(byte[] bytes) {
    */
   private static final int ALIGNMENT = 8;
 
+  private static final String BASE = "anabranch.base";
   private static final ObjectMapper JSON = new ObjectMapper();
 
   /** A version, with its federation, version and architecture as metadata. */
@@ -52,13 +55,26 @@ public record SafetensorsFile(byte[] bytes) {
 
   static Map<String, String> metadata(
       Announcement announcement, long version, ModelManifest manifest) {
-    return Map.of(
-        "federation",
-        announcement.federation(),
-        "version",
-        Long.toString(version),
-        "architecture",
-        manifest.architecture());
+    Map<String, String> metadata = new TreeMap<>(externalBase(manifest));
+    metadata.put("federation", announcement.federation());
+    metadata.put("version", Long.toString(version));
+    metadata.put("architecture", manifest.architecture());
+    return metadata;
+  }
+
+  /** The digests of the external tensors, so that a reader can check the base that it loads. */
+  static Map<String, String> externalBase(ModelManifest manifest) {
+    List<Tensor> tensors =
+        manifest.blocks().stream().flatMap(block -> block.tensors().stream()).toList();
+    String[] entries =
+        manifest.settings().getOrDefault(BASE, "").replaceFirst(".*?:", "").split(",", -1);
+    ObjectNode digests = JSON.createObjectNode();
+    for (int i = 0; i < Math.min(tensors.size(), entries.length); i++) {
+      if (!tensors.get(i).role().travels() && !List.of("", "*").contains(entries[i])) {
+        digests.put(tensors.get(i).name(), entries[i]);
+      }
+    }
+    return digests.isEmpty() ? Map.of() : Map.of(BASE, digests.toString());
   }
 
   /**

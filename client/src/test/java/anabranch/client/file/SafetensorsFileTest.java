@@ -70,6 +70,20 @@ class SafetensorsFileTest {
   }
 
   @Test
+  void metadataHaveTheDigestsOfExternalTensorsWhoseValuesMatter() {
+    assertThat(externalBase("sha256:AAAA,B+/B,,"))
+        .containsExactly(Map.entry("anabranch.base", "{\"own\":\"B+/B\"}"));
+    assertThat(externalBase("sha256:AAAA,*,,")).isEmpty();
+    assertThat(SafetensorsFile.externalBase(MANIFEST)).isEmpty();
+  }
+
+  private static Map<String, String> externalBase(String setting) {
+    return SafetensorsFile.externalBase(
+        new ModelManifest(
+            "tiny", Map.of("anabranch.base", setting), 2, MANIFEST.blocks(), MANIFEST.segments()));
+  }
+
+  @Test
   void valuesFollowTheHeaderWithoutGaps() {
     float[] values = new float[9];
     file.position(Long.BYTES + headerLength);
