@@ -23,7 +23,10 @@ from anabranch._apps.scaffold import write_app
 from anabranch._base import documents
 from anabranch._commands.predict_command import predict
 from anabranch._commands.site_export import _convert
-from anabranch._daemon.worker import _save_tensors
+from anabranch._daemon.worker import _save, _save_tensors
+from anabranch._model.base_digests import published_base, published_digests
+from anabranch._model.model import model_of
+from anabranch.publish import describe
 
 FIXTURES = pathlib.Path(__file__).parent / "fixtures"
 # The statistics are optional, so without them this app would give wrong scores and no error.
@@ -213,3 +216,56 @@ def test_a_sites_weights_become_an_equal_safetensors_file(tmp_path):
     assert converted.keys() == model.state_dict().keys()
     for name, tensor in model.state_dict().items():
         assert converted[name].tolist() == tensor.tolist()
+
+
+LORA = """
+import os
+
+import peft
+import torch
+
+fit = print
+
+
+def load_data(paths, extra):
+    pass
+
+
+def make_model(extra):
+    torch.manual_seed(int(os.environ["BASE_REVISION"]))
+    base = torch.nn.Sequential(torch.nn.Linear(3, 5), torch.nn.BatchNorm1d(5), torch.nn.Linear(5, 2))
+    torch.seed()
+    base[2].reset_parameters()
+    return peft.get_peft_model(base, peft.LoraConfig(r=2, target_modules=["0"], modules_to_save=["2"]))
+"""
+
+
+@pytest.mark.filterwarnings("ignore:the adapter in")
+@pytest.mark.parametrize("origin", ["site", "server"])
+def test_an_export_without_its_base_loads_only_onto_the_base_that_was_trained(tmp_path, monkeypatch, origin):
+    pytest.importorskip("peft")
+    monkeypatch.setenv("BASE_REVISION", "1")
+    exec(LORA, app := {})
+    model, rows = app["make_model"]({}), torch.randn(7, 3)
+    frozen = frozenset(name for name, each in model.named_parameters() if not each.requires_grad)
+    optimizer = torch.optim.SGD([each for each in model.parameters() if each.requires_grad], 0.5)
+    model(rows).square().sum().backward()
+    optimizer.step()
+    folder = exported(tmp_path, {"app.py": LORA}, {"w": np.zeros(1, np.float32)})
+    if origin == "site":
+        (folder / "final.safetensors").unlink()
+        digests = published_digests(describe(model_of(model)), model_of(model), frozen)
+        _save(anabranch.Result(model, 1, None, None, [], True, base=frozen, _base_digests=digests), folder)
+        stored = json.loads((folder / "adapter/base_digests.json").read_text())
+        assert stored == {"format": 1, "digests": digests}
+    else:
+        digests = {name: tensor["digest"] for name, tensor in
+                   published_base(describe(model_of(model), base="external")).items()
+                   if tensor["digest"] != "*"}
+        save_file({name: each.numpy() for name, each in model.state_dict().items() if name not in frozen},
+                  folder / "final.safetensors", {"anabranch.base": json.dumps(digests)})
+
+    assert torch.equal(anabranch.load_export(folder).model(rows), model.eval()(rows))
+    monkeypatch.setenv("BASE_REVISION", "2")
+    with pytest.raises(AnabranchError, match=r"another base model than the run.*0\.base_layer"):
+        anabranch.load_export(folder)

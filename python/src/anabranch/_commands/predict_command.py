@@ -85,8 +85,7 @@ def _columns(predicted: Any, classes: Sequence[object]) -> dict[str, list[Any]]:
         array = np.asarray(values)
         if array.ndim not in (1, 2):
             raise AnabranchError("predict must return one value or one row of values for each row, or a dict "
-                                 "or "
-                                 f"DataFrame of those, but {name} has the shape {array.shape}")
+                                 f"or DataFrame of those, but {name} has the shape {array.shape}")
         matrix = array.reshape(len(array), 1) if array.ndim == 1 else array
         labels = classes if len(classes) == matrix.shape[1] else range(matrix.shape[1])
         for label, column in zip(labels, matrix.T.tolist(), strict=True):

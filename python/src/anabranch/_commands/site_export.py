@@ -40,8 +40,7 @@ def export(folder: SiteFolder, config: SiteConfig, name: str, target: pathlib.Pa
         raise AnabranchError(f"a site exports training runs and analyses, and run {run.name} is neither")
     if run.state != "finished":
         raise AnabranchError(f"run {run.name} has not finished at this site ({run.state}), so the site has "
-                             "no "
-                             "result of it")
+                             "no result of it")
     if not any((run.folder / each).exists() for each in ("model.npz", ADAPTER, "result.json")):
         raise AnabranchError(f"the result of run {run.name} has been pruned: ask the operator for an export")
     task = documents.read(run.folder / "task.json")
@@ -58,8 +57,7 @@ def _copy_results(folder: SiteFolder, run: SiteRun, task: Document, draft: pathl
     archive = folder.archive(run.code) if run.code else None
     if run.code and not archive:
         raise AnabranchError(f"{folder.archive_file(run.code)}, the code of run {run.name}, is missing or "
-                             "has "
-                             "been changed: ask the operator for an export")
+                             "has been changed: ask the operator for an export")
     (draft / "app.tar").write_bytes(archive.content if archive else b"")
     if task["input"]:
         (draft / "input.json").write_bytes(documents.encode(task["input"]))

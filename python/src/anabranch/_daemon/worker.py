@@ -27,6 +27,7 @@ from anabranch._base.file_lock import locked
 from anabranch._base.vectors import chunks
 from anabranch._daemon import analysis_runs, downloads, failure, provenance, watchdog, working_folder
 from anabranch._daemon.run_process import CANNOT_WRITE
+from anabranch._model.adapter import BASE_DIGESTS
 from anabranch._model.model import model_of
 from anabranch._model.wrappers import unwrap
 from anabranch._site.client import downloaded, restarted_after
@@ -140,6 +141,7 @@ def _take_part(folder: pathlib.Path, task: documents.Document, saves: bool) -> s
 def _save(result: Result, folder: pathlib.Path) -> None:
     if getattr(unwrap(result.model), "peft_config", None):
         result.save_adapter(folder / "adapter")
+        documents.write(folder / "adapter" / BASE_DIGESTS, {"digests": result._base_digests or {}})
     else:
         _save_tensors(result.model, folder / "model.npz")
     if result.personal is not None:

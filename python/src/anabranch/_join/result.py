@@ -86,6 +86,7 @@ class Result:
     best_version: int | None = None
     best_score: Score | None = None
     _best_weights: Arrays | None = dataclasses.field(default=None, repr=False, compare=False)
+    _base_digests: dict[str, str] | None = dataclasses.field(default=None, repr=False, compare=False)
 
     def load_best(self) -> Any:
         """Replaces the final weights in `model` with those of `best_version`, and returns the model."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from anabranch._base.schedule import Backoff
 from anabranch._model import adapter
+from anabranch._model.base_digests import published_digests
 from anabranch._site.client import Client
 from anabranch._site.training import Training
 from anabranch._transport.console import Console
@@ -45,6 +46,7 @@ def bring_home(client: Client, training: Training, newest: Fields) -> None:
     manifest = client.manifest(newest)
     training.load(client.download(newest, deployed_blocks(manifest)))
     training.base = adapter.unchanged_base(manifest, newest, training.model)
+    training.base_digests = published_digests(manifest, training.model, training.base)
 
 
 def deployed_blocks(manifest: Fields) -> list[int]:

@@ -181,7 +181,7 @@ class Site:
             baseline = self._baseline() if self._options.alone else OnRequest(later)
         return Result(training.model.module, state.rounds, together, baseline, self._console.rounds, finished,
                       client.notices, training.base, budget.description if budget else None, *personal,
-                      best.version, best.score, best.weights)
+                      best.version, best.score, best.weights, training.base_digests)
 
     def _baseline(self) -> Score | None:
         return self._budget.baseline(self._alone.best) if self._budget else self._alone.best()

@@ -20,6 +20,7 @@ from anabranch._wire.records import Fields
 from anabranch.errors import AnabranchError, AnabranchWarning
 
 WEIGHTS = "adapter_model.safetensors"
+BASE_DIGESTS = "base_digests.json"  # beside an adapter that a standing site has saved
 PEFT_PREFIX = "base_model.model."
 
 

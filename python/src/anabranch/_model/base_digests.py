@@ -95,6 +95,16 @@ def published_base(manifest: Fields) -> dict[str, Fields]:
     return {tensor["name"]: tensor for tensor in digested(manifest) if tensor["role"] == "LOCAL"}
 
 
+def published_digests(manifest: Fields, model: Model, names: Collection[str]) -> dict[str, str]:
+    """The manifest's digests of those of these tensors whose values matter, by their unwrapped names."""
+    if not names:
+        return {}
+    own, unused, plain = own_names(manifest, model), _replaced_by_peft(model), model.unwrapped_names()
+    return {plain.get(name, name): tensor["digest"] for tensor in digested(manifest)
+            if (name := own[tensor["name"]]) in names and name not in unused
+            and tensor["digest"] != ANY_VALUES}
+
+
 def digested(manifest: Fields) -> list[Fields]:
     """The manifest's entries of the tensors that have a digest, each with its `digest` and `block`."""
     setting = manifest.get("settings", {}).get(SETTING)

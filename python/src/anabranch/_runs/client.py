@@ -93,9 +93,8 @@ class Runs:
         if not self._trusts(run):
             raise AnabranchError(
                 f"this would run the code that {run.submitter} has submitted in run {run.id}, with your "
-                "rights. "
-                f"Read it in the app.tar of 'anabranch run export {run.id} --output FOLDER', and then pass "
-                "--trust-code, or trust_code=True to Runs")
+                f"rights. Read it in the app.tar of 'anabranch run export {run.id} --output FOLDER', and "
+                "then pass --trust-code, or trust_code=True to Runs")
 
     def _needs_code(self, run: Run) -> bool:
         return run.task == "analysis" and run.state == "finished" and not run._file("result.json").exists()

@@ -6,6 +6,7 @@ from __future__ import annotations
 import contextlib
 import hashlib
 import importlib
+import json
 import os
 import pathlib
 import sys
@@ -18,10 +19,14 @@ from anabranch._apps.code import AppCode, ImportedApp
 from anabranch._apps.folder import extra_of
 from anabranch._base import documents
 from anabranch._base.factory import built
+from anabranch._model import base_digests
+from anabranch._model.adapter import BASE_DIGESTS
 from anabranch._model.adapter import WEIGHTS as ADAPTER_WEIGHTS
+from anabranch._model.layout import some
+from anabranch._model.model import model_of
 from anabranch._model.wrappers import unwrap
 from anabranch._runs.run import ENDED, Run, read_run
-from anabranch._runs.weights import load_weights
+from anabranch._runs.weights import load_weights, open_safetensors
 from anabranch._totals.summary import as_frame
 from anabranch.errors import AnabranchError
 
@@ -57,6 +62,7 @@ class ExportedRun:
                 _load(self.model, weights, self._code)
             else:
                 _load_adapter(self.model, run.folder / ADAPTER)
+            _require_base(self.model, _base_digests(run, weights))
         if hasattr(self.model, "state_dict"):
             self.model.eval()
 
@@ -122,8 +128,7 @@ def _content(run: Run, name: str) -> bytes:
         return (run.folder / name).read_bytes()
     except FileNotFoundError:
         raise AnabranchError(f"{run.folder} lacks {name}: copy the whole folder, or export run {run.id} "
-                             "again "
-                             "once it has finished") from None
+                             "again once it has finished") from None
 
 
 def _result_of(run: Run) -> documents.Document:
@@ -147,8 +152,7 @@ def _statistics_of(run: Run) -> documents.Document | None:
     content = _content(run, "input.json")
     if hashlib.sha256(content).hexdigest() != digest:
         raise AnabranchError(f"{run.folder / 'input.json'} does not have the statistics that run {run.id} "
-                             "was "
-                             "trained with: export the run again")
+                             "was trained with: export the run again")
     return documents.decode(run.folder / "input.json", content)
 
 
@@ -160,6 +164,27 @@ def _load(model: Any, file: pathlib.Path, code: AppCode) -> None:
             raise AnabranchError(f"{problem}. The app keeps them at each site, so use a folder from "
                                  "'anabranch site export'") from None
         raise
+
+
+def _base_digests(run: Run, weights: pathlib.Path | None) -> dict[str, str]:
+    """Of the frozen tensors that the folder lacks. Runs of release 0.3 have none."""
+    if weights:
+        with open_safetensors(weights, "np") as stored:
+            return dict(json.loads((stored.metadata() or {}).get(base_digests.SETTING, "{}")))
+    file = run.folder / ADAPTER / BASE_DIGESTS
+    return dict(documents.read(file)["digests"]) if file.exists() else {}
+
+
+def _require_base(module: Any, expected: dict[str, str]) -> None:
+    """The app loads them itself, perhaps from a file or a model hub that has changed since the run."""
+    model = model_of(module)
+    own = {plain: name for name, plain in model.unwrapped_names().items()}
+    wanted = {own.get(name, name): digest for name, digest in expected.items()}
+    wanted = {model.aliases().get(name, name): digest for name, digest in wanted.items()}
+    found = base_digests.tensor_digests(model, wanted)
+    if different := [name for name, digest in wanted.items() if found.get(name) != digest]:
+        raise AnabranchError(f"the app has loaded another base model than the run's: it differs in "
+                             f"{some(different)}. Give make_model the checkpoint that the run has used")
 
 
 def _load_adapter(model: Any, folder: pathlib.Path) -> None:

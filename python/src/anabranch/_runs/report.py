@@ -71,8 +71,7 @@ def _data(run: Run, given: Document) -> list[str]:
     parts = [_table(lines_of([{"site": site, "state": own["state"], **provenance.of_site(run, site)}
                               for site, own in run.sites.items()])),
              _note("The data column is a keyed digest, which is equal for equal files at one site. An empty "
-                   "cell "
-                   "was withheld or not reported.")]
+                   "cell was withheld or not reported.")]
     if changed := provenance.changed_sites(run):
         parts.append(_note(f"The data changed during the run at {', '.join(changed)}.", "warning"))
     if "sites" in given and "columns" in given:

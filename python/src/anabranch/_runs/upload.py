@@ -57,8 +57,7 @@ class Upload(_Recorder):
             return channel.json(Request("POST", "/runs/submit", body), PATIENCE)
         except Unanswered as problem:
             raise Unanswered(f"{problem}. Before you submit again, see in 'anabranch run list' whether the "
-                             "run "
-                             "has been queued") from None
+                             "run has been queued") from None
 
 
 def _field(content: bytes) -> bytes:

@@ -80,6 +80,7 @@ class Training:
         self.extensions: list[SiteExtension] = []
         self.keeps_initial = self.reports_untrained = False
         self.base: frozenset[str] = frozenset()  # see Result
+        self.base_digests: dict[str, str] = {}
         self.calls = Calls(model, fit, state, self.say, self.warn)
         self._origin: Origin | None = None
         self.stepped: set[str] = set()
