@@ -27,6 +27,8 @@ class FineTuningPageTest(unittest.TestCase):
         if missing := built() or not PAGE.is_file() and "the documentation is missing":
             self.skipTest(missing)
         text = PAGE.read_text(encoding="utf-8").replace("distilbert/distilbert-base-uncased", "base")
+        # That section has a model of its own, which test_manual_examples.py trains.
+        text = re.sub(r"(?s)\n## Frozen tensors\n.*?(?=\n## )", "", text)
         shared, publish, *later = re.findall(r"(?s)```python\n(.*?)```", text)
         folder = tempfile.TemporaryDirectory()
         self.addCleanup(folder.cleanup)
