@@ -92,7 +92,7 @@ def load_export(folder: str | os.PathLike[str], *, version: str = "final", code:
     """Loads an exported run as a model, with its code, settings and statistics. It needs no server.
 
     **This runs the app's code, which can do anything that you can.** It first checks that the code has the
-    SHA-256 in the folder's run.json. Whoever can change the folder can change both, so pass `code` too
+    SHA-256 in the folder's run.json. Anyone with write access can change both, so pass `code` too
     unless you trust the folder.
 
         exported = anabranch.load_export("results")
