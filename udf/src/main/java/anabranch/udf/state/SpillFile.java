@@ -169,6 +169,11 @@ public final class SpillFile implements AutoCloseable {
       this.nested = nested;
     }
 
+    /** A value of the same type without elements. */
+    public Object empty() {
+      return nested ? new float[0][] : new float[0];
+    }
+
     private Object read() throws IOException {
       byte[] content = new byte[bytes];
       synchronized (file) {

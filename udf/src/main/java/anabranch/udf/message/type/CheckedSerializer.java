@@ -3,6 +3,7 @@ package anabranch.udf.message.type;
 
 import anabranch.udf.message.NewerStateException;
 import anabranch.udf.state.SpillFile;
+import anabranch.udf.state.ValueFiles;
 import java.io.IOException;
 import java.io.StreamCorruptedException;
 import java.util.zip.CRC32C;
@@ -13,8 +14,10 @@ import org.apache.flink.api.common.typeutils.TypeSerializerSchemaCompatibility;
 import org.apache.flink.api.common.typeutils.TypeSerializerSnapshot;
 import org.apache.flink.api.java.typeutils.runtime.DataInputViewStream;
 import org.apache.flink.api.java.typeutils.runtime.DataOutputViewStream;
+import org.apache.flink.core.memory.DataInputDeserializer;
 import org.apache.flink.core.memory.DataInputView;
 import org.apache.flink.core.memory.DataInputViewStreamWrapper;
+import org.apache.flink.core.memory.DataOutputSerializer;
 import org.apache.flink.core.memory.DataOutputView;
 import org.apache.flink.core.memory.DataOutputViewStreamWrapper;
 
@@ -22,13 +25,17 @@ import org.apache.flink.core.memory.DataOutputViewStreamWrapper;
  * Appends a CRC32C to each value in state. Flink's checkpoints have no checksums, so a flipped bit
  * would otherwise enter the model unnoticed. State without checksums is migrated on restore.
  *
- * <p>Heap state may hold a {@link SpillFile.Value} in place of a value. The bytes are the same.
+ * <p>Heap state may hold a {@link SpillFile.Value} in place of a value. The bytes are the same,
+ * unless they go to {@link ValueFiles}. Then an empty array takes their place, followed by the
+ * complement of its checksum and by their address.
  *
  * @param <T> the type of the values
  */
 public final class CheckedSerializer<T> extends TypeSerializer<T> {
 
   private static final long serialVersionUID = 1L;
+
+  private static final int BUFFER_BYTES = 1 << 16;
 
   private final TypeSerializer<T> values;
 
@@ -37,14 +44,32 @@ public final class CheckedSerializer<T> extends TypeSerializer<T> {
   }
 
   @Override
-  @SuppressWarnings("unchecked")
   public void serialize(T value, DataOutputView out) throws IOException {
+    ValueFiles.Address address = ValueFiles.store(value, () -> encode(value));
+    if (address == null) {
+      out.writeInt(write(SpillFile.load(value), out));
+    } else {
+      out.writeInt(~write(((SpillFile.Value) value).empty(), out));
+      ValueAddresses.write(address, out);
+    }
+  }
+
+  private ValueFiles.Encoded encode(T value) throws IOException {
+    DataOutputSerializer out = new DataOutputSerializer(BUFFER_BYTES);
+    int checksum = write(SpillFile.load(value), out);
+    out.writeInt(checksum);
+    return new ValueFiles.Encoded(out.getSharedBuffer(), out.length(), checksum);
+  }
+
+  /** Returns the checksum. */
+  @SuppressWarnings("unchecked")
+  private int write(Object value, DataOutputView out) throws IOException {
     CRC32C checksum = new CRC32C();
     values.serialize(
-        (T) SpillFile.load(value),
+        (T) value,
         new DataOutputViewStreamWrapper(
             new CheckedOutputStream(new DataOutputViewStream(out), checksum)));
-    out.writeInt((int) checksum.getValue());
+    return (int) checksum.getValue();
   }
 
   @Override
@@ -61,10 +86,19 @@ public final class CheckedSerializer<T> extends TypeSerializer<T> {
       // The stack trace distinguishes a full heap from a damaged length, and the JVM may omit it.
       throw e.getStackTrace().length > 0 ? e : new OutOfMemoryError(e.getMessage());
     }
-    if (in.readInt() != (int) checksum.getValue()) {
+    int stored = in.readInt();
+    if (stored == ~(int) checksum.getValue() && isEmptyArray(value)) {
+      return deserialize(new DataInputDeserializer(ValueAddresses.read(in)));
+    }
+    if (stored != (int) checksum.getValue()) {
       throw new StreamCorruptedException("a stored value does not match its checksum");
     }
     return (T) SpillFile.restored(value);
+  }
+
+  private static boolean isEmptyArray(Object value) {
+    return value instanceof float[] array && array.length == 0
+        || value instanceof float[][] arrays && arrays.length == 0;
   }
 
   @Override
