@@ -7,6 +7,7 @@ import anabranch.client.topic.GlobalModel;
 import anabranch.client.topic.GlobalModelReader;
 import anabranch.client.topic.KafkaConnection;
 import anabranch.client.topic.ModelInitializer;
+import anabranch.job.LocalCheckpoints;
 import anabranch.job.Main;
 import anabranch.job.ReactiveMode;
 import anabranch.job.SyncedCheckpoints;
@@ -25,6 +26,8 @@ import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.privacy.EncryptedSlices;
 import anabranch.protocol.privacy.ModelKey;
 import anabranch.udf.choice.Plugins;
+import anabranch.udf.state.ValueFiles;
+import java.io.File;
 import java.io.IOException;
 import java.net.URI;
 import java.time.Duration;
@@ -371,6 +374,8 @@ public final class LocalFederation implements AutoCloseable {
         checkpoints == null ? flink.checkpoints() : checkpoints);
     if (flink.isKept()) {
       SyncedCheckpoints.enable(settings);
+    } else {
+      LocalCheckpoints.enable(settings);
     }
     flink.schedulerMode().ifPresent(mode -> settings.set(JobManagerOptions.SCHEDULER_MODE, mode));
     StreamExecutionEnvironment env = StreamExecutionEnvironment.getExecutionEnvironment(settings);
@@ -457,7 +462,11 @@ public final class LocalFederation implements AutoCloseable {
     CheckpointStatsSnapshot statistics = execution().getCheckpointStatsSnapshot();
     CompletedCheckpointStats last =
         statistics == null ? null : statistics.getHistory().getLatestCompletedCheckpoint();
-    return last == null ? 0 : last.getStateSize();
+    if (last == null) {
+      return 0;
+    }
+    String folder = new Path(last.getExternalPath()).getPath();
+    return last.getStateSize() + ValueFiles.size(new File(folder).toPath());
   }
 
   /** How often the newest job began anew by itself. */

@@ -17,6 +17,7 @@ import anabranch.udf.round.SegmentMemory;
 import anabranch.udf.segment.SegmentAggregator;
 import anabranch.udf.segment.SegmentStore;
 import anabranch.udf.state.SpillFile;
+import anabranch.udf.state.ValueFiles;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
@@ -136,6 +137,7 @@ public final class AggregateOperatorFactory extends AbstractStreamOperatorFactor
     private transient PayloadLog.Access log;
     private transient HeapOfSegments heap;
     private transient SpillFile spill;
+    private transient ValueFiles valueFiles;
     private transient SegmentStore store;
     private transient SegmentAggregator aggregator;
     private transient Counter payloadsRead;
@@ -165,9 +167,17 @@ public final class AggregateOperatorFactory extends AbstractStreamOperatorFactor
     public OperatorSnapshotFutures snapshotState(
         long checkpoint, long time, CheckpointOptions options, CheckpointStreamFactory streams)
         throws Exception {
-      OperatorSnapshotFutures snapshot = super.snapshotState(checkpoint, time, options, streams);
+      LocalCheckpoint local =
+          valueFiles != null && streams instanceof LocalCheckpoint given ? given : null;
+      OperatorSnapshotFutures snapshot =
+          super.snapshotState(
+              checkpoint, time, options, local == null ? streams : local.fileStreams());
       if (spill != null) {
         spill.snapshotBegan(snapshot.getKeyedStateManagedFuture());
+      }
+      if (local != null) {
+        snapshot.setKeyedStateManagedFuture(
+            local.withValueFiles(valueFiles, snapshot.getKeyedStateManagedFuture()));
       }
       return snapshot;
     }
@@ -187,6 +197,7 @@ public final class AggregateOperatorFactory extends AbstractStreamOperatorFactor
       log = settings.log.open();
       readAhead = new Semaphore(READ_AHEAD_KIB);
       store = new SegmentStore(new FlinkPlaces(getRuntimeContext(), onHeap ? spillFile() : null));
+      valueFiles = onHeap && spill != null ? new ValueFiles() : null;
       aggregator =
           new SegmentAggregator(
               settings.manifest,

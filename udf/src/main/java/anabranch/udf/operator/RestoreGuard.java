@@ -7,14 +7,20 @@ import anabranch.udf.message.PendingAnnouncement;
 import anabranch.udf.message.RecordHeader;
 import anabranch.udf.message.Sealed;
 import anabranch.udf.message.SubmittedJars;
+import anabranch.udf.message.type.ValueAddresses;
 import anabranch.udf.state.SpillFile;
 import java.io.IOException;
 import java.lang.reflect.InvocationHandler;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
 import java.lang.reflect.Proxy;
+import java.util.HashSet;
 import java.util.Set;
+import java.util.concurrent.Callable;
 import java.util.stream.Stream;
+import org.apache.flink.core.fs.Path;
+import org.apache.flink.runtime.state.KeyGroupsStateHandle;
+import org.apache.flink.runtime.state.KeyedStateHandle;
 import org.apache.flink.runtime.state.VoidNamespaceSerializer;
 import org.apache.flink.streaming.api.operators.AbstractStreamOperator;
 import org.apache.flink.streaming.api.operators.AbstractStreamOperatorFactory;
@@ -151,11 +157,9 @@ public final class RestoreGuard<A, B, O> extends AbstractStreamOperatorFactory<O
         OperatorStateTrial.read(
             operator.getContainingTask(), operator.getOperatorID(), (state, name) -> {});
         SpillFile spill = operator instanceof Spilling spilling ? spilling.spillFile() : null;
-        if (spill == null) {
-          call(method, arguments);
-        } else {
-          spill.restore(() -> call(method, arguments));
-        }
+        Callable<Object> restoring = () -> call(method, arguments);
+        ValueAddresses.restore(
+            stateFolders(), spill == null ? restoring : () -> spill.restore(restoring));
         inventory = new StateInventory(operator);
         return;
       }
@@ -166,6 +170,26 @@ public final class RestoreGuard<A, B, O> extends AbstractStreamOperatorFactory<O
             coordinator.getInternalTimerService(
                 "user-timers", VoidNamespaceSerializer.INSTANCE, coordinator));
       }
+    }
+
+    /** The folders of the files from which the operator's keyed state is restored. */
+    private Set<Path> stateFolders() {
+      Set<Path> folders = new HashSet<>();
+      for (KeyedStateHandle handle :
+          operator
+              .getContainingTask()
+              .getEnvironment()
+              .getTaskStateManager()
+              .prioritizedOperatorState(operator.getOperatorID())
+              .getJobManagerManagedKeyedState()) {
+        if (handle instanceof KeyGroupsStateHandle groups) {
+          groups
+              .getDelegateStateHandle()
+              .maybeGetPath()
+              .ifPresent(file -> folders.add(file.getParent()));
+        }
+      }
+      return folders;
     }
 
     private Object call(Method method, Object[] arguments) throws Exception {
