@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.job;
 
+import anabranch.protocol.Internal;
 import anabranch.protocol.model.ModelManifest;
+import anabranch.udf.round.FederationPolicy;
+import anabranch.udf.round.SegmentMemory;
 import java.time.Duration;
 
 /**
@@ -41,7 +44,8 @@ public final class CheckpointSchedule {
   public static Duration auto(ModelManifest manifest) {
     return Duration.ofMillis(
         Math.min(
-            LONGEST_MILLIS, Math.max(SHORTEST_MILLIS, WRITES_AN_INTERVAL * writeMillis(manifest))));
+            LONGEST_MILLIS,
+            Math.max(SHORTEST_MILLIS, WRITES_AN_INTERVAL * writeMillis(manifest.size()))));
   }
 
   /**
@@ -49,11 +53,27 @@ public final class CheckpointSchedule {
    * can end one alone must not keep the job busy with saving its state.
    */
   public static Duration pause(ModelManifest manifest) {
-    return Duration.ofMillis(
-        Math.max(SHORTEST_PAUSE_MILLIS, writeMillis(manifest) / PAUSES_A_WRITE));
+    return pause(manifest.size());
   }
 
-  private static long writeMillis(ModelManifest manifest) {
-    return manifest.size() * (Float.BYTES + Long.BYTES) / BYTES_PER_MILLI;
+  /** The same for a job whose checkpoints may write no more than the round's blocks. */
+  @Internal
+  public static Duration pause(ModelManifest manifest, FederationPolicy policy) {
+    SegmentMemory memory = SegmentMemory.of(policy, manifest);
+    return memory.spills()
+        ? pause(
+            memory.largestStage().stream()
+                .mapToLong(block -> manifest.blocks().get(block).size())
+                .sum())
+        : pause(manifest);
+  }
+
+  private static Duration pause(long parameters) {
+    return Duration.ofMillis(
+        Math.max(SHORTEST_PAUSE_MILLIS, writeMillis(parameters) / PAUSES_A_WRITE));
+  }
+
+  private static long writeMillis(long parameters) {
+    return parameters * (Float.BYTES + Long.BYTES) / BYTES_PER_MILLI;
   }
 }

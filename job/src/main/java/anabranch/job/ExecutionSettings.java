@@ -40,7 +40,7 @@ final class ExecutionSettings {
     // Under auto, CheckpointRequests asks for checkpoints while the state changes.
     Duration interval = config.checkpoint().interval().orElse(CheckpointSchedule.IDLE);
     demanded.set(CheckpointingOptions.CHECKPOINTING_INTERVAL, interval);
-    Duration pause = CheckpointSchedule.pause(manifest);
+    Duration pause = CheckpointSchedule.pause(manifest, config.policy());
     demanded.set(
         CheckpointingOptions.MIN_PAUSE_BETWEEN_CHECKPOINTS,
         pause.compareTo(interval) < 0 ? pause : interval);

@@ -57,7 +57,8 @@ public final class PlannedFederation {
           "a round needs cohort.min-available = %d clients, but there are %d: add clients, or lower it"
               .formatted(config.cohort().minAvailable(), clients));
     }
-    Duration shortest = CheckpointSchedule.pause(manifest);
+    policy.requireFits(manifest);
+    Duration shortest = CheckpointSchedule.pause(manifest, policy);
     if (roundTime.compareTo(shortest) < 0) {
       throw new IllegalArgumentException(
           ("a plan becomes visible with a checkpoint, and checkpoints are at least %s"
@@ -65,7 +66,6 @@ public final class PlannedFederation {
               .formatted(
                   words(shortest), words(roundTime), Duration.ofDays(1).dividedBy(shortest)));
     }
-    policy.requireFits(manifest);
     largest =
         config.schedule().stages(manifest).stream()
             .max(Comparator.comparingLong(stage -> mostBytes(stage.trainBlocks())))
