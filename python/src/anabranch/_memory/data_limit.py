@@ -20,7 +20,7 @@ from anabranch._memory.allocator import libc, trim
 
 T = TypeVar("T")
 
-PLUGS = 64 << 20, 8 << 20, 1 << 20, 256 << 10  # bytes
+PLUGS = 64 << 20, 8 << 20, 1 << 20, 256 << 10, 64 << 10, 16 << 10  # bytes
 
 
 class DataLimit:
@@ -111,6 +111,12 @@ class DataLimit:
                     self._plug_heap()
 
         self.excusing(math.inf, trim_and_plug)
+
+    def take_plugs(self) -> list[int]:
+        """The blocks that plug the heap. The caller frees them."""
+        with self._lock:
+            plugs, self._plugs = self._plugs, []
+            return plugs
 
     def _sizes(self) -> tuple[int, int, int]:
         """Resident bytes, untouched bytes of the limited address space, and all its bytes."""

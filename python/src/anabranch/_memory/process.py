@@ -29,10 +29,14 @@ PRESENT_FILE_PAGE = np.uint64(1 << 63 | 1 << 61)  # bits of an entry in /proc/se
 
 
 class Meter:
-    """The growth of resident memory since its creation. In a shared process it always reads 0."""
+    """The growth of resident memory since its creation. In a shared process it always reads 0.
+
+    planned: a lower limit, which `require` keeps only as far as returning free memory can
+    """
 
     def __init__(self, limit: int, shared: bool) -> None:
         self.limit, self.shared = limit, shared
+        self.planned: int | None = None
         try:
             self._file = os.open("/proc/self/statm", os.O_RDONLY)
         except OSError as problem:
@@ -74,6 +78,12 @@ class Meter:
 
     def require(self, size: int, what: object) -> None:
         """OverBudget unless so many more bytes fit, if necessary after collecting garbage."""
+        if self.planned is not None:
+            if self.used() + size + RESERVE <= self.planned:
+                return
+            DATA_LIMIT.trim()
+            if self.used() + size + RESERVE > self.planned:
+                self.planned = None
         for free in DATA_LIMIT.trim, gc.collect, DATA_LIMIT.trim:
             if self.has_room(size):
                 return

@@ -99,6 +99,10 @@ class Planner:
             rows = rows * 3 // 4
         return least
 
+    def allocated_by(self, plan: Plan) -> int:
+        """The plan's peak without the weights that it keeps in memory."""
+        return self._plans(plan.rows, plan.recompute)[Weights.TILED].peak
+
     def unsplit(self) -> Planner:
         """A planner that keeps batches whole."""
         planner = Planner(self._measure, self.batch_size, self.whole, False)

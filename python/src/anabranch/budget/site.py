@@ -17,6 +17,7 @@ from anabranch._loop.extension import SiteExtension
 from anabranch._loop.predictions import batch_limit
 from anabranch._memory.allocator import trim
 from anabranch._memory.errors import OverBudget, TrainAgain, mib
+from anabranch._memory.pool import Pool
 from anabranch._memory.process import MIB, Meter, eager_free
 from anabranch._model.layout import Layout
 from anabranch._model.manifest import has_partial_networks
@@ -38,6 +39,7 @@ from anabranch.budget.scoring import Scorer
 from anabranch.budget.span_levels import highest_level, levels_of, with_span
 from anabranch.budget.splitting import Effect, FirstStep, effect_of
 from anabranch.budget.spool import Spool
+from anabranch.budget.user_code import has_data_limit
 from anabranch.budget.workload import Trial, couples_rows, key_of, noise_of, planner_for, unmeasured_planner
 from anabranch.errors import AnabranchError, SitOut
 from anabranch.methods import ClientMethod
@@ -57,6 +59,7 @@ class Work:
     ceiling: the highest peak that is still trusted, once a plan has needed more than its dry run
     splitting: None until a plan has needed micro-batches
     is_measured: False if `fit` fails in a dry run
+    is_pooled: False once `fit` has needed more than its dry run
     """
 
     planner: Planner
@@ -68,6 +71,7 @@ class Work:
     ceiling: float = float("inf")
     splitting: Effect | None = None
     is_measured: bool = True
+    is_pooled: bool = True
 
 
 class Budget(SiteExtension):
@@ -80,6 +84,7 @@ class Budget(SiteExtension):
     def __init__(self, meter: Meter, folder: pathlib.Path, say: Callable[[str], None]) -> None:
         self._meter, self._folder, self._say = meter, folder, say
         self.guard = Guard(meter, Spool(folder))
+        self._pool = Pool(meter)
         self.description: str | None = None
         self.declare: Callable[[int], object] = lambda size: None
         self._works: dict[object, Work] = {}
@@ -105,11 +110,18 @@ class Budget(SiteExtension):
         self._caches = Caches(self._model.module)
         self._scorer = Scorer(self.guard, self._model, self._caches)
         training.extensions.append(self)
-        training.call = self.guard.call
+        training.call = self._call
         if callable(test):
             self._scorer.measure_function(lambda: test(self._model.module))
         elif test is not None:
             self._scorer.measure_data(test, training._metric)
+
+    def _call(self, what: str, function: Callable[[], T]) -> T:
+        def with_pool() -> T:
+            self._pool.fill()
+            return function()
+
+        return self.guard.call(what, with_pool)
 
     def prepare(self, model: Model, manifest: Fields) -> None:
         with self.guard.handled_by(unchecked):  # other extensions may have attached tensors
@@ -306,6 +318,9 @@ class Budget(SiteExtension):
     def _needed(self, work: Work, plan: Plan) -> int:
         return work.copies + max(plan.peak + self._scorer.held, self._between_fits(work))
 
+    def _expected(self, work: Work, plan: Plan) -> int:
+        return min(self._meter.limit, self._accounts.fixed + self._needed(work, plan))
+
     def _smallest_budget(self, work: Work) -> int:
         return self._accounts.budget_for(self._needed(work, work.planner.leanest()))
 
@@ -336,8 +351,7 @@ class Budget(SiteExtension):
         self._chosen = work, plan
         if plan.rows < work.planner.batch_size:
             scope += _CAVEATS.get(work.splitting, "")
-        expected = self._accounts.fixed + self._needed(work, plan)
-        peak = f"at most {mib(expected)}" if work.is_measured else "an unknown part"
+        peak = f"at most {mib(self._expected(work, plan))}" if work.is_measured else "an unknown part"
         description = (f"{plan.describe(work.settings['batchSize'])}{scope}; {peak} of "
                        f"{mib(self._meter.limit)}")
         if description != self.description:
@@ -380,12 +394,17 @@ class Budget(SiteExtension):
             return
         work, plan = self._chosen
         self._cached = max(self._cached, work.planner.whole.cached)
+        pooled = work.is_pooled and work.is_measured and has_data_limit(self._meter)
+        # The rest is for the largest tensors, which rarely find a gap in the pool.
+        pool = work.planner.allocated_by(plan) * 2 // 3 if pooled else 0
         try:
-            with self._following(plan):
+            with self._pool.planned(pool, self._expected(work, plan)), self._following(plan):
                 yield dataclasses.replace(ask, micro_batch_size=plan.rows,
                                           _pack=checkpoints.Packer(ask.folder))
         except OverBudget as problem:
-            leanest = work.planner.leanest()
+            leanest, work.is_pooled = work.planner.leanest(), False
+            if plan.peak <= leanest.peak and self._pool.was_filled:
+                raise TrainAgain(f"{problem}; training again without keeping freed memory") from None
             if plan.peak <= leanest.peak:
                 cause = "fit needs more than in its dry run" if work.is_measured else "Its dry run has failed"
                 raise OverBudget(f"training was stopped: {problem}. {cause}, and there is no leaner plan: "
