@@ -8,6 +8,7 @@ import anabranch.udf.state.SpillFile;
 import anabranch.udf.state.ValueFiles;
 import java.io.FileNotFoundException;
 import java.io.IOException;
+import java.io.InputStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -145,6 +146,18 @@ class ValueFilesTest {
     assertThatThrownBy(() -> restore(folder, 2))
         .isInstanceOf(FileNotFoundException.class)
         .hasMessage(values.getFileName() + " is missing from the checkpoint's folder");
+  }
+
+  @Test
+  void releasedFilesAreRead() throws Exception {
+    for (String name : List.of(STATE, "values-a27d0a75-0e84-4e9e-bb58-f2f8a14578f5")) {
+      try (InputStream in = getClass().getResourceAsStream("/releases/964f3e86/" + name)) {
+        Files.copy(in, root.resolve(name));
+      }
+    }
+
+    assertThat(restore(root, 2))
+        .containsExactly(new float[] {1.5f, -2, 3e-8f}, new float[][] {{0.25f, 4}, {-1, 0}});
   }
 
   private Path twoValues() throws Exception {
