@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.protocol.model;
 
+import anabranch.protocol.Internal;
 import java.security.MessageDigest;
 import java.security.NoSuchAlgorithmException;
 import java.util.Arrays;
@@ -48,7 +49,9 @@ public final class Digest {
     return new Digest(sha.digest());
   }
 
-  private static MessageDigest sha256() {
+  /** For content that arrives in pieces. */
+  @Internal
+  public static MessageDigest sha256() {
     try {
       return MessageDigest.getInstance("SHA-256");
     } catch (NoSuchAlgorithmException e) {
