@@ -2,6 +2,7 @@
 package anabranch.client.file;
 
 import anabranch.client.topic.GlobalModel;
+import anabranch.protocol.Internal;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Tensor;
@@ -64,17 +65,26 @@ public record SafetensorsFile(byte[] bytes) {
 
   /** The digests of the external tensors, so that a reader can check the base that it loads. */
   static Map<String, String> externalBase(ModelManifest manifest) {
+    ObjectNode digests = JSON.createObjectNode();
+    externalTensors(manifest).forEach(digests::put);
+    digests.properties().removeIf(each -> each.getValue().asText().equals("*"));
+    return digests.isEmpty() ? Map.of() : Map.of(BASE, digests.toString());
+  }
+
+  /** The digest of each tensor of the external base, by name; {@code *} where it has none. */
+  @Internal
+  public static Map<String, String> externalTensors(ModelManifest manifest) {
     List<Tensor> tensors =
         manifest.blocks().stream().flatMap(block -> block.tensors().stream()).toList();
     String[] entries =
         manifest.settings().getOrDefault(BASE, "").replaceFirst(".*?:", "").split(",", -1);
-    ObjectNode digests = JSON.createObjectNode();
+    Map<String, String> digests = new LinkedHashMap<>();
     for (int i = 0; i < Math.min(tensors.size(), entries.length); i++) {
-      if (!tensors.get(i).role().travels() && !List.of("", "*").contains(entries[i])) {
+      if (!tensors.get(i).role().travels() && !entries[i].isEmpty()) {
         digests.put(tensors.get(i).name(), entries[i]);
       }
     }
-    return digests.isEmpty() ? Map.of() : Map.of(BASE, digests.toString());
+    return digests;
   }
 
   /**

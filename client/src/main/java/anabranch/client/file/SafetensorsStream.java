@@ -1,10 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.client.file;
 
+import anabranch.client.topic.StreamedModel;
+import anabranch.protocol.Internal;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.model.ModelManifest;
+import java.io.BufferedOutputStream;
+import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.OutputStream;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
 import java.util.ArrayList;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -14,9 +21,6 @@ import java.util.function.Function;
 
 /** Writes the bytes of a {@link SafetensorsFile} with only a few blocks in memory at a time. */
 public final class SafetensorsStream {
-
-  /** Blocks are fetched together up to this many elements; a larger block is fetched alone. */
-  private static final long GROUP_ELEMENTS = 1 << 23;
 
   private static final int CHUNK_ELEMENTS = 1 << 16;
 
@@ -33,12 +37,18 @@ public final class SafetensorsStream {
       Announcement announcement,
       ModelManifest manifest,
       Function<List<Integer>, Map<Integer, float[]>> source) {
-    this.manifest = manifest;
-    this.source = source;
+    this(new StreamedModel(announcement, manifest, announcement.modelVersion(), source));
+  }
+
+  /** The same for a version that may not be the announced one. */
+  @Internal
+  public SafetensorsStream(StreamedModel model) {
+    manifest = model.manifest();
+    source = model.source();
     tensors = SafetensorsFile.inFileOrder(DeployedTensor.of(manifest, block -> null));
     header =
         SafetensorsFile.header(
-            tensors, SafetensorsFile.metadata(announcement, announcement.modelVersion(), manifest));
+            tensors, SafetensorsFile.metadata(model.announcement(), model.version(), manifest));
   }
 
   /** The size of the file in bytes. */
@@ -70,13 +80,43 @@ public final class SafetensorsStream {
     }
   }
 
+  /** Writes a file. If a block cannot be read, an existing file stays as it is. */
+  @Internal
+  public void save(Path file) throws IOException {
+    // Without a second file, this also works for a pipe.
+    if (length() <= Float.BYTES * StreamedModel.GROUP_ELEMENTS) {
+      ByteArrayOutputStream bytes = new ByteArrayOutputStream((int) length());
+      writeTo(bytes);
+      try (OutputStream out = Files.newOutputStream(file)) {
+        bytes.writeTo(out);
+      }
+    } else if (Files.exists(file) && !Files.isRegularFile(file)) {
+      write(file);
+    } else {
+      Path target = Files.exists(file) ? file.toRealPath() : file;
+      Path partial = target.resolveSibling(target.getFileName() + ".partial");
+      try {
+        write(partial);
+        Files.move(partial, target, StandardCopyOption.REPLACE_EXISTING);
+      } finally {
+        Files.deleteIfExists(partial);
+      }
+    }
+  }
+
+  private void write(Path file) throws IOException {
+    try (OutputStream out = new BufferedOutputStream(Files.newOutputStream(file))) {
+      writeTo(out);
+    }
+  }
+
   private List<Integer> groupFrom(int first) {
     Set<Integer> group = new LinkedHashSet<>();
     long elements = 0;
     for (DeployedTensor tensor : tensors.subList(first, tensors.size())) {
       if (!group.contains(tensor.blockIndex())) {
         elements += manifest.blocks().get(tensor.blockIndex()).size();
-        if (!group.isEmpty() && elements > GROUP_ELEMENTS) {
+        if (!group.isEmpty() && elements > StreamedModel.GROUP_ELEMENTS) {
           break;
         }
         group.add(tensor.blockIndex());

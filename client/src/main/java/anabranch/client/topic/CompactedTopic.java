@@ -8,6 +8,7 @@ import java.nio.charset.StandardCharsets;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.NavigableSet;
 import java.util.Set;
 import java.util.function.Consumer;
 import java.util.function.Function;
@@ -45,12 +46,7 @@ public final class CompactedTopic {
   /** Hands over all records that are there, tombstones too; it fails as {@link #read} does. */
   public static void forEach(
       KafkaConnection connection, String topic, Consumer<ConsumerRecord<byte[], byte[]>> reader) {
-    try (Fetcher fetcher =
-        new Fetcher(
-            connection,
-            KafkaConnection.FetchSize.LARGE,
-            new BandwidthLimiter(Bandwidth.UNLIMITED),
-            TransferObserver.NONE)) {
+    try (Fetcher fetcher = fetcher(connection)) {
       Set<TopicPartition> all = Set.copyOf(fetcher.ask(consumer -> partitions(consumer, topic)));
       fetcher.assign(all);
       Map<TopicPartition, Long> ends = fetcher.ask(consumer -> consumer.endOffsets(all));
@@ -59,6 +55,36 @@ public final class CompactedTopic {
         fetcher.poll().forEach(reader);
       }
     }
+  }
+
+  /** Hands over the records at these offsets, by partition, and removes the offsets it finds. */
+  static void take(
+      KafkaConnection connection,
+      String topic,
+      Map<Integer, NavigableSet<Long>> offsets,
+      Consumer<ConsumerRecord<byte[], byte[]>> reader) {
+    Map<TopicPartition, Long> ends = new HashMap<>();
+    offsets.forEach(
+        (partition, wanted) -> ends.put(new TopicPartition(topic, partition), wanted.last() + 1));
+    try (Fetcher fetcher = fetcher(connection)) {
+      fetcher.assign(ends.keySet());
+      ends.keySet().forEach(each -> fetcher.seek(each, offsets.get(each.partition()).first()));
+      while (fetcher.isBefore(ends)) {
+        for (ConsumerRecord<byte[], byte[]> record : fetcher.poll()) {
+          if (offsets.get(record.partition()).remove(record.offset())) {
+            reader.accept(record);
+          }
+        }
+      }
+    }
+  }
+
+  private static Fetcher fetcher(KafkaConnection connection) {
+    return new Fetcher(
+        connection,
+        KafkaConnection.FetchSize.LARGE,
+        new BandwidthLimiter(Bandwidth.UNLIMITED),
+        TransferObserver.NONE);
   }
 
   /**

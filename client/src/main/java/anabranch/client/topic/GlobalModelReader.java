@@ -3,6 +3,7 @@ package anabranch.client.topic;
 
 import anabranch.client.link.Bandwidth;
 import anabranch.client.link.BandwidthLimiter;
+import anabranch.protocol.Internal;
 import anabranch.protocol.Topics;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.model.Block;
@@ -25,6 +26,7 @@ public final class GlobalModelReader implements AutoCloseable {
   private final ModelCache cache;
   private final KafkaConnection connection;
   private final Topics topics;
+  private final ModelKey key;
   private final Function<ModelManifest, List<Integer>> wanted;
   private final NavigableMap<Long, Announcement> recent = new TreeMap<>();
   private Announcement newest;
@@ -39,6 +41,7 @@ public final class GlobalModelReader implements AutoCloseable {
     this.wanted = wanted;
     this.connection = connection;
     this.topics = topics;
+    this.key = key;
   }
 
   /** Reads all blocks; of an encrypted model none. */
@@ -127,12 +130,12 @@ public final class GlobalModelReader implements AutoCloseable {
    * @return empty when none was: the job keeps one where {@code average.decay} says so
    */
   public Optional<GlobalModel> average() {
-    return aside(false);
+    return streamAverage().map(StreamedModel::deployed);
   }
 
   /** The best version by {@code stop.metric}; empty when none was kept. */
   public Optional<GlobalModel> best() {
-    return aside(true);
+    return streamBest().map(StreamedModel::deployed);
   }
 
   /** Whether the newest announcement says that no round follows. */
@@ -141,9 +144,28 @@ public final class GlobalModelReader implements AutoCloseable {
     return newest != null && newest.state() == Announcement.State.FINISHED;
   }
 
-  private Optional<GlobalModel> aside(boolean best) {
+  /** The newest model, of which nothing is read yet. */
+  @Internal
+  public Optional<StreamedModel> streamNewest() {
     return newestManifest(Duration.ZERO)
-        .flatMap(manifest -> new AverageReader(manifest, best).read(connection, topics, newest));
+        .map(manifest -> StreamedModel.of(connection, topics, key, newest, manifest));
+  }
+
+  /** The same for {@link #average}. */
+  @Internal
+  public Optional<StreamedModel> streamAverage() {
+    return aside(false);
+  }
+
+  /** The same for {@link #best}. */
+  @Internal
+  public Optional<StreamedModel> streamBest() {
+    return aside(true);
+  }
+
+  private Optional<StreamedModel> aside(boolean best) {
+    return newestManifest(Duration.ZERO)
+        .flatMap(manifest -> new AverageReader(manifest, best).find(connection, topics, newest));
   }
 
   private void take(List<Announcement> come) {

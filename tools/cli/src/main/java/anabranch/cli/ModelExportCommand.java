@@ -2,11 +2,12 @@
 package anabranch.cli;
 
 import anabranch.client.file.NpzFile;
-import anabranch.client.file.SafetensorsFile;
+import anabranch.client.file.SafetensorsStream;
 import anabranch.client.method.PersonalModel;
 import anabranch.client.state.ClientState;
 import anabranch.client.topic.GlobalModel;
 import anabranch.client.topic.GlobalModelReader;
+import anabranch.client.topic.StreamedModel;
 import anabranch.job.config.ConfigException;
 import anabranch.job.config.FederationConfig;
 import anabranch.local.versions.StoredVersions;
@@ -108,15 +109,7 @@ final class ModelExportCommand implements Callable<Integer> {
     FederationConfig config = options.load();
     try (GlobalModelReader reader =
         GlobalModelReader.ofDeployedBlocks(FederationOptions.reach(config), config.topics(), key)) {
-      GlobalModel model =
-          personal == null ? read(reader, config, key) : own(read(reader, config, key));
-      String name = output.toString().toLowerCase(Locale.ROOT);
-      if (name.endsWith(".npz")) {
-        NpzFile.write(model, output);
-      } else {
-        SafetensorsFile.of(model).writeTo(output);
-        warnOfSuffix(name);
-      }
+      StreamedModel model = export(reader, config, key);
       spec.commandLine()
           .getOut()
           .printf(
@@ -145,7 +138,19 @@ final class ModelExportCommand implements Callable<Integer> {
     }
   }
 
-  private GlobalModel own(GlobalModel common) {
+  private StreamedModel write(StreamedModel common) throws IOException {
+    StreamedModel model = personal == null ? common : StreamedModel.of(own(common));
+    String name = output.toString().toLowerCase(Locale.ROOT);
+    if (name.endsWith(".npz")) {
+      NpzFile.write(model.deployed(), output);
+    } else {
+      new SafetensorsStream(model).save(output);
+      warnOfSuffix(name);
+    }
+    return model;
+  }
+
+  private GlobalModel own(StreamedModel common) {
     Map<Integer, float[]> weights =
         Files.isDirectory(personal)
             ? ClientState.kept(personal, PersonalModel.WEIGHTS, common.announcement())
@@ -158,16 +163,17 @@ final class ModelExportCommand implements Callable<Integer> {
     return new GlobalModel(common.announcement(), common.manifest(), weights, common.version());
   }
 
-  private GlobalModel read(GlobalModelReader reader, FederationConfig config, ModelKey key) {
+  private StreamedModel export(GlobalModelReader reader, FederationConfig config, ModelKey key)
+      throws IOException {
     if (version.equalsIgnoreCase(NEWEST)) {
-      return NewestModel.read(reader, config, true);
+      return write(NewestModel.read(reader, config, true));
     }
     if (!version.equalsIgnoreCase(AVERAGE)) {
       ModelManifest manifest =
           reader.newestManifest(Duration.ZERO).orElseThrow(() -> NewestModel.missing(config));
       StoredVersions stored =
           new StoredVersions(FederationOptions.connection(config), config.topics(), manifest);
-      GlobalModel model = stored.read(version, key);
+      StreamedModel model = stored.read(version, key, this::write);
       if (version.equalsIgnoreCase(StoredVersions.BEST) && config.round().stop().metric() == null) {
         stored
             .scoreOf(model.version())
@@ -180,13 +186,14 @@ final class ModelExportCommand implements Callable<Integer> {
             ? "it is published every %d rounds (average.every), and after the last"
                 .formatted(config.average().every())
             : "run the job with average.decay, such as 0.85";
-    return reader
-        .average()
-        .orElseThrow(
-            () ->
-                new IllegalStateException(
-                    "federation '%s' has no averaged version: %s"
-                        .formatted(config.federation(), remedy)));
+    return write(
+        reader
+            .streamAverage()
+            .orElseThrow(
+                () ->
+                    new IllegalStateException(
+                        "federation '%s' has no averaged version: %s"
+                            .formatted(config.federation(), remedy))));
   }
 
   /** PyTorch makes counters of batches itself; whatever else stays with clients it would miss. */

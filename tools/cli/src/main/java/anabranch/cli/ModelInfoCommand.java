@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cli;
 
-import anabranch.client.topic.GlobalModel;
 import anabranch.client.topic.GlobalModelReader;
+import anabranch.client.topic.StreamedModel;
 import anabranch.job.config.ConfigException;
 import anabranch.job.config.FederationConfig;
 import anabranch.protocol.message.Announcement;
@@ -34,12 +34,14 @@ final class ModelInfoCommand implements Callable<Integer> {
     FederationConfig config = options.load();
     try (GlobalModelReader reader =
         GlobalModelReader.ofAllBlocks(FederationOptions.reach(config), config.topics())) {
-      print(NewestModel.read(reader, config, false), spec.commandLine().getOut());
+      StreamedModel model = NewestModel.read(reader, config, false);
+      model.verify();
+      print(model, spec.commandLine().getOut());
       return 0;
     }
   }
 
-  private static void print(GlobalModel model, PrintWriter out) {
+  private static void print(StreamedModel model, PrintWriter out) {
     Announcement announcement = model.announcement();
     out.printf("federation    %s%n", announcement.federation());
     out.printf("version       %d%n", model.version());

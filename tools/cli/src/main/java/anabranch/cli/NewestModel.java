@@ -2,11 +2,10 @@
 package anabranch.cli;
 
 import anabranch.client.legacy.LegacyFederation;
-import anabranch.client.topic.GlobalModel;
 import anabranch.client.topic.GlobalModelReader;
+import anabranch.client.topic.StreamedModel;
 import anabranch.job.config.FederationConfig;
 import anabranch.protocol.avro.UnreadableRecordException;
-import java.time.Duration;
 
 /** Reads the newest model for the read-only commands, also from topics of release 7e029bc. */
 final class NewestModel {
@@ -17,14 +16,16 @@ final class NewestModel {
    * @param deployedOnly whether the reader reads only the deployed blocks
    * @throws IllegalStateException if the federation has no model
    */
-  static GlobalModel read(GlobalModelReader reader, FederationConfig config, boolean deployedOnly) {
+  static StreamedModel read(
+      GlobalModelReader reader, FederationConfig config, boolean deployedOnly) {
     try {
-      return reader.newest(Duration.ZERO).orElseThrow(() -> missing(config));
+      return reader.streamNewest().orElseThrow(() -> missing(config));
     } catch (UnreadableRecordException e) {
       LegacyFederation old =
           LegacyFederation.find(FederationOptions.connection(config), config.topics())
               .orElseThrow(() -> e);
-      return deployedOnly ? old.model(old.manifest().deployedBlocks()) : old.model();
+      return StreamedModel.of(
+          deployedOnly ? old.model(old.manifest().deployedBlocks()) : old.model());
     }
   }
 

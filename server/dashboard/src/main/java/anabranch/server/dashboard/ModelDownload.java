@@ -1,14 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.server.dashboard;
 
+import anabranch.client.file.SafetensorsFile;
 import anabranch.client.file.SafetensorsStream;
 import anabranch.client.topic.AnnouncementReader;
 import anabranch.client.topic.KafkaConnection;
 import anabranch.client.topic.ModelCache;
+import anabranch.client.topic.StreamedModel;
 import anabranch.protocol.Topics;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.model.ModelManifest;
-import anabranch.protocol.model.Tensor;
+import anabranch.protocol.privacy.ModelKey;
 import com.sun.net.httpserver.HttpExchange;
 import java.io.IOException;
 import java.io.OutputStream;
@@ -16,17 +18,12 @@ import java.net.HttpURLConnection;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.List;
-import java.util.Map;
 
 /** Sends the latest version as safetensors. Each block is verified before any of it is sent. */
 record ModelDownload(KafkaConnection connection, Topics topics) {
 
   private static final String ENCRYPTED =
       "The model is encrypted, and the server has no key. Use 'anabranch model export --model-key FILE'.";
-
-  /** The manifest's setting with the digests of the base model's tensors. */
-  private static final String BASE = "anabranch.base";
 
   /**
    * What the page says about the download.
@@ -39,22 +36,7 @@ record ModelDownload(KafkaConnection connection, Topics topics) {
     if (manifest.encryption() != null) {
       return new Offer(false, ENCRYPTED);
     }
-    List<Tensor> tensors =
-        manifest.blocks().stream().flatMap(block -> block.tensors().stream()).toList();
-    String[] digests =
-        manifest.settings().getOrDefault(BASE, "").replaceFirst(".*?:", "").split(",", -1);
-    int external = 0;
-    int local = 0;
-    for (int i = 0; i < tensors.size(); i++) {
-      if (tensors.get(i).role().travels()) {
-        continue;
-      }
-      if (i < digests.length && !digests[i].isEmpty()) {
-        external++;
-      } else if (!tensors.get(i).name().endsWith("num_batches_tracked")) {
-        local++;
-      }
-    }
+    int external = SafetensorsFile.externalTensors(manifest).size();
     if (external > 0) {
       return new Offer(
           true,
@@ -62,6 +44,13 @@ record ModelDownload(KafkaConnection connection, Topics topics) {
                   + " file with strict=False.")
               .formatted(external));
     }
+    long local =
+        manifest.blocks().stream()
+            .flatMap(block -> block.tensors().stream())
+            .filter(
+                tensor ->
+                    !tensor.role().travels() && !tensor.name().endsWith("num_batches_tracked"))
+            .count();
     return new Offer(
         true,
         local == 0
@@ -90,7 +79,8 @@ record ModelDownload(KafkaConnection connection, Topics topics) {
       throw new IllegalStateException(ENCRYPTED);
     }
     SafetensorsStream file =
-        new SafetensorsStream(newest, manifest, blocks -> read(newest, blocks));
+        new SafetensorsStream(
+            StreamedModel.of(connection, topics, ModelKey.NONE, newest, manifest));
     begin(
         exchange,
         "%s-%d.safetensors".formatted(topics.federation(), newest.modelVersion()),
@@ -117,12 +107,5 @@ record ModelDownload(KafkaConnection connection, Topics topics) {
         .getResponseHeaders()
         .set("Content-Disposition", "attachment; filename=\"%s\"".formatted(name));
     exchange.sendResponseHeaders(HttpURLConnection.HTTP_OK, length);
-  }
-
-  /** A cache keeps what it has read, so each group of blocks gets its own. */
-  private Map<Integer, float[]> read(Announcement announcement, List<Integer> blocks) {
-    try (ModelCache cache = new ModelCache(connection, topics)) {
-      return cache.bringUpToDate(announcement, blocks);
-    }
   }
 }

@@ -12,6 +12,7 @@ import anabranch.client.topic.KafkaConnection;
 import anabranch.client.topic.ModelCache;
 import anabranch.client.topic.ModelIncompleteException;
 import anabranch.client.topic.RoundReportReader;
+import anabranch.client.topic.StreamedModel;
 import anabranch.protocol.Bytes;
 import anabranch.protocol.Internal;
 import anabranch.protocol.Topic;
@@ -121,35 +122,51 @@ public final class StoredVersions {
         .map(KeptVersion::score);
   }
 
+  /** Reads what it needs of a version. If that has been replaced, it may get another copy. */
+  public interface Use<T> {
+    T apply(StreamedModel model) throws IOException;
+  }
+
   /**
-   * Reads the deployed blocks of a version.
+   * Uses a version.
    *
    * @param name a number, or {@code best}
    * @throws IllegalStateException if the topics do not hold it
    */
-  public GlobalModel read(String name, ModelKey key) {
+  public <T> T read(String name, ModelKey key, Use<T> use) throws IOException {
     Optional<Located> byJob = bestOfJob();
-    return find(name, key, byJob).orElseThrow(() -> notHeld(name, byJob));
+    return find(name, key, byJob, use).orElseThrow(() -> notHeld(name, byJob));
   }
 
-  /** Reads the best version of an unencrypted model, if the topics hold one. */
-  public Optional<GlobalModel> best() {
+  /** Uses the best version of an unencrypted model, if the topics hold one. */
+  public <T> Optional<T> best(Use<T> use) throws IOException {
     Optional<Located> byJob = bestOfJob();
     return byJob.isEmpty() && keptBest == null
         ? Optional.empty()
-        : find(BEST, ModelKey.NONE, byJob);
+        : find(BEST, ModelKey.NONE, byJob, use);
   }
 
-  private Optional<GlobalModel> find(String name, ModelKey key, Optional<Located> byJob) {
+  private <T> Optional<T> find(String name, ModelKey key, Optional<Located> byJob, Use<T> use)
+      throws IOException {
     long number = resolve(name, byJob);
-    Optional<GlobalModel> model = rebuild(number, manifest.deployedBlocks(), key);
-    if (model.isEmpty() && byJob.filter(best -> best.number() == number).isPresent()) {
-      try (GlobalModelReader reader = GlobalModelReader.ofDeployedBlocks(connection, topics, key)) {
-        model =
-            reader.best().filter(best -> name.equalsIgnoreCase(BEST) || best.version() == number);
+    for (Announcement announcement : known.getOrDefault(number, List.of())) {
+      try {
+        return Optional.of(
+            use.apply(StreamedModel.of(connection, topics, key, announcement, manifest)));
+      } catch (ModelIncompleteException replaced) {
+        continue;
       }
     }
-    return model;
+    if (byJob.filter(best -> best.number() == number).isEmpty()) {
+      return Optional.empty();
+    }
+    try (GlobalModelReader reader = GlobalModelReader.ofDeployedBlocks(connection, topics, key)) {
+      Optional<StreamedModel> model =
+          reader
+              .streamBest()
+              .filter(best -> name.equalsIgnoreCase(BEST) || best.version() == number);
+      return model.isEmpty() ? Optional.empty() : Optional.of(use.apply(model.get()));
+    }
   }
 
   /**

@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.server.runs;
 
-import anabranch.client.file.SafetensorsFile;
 import anabranch.client.file.SafetensorsStream;
 import anabranch.client.topic.AnnouncementReader;
-import anabranch.client.topic.GlobalModel;
 import anabranch.client.topic.GlobalModelReader;
 import anabranch.client.topic.KafkaConnection;
 import anabranch.client.topic.ModelCache;
 import anabranch.client.topic.RoundReportReader;
+import anabranch.client.topic.StreamedModel;
 import anabranch.local.versions.StoredVersions;
 import anabranch.protocol.Topics;
 import anabranch.protocol.json.JsonRecords;
@@ -21,9 +20,7 @@ import anabranch.protocol.privacy.ExactSum;
 import anabranch.protocol.privacy.ModelKey;
 import anabranch.protocol.signature.SecretFile;
 import anabranch.protocol.storage.Directories;
-import java.io.BufferedOutputStream;
 import java.io.IOException;
-import java.io.OutputStream;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -78,19 +75,23 @@ record RunArchive(Run run, KafkaConnection connection) {
               .orElseThrow(() -> new IOException(topics.plans() + " has no announcement"));
       manifest = cache.manifest(head);
     }
-    try (OutputStream out = new BufferedOutputStream(Files.newOutputStream(model("final")))) {
-      new SafetensorsStream(head, manifest, blocks -> read(head, blocks)).writeTo(out);
-    }
-    Directories.syncFile(model("final"));
+    write("final", StreamedModel.of(connection, topics, ModelKey.NONE, head, manifest));
     if (ExactSum.isSummed(manifest, manifest.blocks().size() - 1)) {
       StoredSums.write(run, connection);
     }
     Long best =
-        run.definition().task().equals(RunDefinition.TRAINING) ? storeBest(head, manifest) : null;
+        run.definition().task().equals(RunDefinition.TRAINING)
+            ? new StoredVersions(connection, topics, manifest)
+                .best(model -> storeBest(head, model))
+                .orElse(null)
+            : null;
     if (Double.parseDouble(run.definition().effective().get("average.decay")) > 0) {
       try (GlobalModelReader reader =
           GlobalModelReader.ofDeployedBlocks(connection, topics, ModelKey.NONE)) {
-        write("average", reader.average());
+        Optional<StreamedModel> average = reader.streamAverage();
+        if (average.isPresent()) {
+          write("average", average.get());
+        }
       }
     }
     Directories.sync(run.folder());
@@ -100,36 +101,24 @@ record RunArchive(Run run, KafkaConnection connection) {
         best);
   }
 
-  private Long storeBest(Announcement head, ModelManifest manifest) throws IOException {
-    Optional<GlobalModel> best = new StoredVersions(connection, run.topics(), manifest).best();
+  private long storeBest(Announcement head, StreamedModel best) throws IOException {
     Map<String, String> settings = run.definition().effective();
     // Sites score the version that they receive, so scores that rise to the end name the last but
     // one. As for the result of join, the final version is then the best.
     if (settings.get("stop.metric").equals("none")
         && settings.get("evaluation.every").equals("0")
-        && best.filter(model -> model.version() == head.modelVersion() - 1).isPresent()) {
+        && best.version() == head.modelVersion() - 1) {
       Directories.syncFile(
           Files.copy(model("final"), model("best"), StandardCopyOption.REPLACE_EXISTING));
       return head.modelVersion();
     }
-    return write("best", best);
+    write("best", best);
+    return best.version();
   }
 
-  /** A cache of its own frees each group of blocks before the next is read. */
-  private Map<Integer, float[]> read(Announcement head, List<Integer> blocks) {
-    try (ModelCache cache = new ModelCache(connection, run.topics())) {
-      return cache.bringUpToDate(head, blocks);
-    }
-  }
-
-  /** Returns the model's version, or null without a model. */
-  private Long write(String name, Optional<GlobalModel> weights) throws IOException {
-    if (weights.isEmpty()) {
-      return null;
-    }
-    SafetensorsFile.of(weights.get()).writeTo(model(name));
+  private void write(String name, StreamedModel weights) throws IOException {
+    new SafetensorsStream(weights).save(model(name));
     Directories.syncFile(model(name));
-    return weights.get().version();
   }
 
   private Path model(String name) {

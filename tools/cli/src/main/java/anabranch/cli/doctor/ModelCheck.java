@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cli.doctor;
 
-import anabranch.client.topic.GlobalModel;
 import anabranch.client.topic.GlobalModelReader;
 import anabranch.client.topic.KafkaConnection;
 import anabranch.client.topic.ModelIncompleteException;
+import anabranch.client.topic.StreamedModel;
 import anabranch.job.config.KafkaConfig;
 import anabranch.protocol.Topics;
-import java.time.Duration;
 import java.util.Optional;
 import org.apache.kafka.common.KafkaException;
 
@@ -34,12 +33,13 @@ final class ModelCheck implements Check {
     try (GlobalModelReader reader =
         GlobalModelReader.ofAllBlocks(
             new KafkaConnection(kafka.bootstrapServers(), kafka.properties()), topics)) {
-      Optional<GlobalModel> newest = reader.newest(Duration.ZERO);
+      Optional<StreamedModel> newest = reader.streamNewest();
       if (newest.isEmpty()) {
         return Finding.failed(
             name(), "no model is published", "run 'anabranch model init --model NAME'");
       }
-      GlobalModel model = newest.get();
+      StreamedModel model = newest.get();
+      model.verify();
       return Finding.ok(
           name(),
           "version %d of %s, %,d parameters, %s"
