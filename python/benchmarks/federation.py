@@ -17,6 +17,7 @@ import time
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
+from serve_process import Serve
 from workloads import Workload, workload
 
 import anabranch
@@ -55,7 +56,7 @@ def run_plain(task: Task) -> Measured:
 class Federation:
     """A running federation."""
 
-    def __init__(self, task: Task, jvm: Jvm) -> None:
+    def __init__(self, task: Task, jvm: Jvm | Serve) -> None:
         self._task, self._jvm = task, jvm
         self.brokers = jvm.brokers
 
@@ -86,13 +87,26 @@ def federation(task: Task, settings: Mapping[str, object] | None = None, run_byt
 
     run_bytes: as in `Jvm`
     """
-    with Jvm({"federation": NAME, "auth": "open", "cohort.size": 1, "round.limit": task.rounds,
-              "round.deadline": "1d", "training.batch-size": task.work.shape[0],
-              "kafka.keep-updates": "true",  # uploaded_bytes reads them after the last round
-              **(settings or {})}, run_bytes=run_bytes) as jvm:
+    with Jvm(_settings(task, settings), run_bytes=run_bytes) as jvm:
         anabranch.publish(task.work.factory(), anabranch.Invitation(NAME, [jvm.brokers]), **options)
         jvm.submit()
         yield Federation(task, jvm)
+
+
+@contextlib.contextmanager
+def served(task: Task, settings: Mapping[str, object], **options: Any) -> Iterator[Federation]:
+    """The same with `anabranch serve`."""
+    with tempfile.TemporaryDirectory(prefix="anabranch-") as folder, \
+            Serve(pathlib.Path(folder), _settings(task, settings)) as server:
+        anabranch.publish(task.work.factory(), anabranch.Invitation(NAME, [server.brokers]), **options)
+        yield Federation(task, server)
+
+
+def _settings(task: Task, more: Mapping[str, object] | None) -> dict[str, object]:
+    return {"federation": NAME, "auth": "open", "cohort.size": 1, "round.limit": task.rounds,
+            "round.deadline": "1d", "training.batch-size": task.work.shape[0],
+            "kafka.keep-updates": "true",  # uploaded_bytes reads them after the last round
+            **(more or {})}
 
 
 def _read_memory(pid: int, memory: Measured) -> None:
@@ -110,7 +124,7 @@ def _read_memory(pid: int, memory: Measured) -> None:
     os.kill(pid, signal.SIGCONT)
 
 
-def _run(tasks: list[dict[str, Any]], jvm: Jvm | None) -> list[Measured]:
+def _run(tasks: list[dict[str, Any]], jvm: Jvm | Serve | None) -> list[Measured]:
     script = pathlib.Path(__file__).with_name("measured_process.py")
     with contextlib.ExitStack() as stack:
         folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="anabranch-")))

@@ -4,14 +4,13 @@
 from __future__ import annotations
 
 import dataclasses
-import os
 import pathlib
 import sys
 import tempfile
 from typing import Any
 
 from delayed_link import DelayedLink
-from federation import Measured, Task, federation
+from federation import Measured, Task, federation, served
 from large_bases import MIB, SHAPES, print_row, print_table, write_checkpoint
 
 from anabranch._server.jvm import LARGE_RUN_BYTES
@@ -61,8 +60,10 @@ def measure(row: Row) -> bool:
 def _measure(row: Row, task: Task) -> bool:
     blocks = "layers" if "schedule.blocks" in row.settings else None
     settings = row.settings | {"kafka.keep-updates": "false"}
-    with federation(task, settings, LARGE_RUN_BYTES, blocks=blocks, base="external") as running, \
-            DelayedLink(running.brokers, 0) as link:
+    # A simulation makes the keys for masks, and `serve` has the heap and checkpoints of a real server.
+    started = (served(task, settings, blocks=blocks, base="external") if row.shape
+               else federation(task, settings, LARGE_RUN_BYTES, blocks=blocks, base="external"))
+    with started as running, DelayedLink(running.brokers, 0) as link:
         site = running.run_sites([row.budget], row.settings.get("cohort.size", 1) - 1, link.address)[0]
         link.shutdown()
     print_row(task.work.title, row.title, f"{site['max_memory'] / MIB:.0f}" if row.budget else "None",
@@ -73,7 +74,6 @@ def _measure(row: Row, task: Task) -> bool:
 
 
 def main() -> int:
-    os.environ.setdefault("ANABRANCH_JAVA_OPTS", "-Xmx2g")  # the heap of `serve`
     return print_table(__doc__, COLUMNS, ROWS, lambda name: measure(ROWS[name]))
 
 
