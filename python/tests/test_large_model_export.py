@@ -20,7 +20,8 @@ SETTINGS = {"federation": "large", "auth": "open", "cohort.size": 1, "round.limi
 
 def build():
     torch.manual_seed(0)
-    return torch.nn.Sequential(*(torch.nn.Linear(1024, 1024) for _ in range(LAYERS)), torch.nn.Linear(1024, 1))
+    layers = [torch.nn.Linear(1024, 1024) for _ in range(LAYERS)]
+    return torch.nn.Sequential(*layers, torch.nn.Linear(1024, 1))
 
 
 def test_the_newest_best_and_averaged_versions_are_exported(tmp_path):
@@ -33,10 +34,12 @@ def test_the_newest_best_and_averaged_versions_are_exported(tmp_path):
         return {"loss": abs(ask.round - 2.0)}
 
     with Jvm(SETTINGS) as jvm:
+        settings = SETTINGS | {"kafka.bootstrap-servers": jvm.brokers}
+
         def command(*arguments):
             done = subprocess.run(
-                [sys.executable, "-m", "anabranch", *arguments, f"--set=kafka.bootstrap-servers={jvm.brokers}",
-                 *(f"--set={key}={value}" for key, value in SETTINGS.items())],
+                [sys.executable, "-m", "anabranch", *arguments,
+                 *(f"--set={key}={value}" for key, value in settings.items())],
                 cwd=tmp_path, env={**os.environ, "ANABRANCH_JAVA_OPTS": HEAP}, capture_output=True, text=True)
             assert done.returncode == 0, done.stdout + done.stderr
             return done.stdout
