@@ -118,10 +118,6 @@ final class SizeCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws ConfigException, IOException {
-    if (model.published) {
-      // A federation that is to be asked has to be named.
-      options.load();
-    }
     FederationConfig config =
         options.loadOrDefaults(cohort == null ? List.of() : List.of("cohort.size=" + cohort));
     FederationSize size = size(config);
@@ -133,7 +129,7 @@ final class SizeCommand implements Callable<Integer> {
     return 0;
   }
 
-  private FederationSize size(FederationConfig config) throws IOException {
+  private FederationSize size(FederationConfig config) throws ConfigException, IOException {
     try {
       PlannedFederation workload =
           new PlannedFederation(
@@ -149,9 +145,9 @@ final class SizeCommand implements Callable<Integer> {
     }
   }
 
-  private ModelManifest manifest(FederationConfig config) throws IOException {
+  private ModelManifest manifest(FederationConfig config) throws ConfigException, IOException {
     if (model.published) {
-      return published(config);
+      return published(options.load());
     }
     return model.size == null
         ? model

@@ -257,6 +257,7 @@ class SecuredServeITCase {
   void operatorNeedsNoSettingsAndSitesHaveTheirQuota() throws Exception {
     serve.run("topics", "describe");
     serve.run("rounds");
+    assertThat(serve.run("size", "--published", "--clients=10")).contains("model parameters");
     assertThat(serve.run("doctor")).containsPattern("ok +strangers");
     String user = Invitation.read(idle).access().settings().get("sasl.username");
     try (Admin admin = admin(serve.operator().connection())) {
