@@ -107,8 +107,8 @@ BEFORE = {"data.a": ".", "data.b": ".", "privacy.min_rows": 10, "privacy.metrics
     ("privacy.min_rows", 5, False), ("privacy.min_rows", 11, True), ("privacy.metrics", None, False),
     ("privacy.metrics", "[auc, loss, f1]", False), ("privacy.metrics", "[loss]", True),
     ("privacy.epsilon", 3, True), ("privacy.epsilon", 5, True), ("privacy.delta", 1e-6, True),
-    ("privacy.allow_signs", None, True), ("share_errors", None, True), ("max_memory", None, False),
-    ("max_memory", "1gb", True), ("launch", "other", True)])
+    ("privacy.allow_signs", None, True), ("share_errors", None, True), ("max_memory", None, True),
+    ("max_memory", "1gb", True), ("max_memory", "3gb", True), ("launch", "other", True)])
 def test_only_a_change_that_concerns_a_run_restarts_it(supervised, monkeypatch, key, value, restarts):  # noqa: F811
     started = []
 

@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import math
 from collections.abc import Callable, Mapping
 from typing import Any
 
@@ -20,7 +19,6 @@ _FLOOR: Rules = {
 _TASK: Rules = {
     "data": lambda old, new: old.items() <= new.items(),
     "floor": lambda old, new: _permits(old, new, _FLOOR),
-    "max_memory": lambda old, new: (old or math.inf) <= (new or math.inf),
     "share_errors": lambda old, new: new}
 
 
