@@ -83,3 +83,13 @@ def test_an_app_that_parses_its_options_sees_none_of_the_commands(monkeypatch):
     with imported(Archive.of({"app.py": source})) as module:
         assert module.RATE == module.parser.parse_args().n == 3
     assert sys.argv == ["anabranch", "run", "submit", "risk"]
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="max_memory requires Linux")
+def test_the_smallest_budget_of_any_model_is_shared(tmp_path):
+    pytest.importorskip("torch")
+    from anabranch.budget.floor import require_floor
+
+    with pytest.raises(AnabranchError) as refused:
+        require_floor(64 << 20)
+    assert describe(refused.value, tmp_path, with_message=False) == str(refused.value)

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """`anabranch site check` shows what a run would read, and fails if a run would."""
 
+import sys
 import warnings
 
 import numpy as np
@@ -110,6 +111,13 @@ def test_a_folder_of_parts_is_one_table(check, tmp_path):
 def test_cells_cannot_control_the_terminal(check):
     _, lines = check(TRAIN, "a\x1b[2J,b\nx\x1b[2J,1\n2,1\n3,1\n")
     assert "\\x1b[2J" in "".join(lines) and "\x1b" not in "".join(lines)
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="max_memory requires Linux")
+@pytest.mark.parametrize(("budget", "warns"), [("64mb", True), ("113mb", True), ("114mb", False)])
+def test_a_budget_in_which_no_model_trains_gets_a_warning(check, budget, warns):
+    status, lines = check(f"{TRAIN}max_memory: {budget}")
+    assert status == 0 and any("at least 114mb" in line for line in lines) == warns
 
 
 def test_a_misspelled_permitted_metric_gets_a_warning(check):

@@ -6,6 +6,7 @@ from __future__ import annotations
 import codecs
 import difflib
 import pathlib
+import sys
 from collections.abc import Mapping, Sequence
 
 from anabranch._apps.site_config import SiteConfig
@@ -39,6 +40,8 @@ def check(config: SiteConfig) -> None:
         known = {each.lower(): each for each in METRICS}
         if name not in METRICS and (similar := difflib.get_close_matches(name.lower(), known, 1, 0.9)):
             report.warn(f"privacy.metrics has {name}, which does not permit {known[similar[0]]}")
+    if config.max_memory and sys.platform == "linux":
+        _check_budget(report, config.max_memory)
     with declared(config.tables):
         for name, path in config.data.items():
             print(f"\ndata.{printable(name)}: {printable(path)}")
@@ -62,6 +65,16 @@ class _Report:
 
     def warn(self, text: object) -> None:
         print(f"warning: {printable(text)}")
+
+
+def _check_budget(report: _Report, limit: int) -> None:
+    """Only a warning, because a site may run nothing but analyses."""
+    from anabranch._transport.transport_memory import transport_bytes
+    from anabranch.budget.floor import overhead
+
+    if limit < (least := overhead(threads=1) + transport_bytes()):
+        report.warn(f"max_memory is too small to train any model, which needs at least {least >> 20}mb. "
+                    "Only a training run can determine what its model needs")
 
 
 def _check_dataset(report: _Report, path: pathlib.Path, listed: Sequence[str], is_described: bool) -> None:

@@ -6,15 +6,14 @@ import importlib
 import importlib.util
 import math
 import sys
-from typing import Any
 
 import numpy as np
 
+from anabranch._base.shareable import ShareableError
 from anabranch._memory.errors import mib
 from anabranch._memory.process import MIB, RESERVE, Meter
 from anabranch._transport.transport_memory import transport_bytes
 from anabranch.budget.user_code import call_within
-from anabranch.errors import AnabranchError
 
 # What is resident after planning when nothing had to be imported: this package, Kafka's clients, the caches
 # of the dry runs. Assuming it, instead of measuring it, makes plans reproducible.
@@ -25,10 +24,10 @@ PLANNING = 64 * MIB  # the dry runs and RESERVE
 DYNAMO, DYNAMO_WITH_TRITON = 96 * MIB, 176 * MIB  # upper estimates of the import
 
 
-def overhead() -> int:
-    """Bytes that are needed whatever is trained."""
-    torch: Any = sys.modules["torch"]
-    return int(EXPECTED + KERNELS + PER_THREAD * torch.get_num_threads() + RESERVE)
+def overhead(threads: int | None = None) -> int:
+    """Bytes that are needed whatever is trained. threads: if not PyTorch's current number"""
+    count: int = threads or sys.modules["torch"].get_num_threads()
+    return EXPECTED + KERNELS + PER_THREAD * count + RESERVE
 
 
 def require_floor(limit: int) -> None:
@@ -39,7 +38,7 @@ def require_floor(limit: int) -> None:
         floor = max(floor, size + PLANNING)
         advice = f". Up to {mib(size)} are for torch._dynamo, unless it is imported before join"
     if limit < floor:
-        raise AnabranchError(
+        raise ShareableError(
             f'max_memory ({mib(limit)}) is too small for any model: with '
             f'max_memory="{math.ceil(floor / MIB)}mb" or more, the site can determine what this one needs'
             f"{advice}")
