@@ -122,7 +122,8 @@ class Ask:
             ask.persist(optimizer, scheduler)
 
         Call it before training, with the same objects in the same order in every round. They may be created
-        inside or outside `fit`. A skipped round does not advance them, and `each_epoch` checkpoints them too.
+        inside or outside `fit`. They advance with each update that the site sends, even in a round that
+        fails, but not in one that it skips. `each_epoch` checkpoints them too.
 
         Args:
             *state: Anything with `state_dict` and `load_state_dict`, a `torch.Generator`, a
