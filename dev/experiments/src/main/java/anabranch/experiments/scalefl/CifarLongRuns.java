@@ -7,6 +7,7 @@ import anabranch.experiments.Page;
 import anabranch.experiments.Run;
 import anabranch.experiments.Runs;
 import anabranch.experiments.Settings;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.Stream;
 
@@ -49,6 +50,7 @@ final class CifarLongRuns {
       return;
     }
     int rounds = longer.scale().rounds();
+    claim(page, longer);
     page.line(
         """
         In %,d rounds, SCALEFL trains each block as often as FedAvg does in %d. Differences are in points, on the same seeds.
@@ -87,6 +89,32 @@ final class CifarLongRuns {
     page.line(
         "To repeat a row, add `--rounds %d --scenario %s --method METHOD --seed 1` to the [command](scalefl-setup.md#cifar-10).\n",
         rounds, MAIN);
+  }
+
+  /** Means only: the table has the seeds and bounds. */
+  private static void claim(Page page, Runs<?> runs) {
+    page.line("The paper claims that SCALEFL is more accurate than other low-memory methods.");
+    for (Cost cost : ScaleflCifar.BUDGETS) {
+      List<String> ahead = new ArrayList<>();
+      List<String> behind = new ArrayList<>();
+      for (CifarMethod rival : CifarPage.BASELINES) {
+        runs.differences(SCALEFL, rival.label(), MAIN, cost).stream()
+            .mapToDouble(Double::doubleValue)
+            .average()
+            .ifPresent(lead -> (lead > 0 ? ahead : behind).add("`" + rival.label() + "`"));
+      }
+      List<String> findings = new ArrayList<>();
+      if (!ahead.isEmpty()) {
+        findings.add("beats " + String.join(" and ", ahead));
+      }
+      if (!behind.isEmpty()) {
+        findings.add("does not beat " + String.join(" or ", behind));
+      }
+      if (!findings.isEmpty()) {
+        page.line("At equal %s, it %s.", cost.label(), String.join(", but ", findings));
+      }
+    }
+    page.space();
   }
 
   private static String lead(Runs<?> runs, String method, Cost cost) {

@@ -25,7 +25,7 @@ record CifarPage<S extends Settings>(Runs<S> runs) {
   private static final String UNLIMITED = CifarMethod.FEDAVG_UNLIMITED.label();
   private static final List<CifarMethod> CANDIDATES =
       List.of(CifarMethod.MICRO_BATCHES_HALF, CifarMethod.SPANS_HALF, CifarMethod.SCALEFL);
-  private static final List<CifarMethod> BASELINES =
+  static final List<CifarMethod> BASELINES =
       List.of(CifarMethod.HETEROFL, CifarMethod.EXCLUSIVEFL, CifarMethod.ALLSMALL);
 
   /** Averages over the seeds that all quoted methods have, so that the figures are paired. */
@@ -60,8 +60,9 @@ record CifarPage<S extends Settings>(Runs<S> runs) {
   void summarize(Page page) {
     if (!runs.methods(MAIN).isEmpty()) {
       String conclusion = conclusion().orElse("There are too few runs to rank the methods.");
-      page.line("## CIFAR-10\n\n%s See the [details](%s.md).\n", conclusion, ScaleflCifar.NAME);
+      page.line("## CIFAR-10\n");
       CifarLongRuns.write(page, runs);
+      page.line("%s See the [details](%s.md).\n", conclusion, ScaleflCifar.NAME);
     }
   }
 
