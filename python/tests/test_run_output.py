@@ -195,6 +195,13 @@ def test_no_site_is_online_for_a_stopped_server(store):
                      store.command("sites"))
 
 
+def test_a_sites_last_error_has_its_time(store):
+    documents.write(store.folder / "manager.json", {"pid": os.getpid()})
+    documents.write(store.folder / "sites.json", {"sites": [{"name": "north", "state": "online", "lastError": {
+        "run": 2, "at": "2030-01-02T03:04:05.678Z", "message": "KeyError"}}]})
+    assert "run 2 at 2030-01-02T03:04:05Z: KeyError\n" in store.command("sites")
+
+
 @pytest.mark.parametrize(("ends", "settings", "now", "expected"), [
     ([], {}, 5, "[----------------] 0/8 rounds, estimating the time left"),
     ([100], {}, 100, "[##--------------] 1/8 rounds, about 11 min 40 s left"),

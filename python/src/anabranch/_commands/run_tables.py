@@ -135,7 +135,8 @@ def print_sites(sites: Sequence[Row], style: str) -> None:
 
 def _site(site: Row) -> Row:
     error = site["last_error"]
+    when = f" at {error['at'][:19]}Z" if error and error["at"] else ""
     return site | {"last_seen": site["last_seen"] and f"{site['last_seen'][:19]}Z",
                    "runs": ", ".join(f"{run} ({state})" for run, state in site["runs"].items()),
                    "awaiting_approval": _text(site["awaiting_approval"]),
-                   "last_error": error and f"run {error['run']}: {error['message']}"}
+                   "last_error": error and f"run {error['run']}{when}: {error['message']}"}
