@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.experiments.scalefl;
 
+import anabranch.experiments.Comparison;
 import anabranch.experiments.Cost;
 import anabranch.experiments.CurvePlot;
 import anabranch.experiments.Page;
@@ -53,8 +54,8 @@ final class CifarLongRuns {
     claim(page, longer);
     page.line(
         """
-        In %,d rounds, SCALEFL trains each block as often as FedAvg does in %d. Differences are in points, on the same seeds.
-        "Late gain" is the rise over the last fifth of the rounds.
+        In %,d rounds, SCALEFL trains each block as often as FedAvg does in %d. Differences are in points, on the same seeds,
+        with the [lower bound](README.md#how-methods-are-compared) in parentheses. "Late gain" is the rise over the last fifth of the rounds.
         """,
         rounds, runs.scale().rounds());
     page.header(
@@ -86,35 +87,60 @@ final class CifarLongRuns {
     if (!missing.isEmpty()) {
       page.line("Not measured at this length: %s.\n", Page.join(missing));
     }
+    batchNormalization(page, runs);
     page.line(
         "To repeat a row, add `--rounds %d --scenario %s --method METHOD --seed 1` to the [command](scalefl-setup.md#cifar-10).\n",
         rounds, MAIN);
   }
 
-  /** Means only: the table has the seeds and bounds. */
+  private static <S extends Settings> void batchNormalization(Page page, Runs<S> runs) {
+    Run<S> staged = longer(runs).of(SCALEFL, ScaleflCifar.BATCH_NORM).get(1L);
+    Run<S> whole = runs.of(CifarMethod.FEDAVG_UNLIMITED.label(), ScaleflCifar.BATCH_NORM).get(1L);
+    if (staged != null && whole != null) {
+      page.line(
+          """
+          The table uses group normalization. With the authors' batch normalization (`--scenario %s`, seed 1), SCALEFL reaches %.1f%%,
+          with a late gain of %+.1f. That is %+.1f points from [unlimited FedAvg after %d rounds](%s.md#batch-normalization).
+          """,
+          ScaleflCifar.BATCH_NORM,
+          staged.accuracy(),
+          CifarPage.lateGain(staged),
+          staged.accuracy() - whole.accuracy(),
+          runs.scale().rounds(),
+          ScaleflCifar.NAME);
+    }
+  }
+
   private static void claim(Page page, Runs<?> runs) {
-    page.line("The paper claims that SCALEFL is more accurate than other low-memory methods.");
+    page.line("The paper claims that SCALEFL is more accurate than other low-memory methods.\n");
     for (Cost cost : ScaleflCifar.BUDGETS) {
-      List<String> ahead = new ArrayList<>();
-      List<String> behind = new ArrayList<>();
+      List<Comparison> leads = new ArrayList<>();
+      List<String> wins = new ArrayList<>();
       for (CifarMethod rival : CifarPage.BASELINES) {
-        runs.differences(SCALEFL, rival.label(), MAIN, cost).stream()
-            .mapToDouble(Double::doubleValue)
-            .average()
-            .ifPresent(lead -> (lead > 0 ? ahead : behind).add("`" + rival.label() + "`"));
+        List<Double> differences = runs.differences(SCALEFL, rival.label(), MAIN, cost);
+        if (!differences.isEmpty()) {
+          leads.add(new Comparison(differences));
+          long won = differences.stream().filter(lead -> lead > 0).count();
+          wins.add("`%s` on %d of %d".formatted(rival.label(), won, differences.size()));
+        }
       }
-      List<String> findings = new ArrayList<>();
-      if (!ahead.isEmpty()) {
-        findings.add("beats " + String.join(" and ", ahead));
-      }
-      if (!behind.isEmpty()) {
-        findings.add("does not beat " + String.join(" or ", behind));
-      }
-      if (!findings.isEmpty()) {
-        page.line("At equal %s, it %s.", cost.label(), String.join(", but ", findings));
+      if (!leads.isEmpty()) {
+        page.line(
+            "- At equal %s, the claim %s. Counted in seeds, SCALEFL beats %s.",
+            cost.label(), verdict(leads), Page.join(wins));
       }
     }
     page.space();
+  }
+
+  /** A single seed has no bound, and so cannot confirm a lead. */
+  static String verdict(List<Comparison> leads) {
+    if (leads.stream().anyMatch(lead -> lead.mean() <= 0)) {
+      return "does not hold";
+    }
+    return leads.stream().allMatch(lead -> lead.lowerBound() > 0)
+        ? "holds"
+        : "holds for the means, but the 95% bounds do not confirm it";
   }
 
   private static String lead(Runs<?> runs, String method, Cost cost) {
