@@ -197,8 +197,9 @@ def test_no_site_is_online_for_a_stopped_server(store):
 
 def test_a_sites_last_error_has_its_time(store):
     documents.write(store.folder / "manager.json", {"pid": os.getpid()})
-    documents.write(store.folder / "sites.json", {"sites": [{"name": "north", "state": "online", "lastError": {
-        "run": 2, "at": "2030-01-02T03:04:05.678Z", "message": "KeyError"}}]})
+    error = {"run": 2, "at": "2030-01-02T03:04:05.678Z", "message": "KeyError"}
+    documents.write(store.folder / "sites.json", {
+        "sites": [{"name": "north", "state": "online", "lastError": error}]})
     assert "run 2 at 2030-01-02T03:04:05Z: KeyError\n" in store.command("sites")
 
 
