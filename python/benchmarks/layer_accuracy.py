@@ -27,7 +27,7 @@ from anabranch.publish import describe
 BATCH, WARM_UP = 8, 4  # rows; steps in each round, because each has a new Adam
 RANK = 16  # which gives the adapters of all layers as many values as one layer has
 SEEDS, TUNING_SEEDS = (1, 2, 3), (101, 102)
-RATES = 1e-4, 3e-4, 1e-3, 3e-3
+RATES = 1e-4, 3e-4, 1e-3, 3e-3, 1e-2
 T_95 = 2.920  # one-sided, for three seeds
 # The title, the method, and by how much the number of rounds is divided.
 ROWS = (("Layer rounds", "layers", 1), (f"LoRA, rank {RANK}", "lora", 1), ("Full", "full", 1),
@@ -136,7 +136,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--messages", type=pathlib.Path, default="/usr/share/locale/fi/LC_MESSAGES",
                         help="a folder of gettext catalogs (default: %(default)s)")
-    parser.add_argument("--cycles", type=int, default=1, help="turns of each layer (default: %(default)s)")
+    parser.add_argument("--cycles", type=int, default=4, help="turns of each layer (default: %(default)s)")
     parser.add_argument("--steps", type=int, default=60, help="in a layer's turn (default: %(default)s)")
     parser.add_argument("--results", type=pathlib.Path, default=pathlib.Path(__file__).with_suffix(".jsonl"))
     parser.add_argument("--seconds", type=float, default=float("inf"), help="after which no run starts")
