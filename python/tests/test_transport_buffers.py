@@ -12,6 +12,8 @@ from streamed_site import INVITATION
 
 from anabranch.cluster import BATCH_BYTES, Cluster
 from anabranch.privacy.hidden import RUN, pack, unpack
+from anabranch.privacy.keys import KeyStream, derive
+from anabranch.privacy.masks import masked
 
 
 class ReaderTest(unittest.TestCase):
@@ -42,3 +44,14 @@ class PackingTest(unittest.TestCase):
             expected = int(digits or "0", 2).to_bytes(-(-bits * count // 8), "little")
             self.assertEqual(pack(numbers, bits), expected)
             np.testing.assert_array_equal(unpack(expected, count, bits), numbers)
+
+    def test_a_mask_continues_across_runs_and_skips_words_beyond_the_prime(self) -> None:
+        seeds, count = [bytes([1]) * 32, bytes([2]) * 32], 5 * RUN + 3
+        for bits, prime in (8, 251), (28, 2**28 - 57):
+            numbers = np.random.default_rng(bits).integers(-20, 20, count)
+            expected = numbers.tolist()
+            for seed in seeds:
+                words = KeyStream(derive(seed, "mask", 7, 3)).take(2 * count, "<u4").tolist()
+                mask = [word % 2**bits for word in words if word % 2**bits < prime][:count]
+                expected = [(a + b) % prime for a, b in zip(expected, mask, strict=True)]
+            self.assertEqual(masked(numbers, seeds, bits, 7, 3).tolist(), expected)

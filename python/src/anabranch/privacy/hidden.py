@@ -7,7 +7,9 @@ import numpy.typing as npt
 
 HIDDEN = "anabranch.protocol.Hidden"
 Numbers = npt.NDArray[np.int64]
-RUN = 8192  # numbers whose bits are spread over bytes at a time; a multiple of 8, so a run ends on a byte
+# Numbers that are masked or packed at a time; a multiple of 8, so a run ends on a byte. Under max_memory,
+# every temporary array of 64 KiB or more is mapped afresh, which costs more than the arithmetic.
+RUN = 2048
 
 
 def pack(numbers: Numbers, bits: int) -> bytes:

@@ -11,7 +11,7 @@ from typing import Iterable, Mapping
 import numpy as np
 
 from anabranch.privacy.envelope import ExchangeKey
-from anabranch.privacy.hidden import Numbers
+from anabranch.privacy.hidden import RUN, Numbers
 from anabranch.privacy.keys import KeyStream, derive
 from anabranch._wire.records import Fields, Records
 
@@ -57,11 +57,12 @@ def masked(numbers: Numbers, seeds: Iterable[bytes], bits: int, plan_id: int, se
     for each in seeds:
         stream, done = KeyStream(derive(each, "mask", plan_id, segment, *([word] if word else []))), 0
         while done < len(total):
-            drawn = stream.take(len(total) - done, "<u4") & np.uint32(2**bits - 1)
+            drawn = stream.take(min(2 * RUN, len(total) - done), "<u4") & np.uint32(2**bits - 1)
             drawn = drawn[drawn < p]
             total[done:done + len(drawn)] += drawn
             done += len(drawn)
-    return total % p
+    total %= p
+    return total
 
 
 def opened(total: Numbers, answers: Mapping[int, Numbers], bits: int, word: int = 0) -> Numbers:

@@ -29,15 +29,15 @@ def for_masking(plan: Fields, encoder: UpdateEncoder, segment: Fields, x: Double
     noise = plan["training"]["noise"]
     if noise and noise["by"] == "JOB":  # noise would not hide a skip, and clamping only shortens the update
         x = np.clip(x, -2.0**grid["maxExponent"], 2.0**grid["maxExponent"])
-    fits = np.abs(x) <= 2.0**grid["maxExponent"]
-    if not fits.all():
-        position = int(fits.argmin())
+    limit = 2.0**grid["maxExponent"]
+    if not -limit <= x.min(initial=0) <= x.max(initial=0) <= limit:  # also if a value is NaN
+        position = int((np.abs(x) <= limit).argmin())
         raise outside_grid(encoder, segment, position, float(x[position]), grid["maxExponent"])
     units = math.ldexp(weight, -grid["unitExponent"]) * x
     if noise and noise["by"] == "JOB":  # rounding toward zero keeps the update within the clip
         return units.astype(np.int64)
     if masks.bound(plan["protection"]["bits"], len(plan["cohort"])) >= FINE:
-        return np.asarray(np.rint(units), np.int64)
+        return np.asarray(np.rint(units, out=units), np.int64)
     uniform = (draws(encoder.seed + segment["index"], len(x)) >> np.uint64(11)) * 2.0**-53
     return np.asarray(np.floor(units + uniform), np.int64)
 

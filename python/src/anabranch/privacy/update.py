@@ -155,14 +155,13 @@ class ProtectedUpdate:
         if self._kind not in ("masked", "encrypted"):
             return {"values": x.astype("<f4").tobytes()}
         hide = self._masked if self._kind == "masked" else self._encrypted
-        received = saturated(old[segment["block"]][place(segment)])
-        return {"valueCode": (HIDDEN, {}), "values": hide(x, segment, encoder, received)}
+        return {"valueCode": (HIDDEN, {}), "values": hide(x, segment, encoder, old[segment["block"]])}
 
-    def _masked(self, x: Doubles, segment: Fields, encoder: UpdateEncoder, received: Floats) -> bytes:
+    def _masked(self, x: Doubles, segment: Fields, encoder: UpdateEncoder, block: Sliced) -> bytes:
         plan, bits = self._plan, self._asked["bits"]
         if is_wide(plan, segment):
             return MaskedBuffers(plan, encoder.manifest, segment).encode(
-                x.astype(np.float32), received, self._weight, self._seeds)
+                x.astype(np.float32), saturated(block[place(segment)]), self._weight, self._seeds)
         numbers = single_words.for_masking(plan, encoder, segment, x, self._weight)
         return pack(masks.masked(numbers, self._seeds, bits, plan["planId"], segment["index"]), bits)
 
@@ -174,8 +173,9 @@ class ProtectedUpdate:
         return {**index, "valueCode": (HIDDEN, {}),
                 "values": pack(masks.masked(words, self._seeds, bits, plan["planId"], segment["index"]), bits)}
 
-    def _encrypted(self, x: Doubles, segment: Fields, encoder: UpdateEncoder, received: Floats) -> bytes:
+    def _encrypted(self, x: Doubles, segment: Fields, encoder: UpdateEncoder, block: Sliced) -> bytes:
         assert self._topics.model_key.secret
+        received = saturated(block[place(segment)])
         wide = EncryptedBuffers.of(encoder.manifest, segment)
         return self._topics.model_key.secret.encrypt(
             wide.encode(x.astype(np.float32), received, self._weight) if wide
