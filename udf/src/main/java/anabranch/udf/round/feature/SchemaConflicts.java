@@ -62,7 +62,9 @@ final class SchemaConflicts implements RoundFeature {
       for (Conflict conflict : conflicts(site)) {
         if (failsRound(site, conflict, counted)) {
           fails = true;
-          digests.failedRound(site);
+          if (isUpToOneSite(conflict, counted)) {
+            digests.failedRound(site);
+          }
           notices.add(
               new SiteNotice(
                   round.plan().round(), site, SiteNotice.Kind.REJECTED, message(site, conflict)));
@@ -80,12 +82,23 @@ final class SchemaConflicts implements RoundFeature {
     if (!conflict.isTie()) {
       return conflict.outvotes(site) && !digests.hasFailedRound(site);
     }
-    long sides =
-        conflict.groups().stream()
-            .filter(group -> group.sites().stream().anyMatch(counted::contains))
-            .count();
-    boolean isUpToOneSite = conflict.largest() == 1 && counted.size() - (sides - 1) >= quorum;
-    return sides > 1 && !(isUpToOneSite && digests.hasFailedRound(site));
+    return sides(conflict, counted) > 1
+        && !(isUpToOneSite(conflict, counted) && digests.hasFailedRound(site));
+  }
+
+  /**
+   * Any other tie fails every round. It must not use up a site's one failure, or the side that
+   * loses to a late site would count in that round.
+   */
+  private boolean isUpToOneSite(Conflict conflict, Set<String> counted) {
+    return !conflict.isTie()
+        || conflict.largest() == 1 && counted.size() - (sides(conflict, counted) - 1) >= quorum;
+  }
+
+  private static long sides(Conflict conflict, Set<String> counted) {
+    return conflict.groups().stream()
+        .filter(group -> group.sites().stream().anyMatch(counted::contains))
+        .count();
   }
 
   private String message(String site, Conflict conflict) {

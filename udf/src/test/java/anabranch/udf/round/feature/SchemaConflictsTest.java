@@ -11,10 +11,12 @@ import anabranch.udf.message.RecordId;
 import anabranch.udf.testkit.ControlPlane;
 import anabranch.udf.testkit.PolicyBuilder;
 import java.time.Duration;
+import java.util.Arrays;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 class SchemaConflictsTest {
   private static final String USUAL = "1.2......1.2";
@@ -109,6 +111,25 @@ class SchemaConflictsTest {
     assertThat(plane.lastReport().note())
         .contains("a: update rejected (SCHEMA_TIE)", "b: update rejected (SCHEMA_TIE)");
     assertThat(round(OTHER, OTHER)).containsExactly("a", "b");
+  }
+
+  @ParameterizedTest
+  @ValueSource(ints = {1, 2})
+  void sideThatLosesATieToALateSiteDoesNotCount(int side) {
+    String[] sites =
+        List.of("a", "b", "c", "d", "e").subList(0, 2 * side + 1).toArray(String[]::new);
+    String[] digests = new String[sites.length];
+    Arrays.setAll(digests, at -> at < side ? OTHER : USUAL);
+    plane =
+        ControlPlane.running(
+            PolicyBuilder.policy().cohort(sites.length).quorum(2).minAvailable(2 * side).build(),
+            Arrays.copyOf(sites, 2 * side));
+    declare(sites[2 * side], "");
+
+    assertThat(round(Arrays.copyOf(digests, 2 * side))).isEmpty();
+    assertThat(round(digests)).isEmpty();
+    assertThat(plane.lastReport().note()).contains("a: update rejected (SCHEMA_MISMATCH)");
+    assertThat(round(digests)).containsExactly(Arrays.copyOfRange(sites, side, sites.length));
   }
 
   @Test
