@@ -41,7 +41,8 @@ def highest_level(levels: dict[int, list[list[int]]], fits: Callable[[list[int]]
     while high - low > 1:
         middle = (low + high) // 2
         low, high = (middle, high) if all(map(fits, levels[sizes[middle]])) else (low, middle)
-    return sizes[low]
+    # Each dry run can leave less room, so a level that fitted earlier may no longer fit.
+    return next((size for size in reversed(sizes[:low + 1]) if all(map(fits, levels[size]))), 0)
 
 
 def with_span(plan: Fields, blocks: list[int]) -> Fields:
