@@ -54,6 +54,7 @@ def test_an_idle_server_warms_up_and_leaves_nothing_behind(study):
 
     jobs = get_json(f"http://localhost:{study.web}/jobs/overview")["jobs"]
     assert [(job["name"], job["state"]) for job in jobs] == [("anabranch: default-runs-warm-up", "CANCELED")]
+    assert jobs[0]["duration"] < 60_000, "the job ended only at the warm-up's time limit"
     study.until(lambda: all(folder.name.endswith("-delete")
                             for folder in study.home("operator").rglob("default-runs-warm-up.*")))
     assert not study.runs.list() and "warning" not in study.output("operator")

@@ -142,7 +142,8 @@ def test_a_run_is_fedavg_and_another_continues_from_it(study):
     assert [report["round"] for report in second.reports()] == [1, 2, 3, 4]
 
     study.until(lambda: not any(name.startswith(second.federation) for name in topics(study)))
-    assert study.running_jobs() == [] and "default.roster" in topics(study)
+    assert set(study.running_jobs()) <= {"anabranch: default-runs-warm-up"}
+    assert "default.roster" in topics(study)
     for site in SITES:
         kept, = study.home(site).glob(f"site-state/runs/{second.id}-*/model.npz")
         np.testing.assert_array_equal(np.load(kept)["w"], weights(second))

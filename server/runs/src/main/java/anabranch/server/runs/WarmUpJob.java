@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.server.runs;
 
-import anabranch.client.topic.AnnouncementReader;
 import anabranch.job.config.FederationConfig;
 import anabranch.kafka.topics.TopicSetup;
 import anabranch.local.LocalFederation;
+import anabranch.local.LocalFlink;
 import anabranch.protocol.Topic;
 import anabranch.protocol.model.Role;
 import anabranch.protocol.model.Segmenter;
@@ -35,24 +35,29 @@ final class WarmUpJob {
     FederationConfig config = RunSettings.load(settings);
     // A server that was killed may have left them.
     delete(config, folder);
-    try (LocalFederation federation =
-            LocalFederation.of(servers -> config)
-                .on(config.kafka().bootstrapServers())
-                .model(
-                    ring -> Segmenter.manifest("warm-up", Map.of(), ring, MODEL),
-                    List.of(new float[1]))
-                .prepare();
-        AnnouncementReader plans =
-            new AnnouncementReader(federation.connection(), config.topics());
-        RunJobs.Job job = jobs.start(settings, folder.resolve("checkpoints"), false)) {
+    try {
+      LocalFederation.of(servers -> config)
+          .on(config.kafka().bootstrapServers())
+          .model(
+              ring -> Segmenter.manifest("warm-up", Map.of(), ring, MODEL), List.of(new float[1]))
+          .prepare()
+          .close();
+      runUntilCheckpoint(jobs, settings, folder);
+    } finally {
+      delete(config, folder);
+    }
+  }
+
+  /** A job without sites announces nothing, but a checkpoint passes through every operator. */
+  private static void runUntilCheckpoint(RunJobs jobs, Map<String, String> settings, Path folder)
+      throws Exception {
+    try (RunJobs.Job job = jobs.start(settings, folder.resolve("checkpoints"), false)) {
       long deadline = System.nanoTime() + PATIENCE.toNanos();
-      while (plans.poll(POLL).stream().allMatch(each -> each.sequence() == 0)
-          && System.nanoTime() - deadline < 0) {
+      while (LocalFlink.newestCheckpoint(folder).isEmpty() && System.nanoTime() - deadline < 0) {
+        Thread.sleep(POLL.toMillis());
         job.status();
         job.requireHealth();
       }
-    } finally {
-      delete(config, folder);
     }
   }
 
