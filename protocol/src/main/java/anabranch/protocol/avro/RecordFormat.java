@@ -75,23 +75,36 @@ final class RecordFormat<T> {
    * @throws UnreadableRecordException for whatever is not a record of this type
    */
   T decode(byte[] bytes, int offset, int length, int mostItems) {
+    return decode(bytes, offset, length, mostItems, false);
+  }
+
+  /** Decodes a record with all its arrays and maps empty, so that their size costs no memory. */
+  T decodeWithoutItems(byte[] bytes) {
+    return decode(bytes, 0, bytes.length, 0, true);
+  }
+
+  private T decode(byte[] bytes, int offset, int length, int mostItems, boolean skipsItems) {
     if (bytes == null) {
       throw new UnreadableRecordException("the record is a tombstone");
     }
     Objects.checkFromIndexSize(offset, length, bytes.length);
     long found = fingerprintOf(bytes, offset, length);
     if (found == SelfDescribingRecord.FINGERPRINT) {
-      return decodeSelfDescribing(bytes, offset, length, mostItems);
+      return decodeSelfDescribing(bytes, offset, length, mostItems, skipsItems);
     }
     Schema written = found == fingerprint ? schema : older.get(found);
     if (written == null) {
       throw unexpected(found);
     }
     return read(
-        written, new BoundedDecoder(bytes, offset, length, HEADER_BYTES, mostItems), length);
+        written,
+        new BoundedDecoder(bytes, offset, length, HEADER_BYTES, mostItems),
+        length,
+        skipsItems);
   }
 
-  private T decodeSelfDescribing(byte[] bytes, int offset, int length, int mostItems) {
+  private T decodeSelfDescribing(
+      byte[] bytes, int offset, int length, int mostItems, boolean skipsItems) {
     SelfDescribingRecord record = SelfDescribingRecord.read(bytes, offset, length);
     if (!record.isVersionOf(schema)) {
       throw new UnreadableRecordException(
@@ -103,19 +116,20 @@ final class RecordFormat<T> {
       return read(
           WriterSchema.parse(record.schema()),
           new BoundedDecoder(bytes, offset, length, start, mostItems),
-          length);
+          length,
+          skipsItems);
     } catch (UnreadableRecordException e) {
       throw UnreadableRecordException.incompatible(
           "cannot resolve the %s: %s".formatted(type.getSimpleName(), e.getMessage()));
     }
   }
 
-  private T read(Schema written, BoundedDecoder body, int length) {
+  private T read(Schema written, BoundedDecoder body, int length, boolean skipsItems) {
     try {
       Object datum =
-          written == schema
+          written == schema && !skipsItems
               ? reader.read(null, body)
-              : new ResolvingReader(body).read(written, schema);
+              : new ResolvingReader(body, skipsItems).read(written, schema);
       body.expectEnd();
       return type.cast(binding.fromAvro().apply(datum));
     } catch (UnreadableRecordException e) {

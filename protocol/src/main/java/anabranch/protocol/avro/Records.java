@@ -39,8 +39,6 @@ public final class Records {
    */
   public static final int MAX_BYTES = 900_000;
 
-  private static final int MOST_REJECTED_METRICS = 1024;
-
   private static final SchemaStore SCHEMAS = SchemaStore.load();
 
   static final RecordFormat<ClientCheckIn> CHECK_IN = format(ClientCheckIn.class);
@@ -235,12 +233,11 @@ public final class Records {
 
   /**
    * Decodes an update that was rejected for the range of a field, to find out whose it is. Only its
-   * client id and session are checked.
+   * client id and session are checked. Metrics and segments are left out, as they may be too many.
    */
-  public static Optional<ClientUpdate> decodeRejectedUpdate(byte[] bytes, ModelManifest manifest) {
+  public static Optional<ClientUpdate> decodeRejectedUpdate(byte[] bytes) {
     try {
-      ClientUpdate update =
-          UPDATE.decode(bytes, 0, bytes.length, MOST_REJECTED_METRICS + manifest.segments().size());
+      ClientUpdate update = UPDATE.decodeWithoutItems(bytes);
       ClientRecordRules.checkIdentity(update.clientId(), update.session());
       return Optional.of(update);
     } catch (UnreadableRecordException e) {

@@ -28,9 +28,18 @@ final class ResolvingReader {
   private static final int MAX_NAME_IN_MESSAGE = 80;
 
   private final BoundedDecoder in;
+  private final boolean skipsItems;
 
   ResolvingReader(BoundedDecoder in) {
+    this(in, false);
+  }
+
+  /**
+   * @param skipsItems whether to read every array and map as empty
+   */
+  ResolvingReader(BoundedDecoder in, boolean skipsItems) {
     this.in = in;
+    this.skipsItems = skipsItems;
   }
 
   /**
@@ -41,6 +50,10 @@ final class ResolvingReader {
       return read(choose(writer.getTypes(), in.readIndex()), reader);
     }
     Schema target = match(writer, reader);
+    if (skipsItems && (target.getType() == Type.ARRAY || target.getType() == Type.MAP)) {
+      GenericDatumReader.skip(writer, in);
+      return target.getType() == Type.ARRAY ? List.of() : Map.of();
+    }
     return switch (target.getType()) {
       case RECORD -> record(writer, target);
       case ENUM -> symbol(choose(writer.getEnumSymbols(), in.readEnum()), target);

@@ -9,6 +9,7 @@ import anabranch.protocol.codec.MalformedUpdateException.Reason;
 import anabranch.protocol.codec.SegmentUpdate;
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.ClientUpdate;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.Collectors;
@@ -68,6 +69,15 @@ class ClientRecordRulesTest {
     return IntStream.range(0, count)
         .boxed()
         .collect(Collectors.toMap(Object::toString, Integer::doubleValue));
+  }
+
+  @Test
+  void aRejectedUpdateNamesItsSenderWithoutKeepingItsItems() {
+    byte[] record = Records.encode(metrics(numbered(5000)));
+
+    assertThat(Records.decodeRejectedUpdate(record))
+        .contains(SampleRecords.update(0, 1, Map.of(), List.of()));
+    assertThat(Records.decodeRejectedUpdate(Arrays.copyOf(record, record.length - 1))).isEmpty();
   }
 
   private static ClientUpdate metrics(Map<String, Double> metrics) {

@@ -124,13 +124,13 @@ public final class UpdateReader {
    */
   public Optional<ClientUpdate> readRejected(byte[] value) {
     // Also where it should have been sealed and is not.
-    Optional<ClientUpdate> plain = Records.decodeRejectedUpdate(value, manifest);
+    Optional<ClientUpdate> plain = Records.decodeRejectedUpdate(value);
     if (key == null || plain.isPresent()) {
       return plain;
     }
     try {
       return key.open(Envelope.purpose(source.federation()), Records.decodeEnvelope(value).sealed())
-          .flatMap(record -> Records.decodeRejectedUpdate(record, manifest));
+          .flatMap(Records::decodeRejectedUpdate);
     } catch (MalformedUpdateException e) {
       return Optional.empty();
     }
