@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """What differs on Windows and can be checked anywhere. See also .ci/test_windows.py."""
 
+import ast
 import contextlib
 import io
+import pathlib
 import socket
 import sys
 import urllib.request
@@ -12,9 +14,37 @@ from connect_proxy import ConnectProxy
 
 from anabranch import AnabranchError, launcher
 from anabranch._apps.site_config import SiteConfig
+from anabranch._daemon import analysis_runs
 from anabranch._server import jvm
 from anabranch._transport.console import Console
 from anabranch.proxy import system, tunnel
+
+
+def imports_at_the_top(file):
+    for node in ast.parse(file.read_text("utf-8")).body:
+        if isinstance(node, ast.Import):
+            yield from (each.name for each in node.names)
+        elif isinstance(node, ast.ImportFrom):
+            yield from (node.module, *(f"{node.module}.{each.name}" for each in node.names))
+
+
+def test_only_the_parts_of_a_memory_budget_import_what_needs_linux():
+    source = pathlib.Path(launcher.__file__).parents[1]
+    imports = {".".join(file.relative_to(source).with_suffix("").parts).removesuffix(".__init__"):
+               set(imports_at_the_top(file)) for file in source.glob("anabranch/**/*.py")}
+    unavailable = {"anabranch._memory.allocator", "fcntl", "grp", "pwd", "resource", "termios"}
+    while more := {name for name, used in imports.items() if used & unavailable} - unavailable:
+        unavailable |= more
+
+    assert "anabranch.budget.site" in unavailable
+    assert not {name for name in unavailable & imports.keys()
+                if not name.startswith(("anabranch._memory.", "anabranch.budget."))}
+
+
+def test_a_budget_that_cannot_be_measured_is_refused(monkeypatch):
+    monkeypatch.setattr(sys, "platform", "darwin")
+    with pytest.raises(AnabranchError, match="max_memory requires Linux"):
+        analysis_runs.meter_of(1 << 30)
 
 
 @pytest.mark.parametrize(("encoding", "expected"), [

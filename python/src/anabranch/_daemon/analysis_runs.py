@@ -4,8 +4,10 @@
 from __future__ import annotations
 
 import pathlib
+import sys
 import time
 from collections.abc import Mapping
+from typing import TYPE_CHECKING
 
 from anabranch._analysis import kinds
 from anabranch._analysis.definition import APP, BOOSTING, EVALUATION, Analysis
@@ -21,12 +23,14 @@ from anabranch._base import documents
 from anabranch._base.documents import Document
 from anabranch._base.shareable import ShareableError
 from anabranch._daemon import provenance
-from anabranch._memory.process import Meter
 from anabranch._totals.tables import normalized
 from anabranch._transport.console import Console
 from anabranch.errors import AnabranchError
 from anabranch.invitation import Invitation
 from anabranch.privacy.floor import PrivacyFloor
+
+if TYPE_CHECKING:
+    from anabranch._memory.process import Meter
 
 
 def asked_by(task: str, given: Document | None) -> tuple[Analysis, str, str]:
@@ -57,13 +61,22 @@ def refusal(task: str, given: Document | None, config: SiteConfig) -> str | None
     return None
 
 
+def meter_of(limit: int) -> Meter:
+    """Measures the memory of an app's own analysis, which no estimate covers."""
+    if sys.platform != "linux":
+        raise ShareableError("max_memory requires Linux for an app's analysis: remove it from site.yaml")
+    from anabranch._memory.process import Meter
+
+    return Meter(limit, False)
+
+
 def analyze(invitation: Invitation, folder: pathlib.Path, task: Document, paths: Mapping[str, pathlib.Path],
             floor: PrivacyFloor, generator: Analyze | None) -> str:
     """Leaves the result in the run's folder."""
     analysis, limit = Analysis.of(task["input"]), task["max_memory"]
     if analysis.dataset not in paths:
         raise ShareableError(f"the analysis needs data.{analysis.dataset} in site.yaml")
-    meter = Meter(limit, False) if limit and analysis.kind == APP else None
+    meter = meter_of(limit) if limit and analysis.kind == APP else None
 
     def require_budget() -> None:
         if meter and meter.highest() > limit:
