@@ -4,7 +4,6 @@
 PLATFORMS has the names of the server and the sites, which .ci/platforms has installed in PLATFORMS_FOLDER.
 """
 
-import json
 import os
 import pathlib
 import re
@@ -124,8 +123,7 @@ class TestFederation:
         from_zero = REGRESSION.replace("np.random.normal(0, 0.1, 3)", "np.zeros(3)")
         app = write_app(study.folder / "app", from_zero + "    print('ε')\n")
         for site in SITES:
-            # Linux cannot start an AArch64 program unless qemu is registered with the kernel.
-            study.start_site(site, f"launch: {json.dumps([str(python_of(site))])}" * (site == "aarch64"))
+            study.start_site(site)
         run = study.runs.submit(app, {"training.extra": {"batches": 1, "hold": 2}, "cohort.size": len(SITES),
                                       "training.learning-rate": 0.2})
         for site in SITES:
