@@ -14,11 +14,12 @@ class Relay:
     is_cut: tells by a connection's number whether to close it at the client's first message
     rewrites: whether to put the relay's port in place of the one that a plaintext broker advertises
     bytes_per_second: of each connection, or None for no limit
+    edit: changes what the server sends
     """
 
     def __init__(self, target, port=0, rewrites=False):
         self.target, self.is_cut, self._rewrites = target, lambda number: False, rewrites
-        self.bytes_per_second = None
+        self.bytes_per_second, self.edit = None, lambda data: data
         self._server, self._open = socket.create_server(("127.0.0.1", port)), set()
         self.port, self.connections = self._server.getsockname()[1], 0
         threading.Thread(target=self._accept, daemon=True).start()
@@ -42,6 +43,7 @@ class Relay:
                         if not (data := source.recv(1 << 16)):
                             return
                         data = data.replace(advertised, own) if self._rewrites else data
+                        data = self.edit(data) if source is server else data
                         if rate := self.bytes_per_second:
                             time.sleep(len(data) / rate)
                         (server if source is client else client).sendall(data)

@@ -5,11 +5,12 @@ import contextlib
 import errno
 import hashlib
 import json
+import re
 import time
 from unittest import mock
 
 import pytest
-from confluent_kafka import Producer
+from confluent_kafka import KafkaError, KafkaException, Producer
 from site_service import until
 from tcp_relay import Relay
 
@@ -50,6 +51,7 @@ class Broker:
 @pytest.fixture
 def link(monkeypatch):
     monkeypatch.setattr(renewal, "FIRST_SECONDS", 1)
+    monkeypatch.setattr(renewal, "PROBE_SECONDS", 1)
     monkeypatch.setattr(cluster, "PARKED_SECONDS", 1)
     monkeypatch.setattr(mailbox, "HEARTBEAT_SECONDS", 1)
     broker = Broker()
@@ -89,6 +91,43 @@ def test_a_follower_says_that_it_makes_no_progress(link):
         cut_periodically(link, 1, 0)
         with pytest.raises(Away, match="no answer from 127.0.0.1"):
             until(lambda: reader.poll(0.1))
+
+
+def without_brokers(responses):
+    """Empties the list of brokers in Metadata responses. Each response follows its length."""
+    if not responses:
+        return b""
+    end = 4 + int.from_bytes(responses[:4], "big")
+    body = re.sub(rb"(?s)\x02.{4}\x0a127\.0\.0\.1.{4}\0\0", b"\x01", responses[4:end])
+    return len(body).to_bytes(4, "big") + body + without_brokers(responses[end:])
+
+
+@pytest.mark.parametrize("parks", [False, True])
+def test_a_follower_continues_after_a_stopping_broker_has_listed_no_brokers(link, monkeypatch, parks):
+    # Depending on timing, librdkafka then neither reports a failure nor bootstraps again. This forces both.
+    heard, own = renewal.Renewal.__call__, Cluster(link.invitation)
+    monkeypatch.setattr(renewal.Renewal, "__call__", lambda self, error: (
+        error.code() == KafkaError._ALL_BROKERS_DOWN or heard(self, error)))
+    own._settings.update(renewal.replacement_settings(1))
+    with own.reader("f.plans", follows=True, parks=parks) as reader:
+        reader.begin_at({0: 0})
+        retried(lambda: reader.poll(0.1))
+        link.edit = without_brokers
+        with contextlib.suppress(KafkaException):
+            reader._consumer.list_topics("f.plans", 10)
+        link.edit = lambda response: response
+        link.broker.put("f.plans", b"next")
+        assert [record.value for record in retried(lambda: reader.poll(0.1))] == [b"next"]
+
+
+def test_a_follower_of_a_quiet_topic_keeps_its_consumer(link):
+    with Cluster(link.invitation).reader("f.plans", follows=True, parks=True) as reader:
+        reader.begin_at({0: 0})
+        retried(lambda: reader.poll(0.1))
+        end = time.monotonic() + 4
+        while time.monotonic() < end:
+            assert not reader.poll(0.1)
+        assert reader.renewal.count == 0
 
 
 def test_a_check_in_arrives_if_every_second_connection_is_cut(link, monkeypatch):

@@ -468,6 +468,7 @@ class Follower(Reader):
                 Consumer, {**self._settings, **replacement_settings(self.renewal.count)})
             self._read = set()
             self._consumer.assign([TopicPartition(self.topic, *place) for place in self._next.items()])
+        self.renewal.probe(self._consumer, self.topic)
         if self._reports_stalls and self.renewal.is_stalled:
             raise self._cluster.away()
         return records
