@@ -173,7 +173,8 @@ class Job:
 
 def join(model: str, folder: pathlib.Path, budget: int | None, loop: str = "plain", rows: int = 32,
          test_rows: int = 0, rounds: int = 1, masked: bool = False, factory: bool = True,
-         counted: bool = False, scorer: str | None = None, **settings: Any) -> dict[str, Any]:
+         counted: bool = False, scorer: str | None = None, pooled: bool = True,
+         **settings: Any) -> dict[str, Any]:
     import budget_loops
     import budget_models
 
@@ -185,6 +186,8 @@ def join(model: str, folder: pathlib.Path, budget: int | None, loop: str = "plai
     module = build if factory else build()
     if loop == "heap holes":
         budget_loops.fragment_heap()
+    if not pooled:
+        mock.patch("anabranch._memory.pool.Pool.fill").start()  # this process ends after the call
     data_limit = resource.getrlimit(resource.RLIMIT_DATA)
     patch = functools.partial(mock.patch.object, importlib.import_module("anabranch.join"))
     with tempfile.TemporaryDirectory(dir=folder) as state, patch("Topics"), \

@@ -223,5 +223,7 @@ class BudgetTest(unittest.TestCase):
         self.assertEqual((site.events, len(site.blocks)), ([], 3))
         unlimited = self.sites.join("resnet", budget=None, **arguments)
         self.assertEqual(site.digest, unlimited.digest)
-        self.assertLess(site.peak, unlimited.peak)
+        # The pool of freed memory spends what checkpointing saves, up to the plan's peak.
+        self.assertLessEqual(site.peak, int(re.search(r"at most (\d+) MiB", site.plan)[1]))
+        self.assertLess(self.within("resnet", max(budgets), pooled=False, **arguments).peak, unlimited.peak)
         self.assertGreater(self.sites.join("resnet", budget=None).peak, 1.25 * unlimited.peak)
