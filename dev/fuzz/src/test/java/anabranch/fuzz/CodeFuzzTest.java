@@ -4,6 +4,7 @@ package anabranch.fuzz;
 import anabranch.protocol.Bytes;
 import anabranch.protocol.codec.DecodedSegment;
 import anabranch.protocol.codec.MalformedUpdateException;
+import anabranch.protocol.codec.PackedValues;
 import anabranch.protocol.codec.SegmentDecoder;
 import anabranch.protocol.codec.SegmentEncoder;
 import anabranch.protocol.codec.SegmentUpdate;
@@ -51,7 +52,11 @@ abstract class CodeFuzzTest {
     SegmentUpdate update = update(input, input.alone());
     int length = length(input);
 
-    AllocationLimit.require(MOST_ALLOCATED, () -> refusal(update, length));
+    // Packed values share the code F32, but are inflated, and one content has many streams.
+    boolean packed = PackedValues.isPacked(update);
+    AllocationLimit.require(
+        packed ? PackedValuesFuzzTest.mostAllocated(length) : MOST_ALLOCATED,
+        () -> refusal(update, length));
 
     String refusal = refusal(update, length);
     require(refusal == null || decoded.count() == 0 && !decoded.dense(), "a refusal left values");
@@ -68,7 +73,9 @@ abstract class CodeFuzzTest {
     }
     if (refusal == null) {
       requireSound(update, length, indices, values);
-      requireSameWhenEncoded(update, length, indices, values);
+      if (!packed) {
+        requireSameWhenEncoded(update, length, indices, values);
+      }
     }
   }
 

@@ -69,7 +69,7 @@ class PackedValuesFuzzTest {
     SegmentUpdate update =
         update(Bytes.of(input.length == 0 || input[0] == 'P' ? input : packed(input)));
 
-    AllocationLimit.require(16_384 + 128 * COUNT, () -> isAccepted(update));
+    AllocationLimit.require(mostAllocated(COUNT), () -> isAccepted(update));
 
     int count = isAccepted(update) ? COUNT : 0;
     if (decoded.count() != count
@@ -77,6 +77,10 @@ class PackedValuesFuzzTest {
             .allMatch(i -> Math.abs(decoded.values()[i]) <= 1 << MAX_EXPONENT)) {
       throw new AssertionError("a refusal left values, or a value is missing or too large");
     }
+  }
+
+  static long mostAllocated(int count) {
+    return 16_384 + 128L * count;
   }
 
   private boolean isAccepted(SegmentUpdate update) {
