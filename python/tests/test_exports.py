@@ -12,7 +12,6 @@ import sys
 
 import numpy as np
 import pytest
-import torch
 from manual import example, needs_manual
 from safetensors.numpy import load_file, save_file
 
@@ -83,6 +82,7 @@ def scaled(tmp_path):
 
 
 def test_new_rows_get_the_statistics_and_settings_of_the_run(scaled, tmp_path, capsys):
+    pytest.importorskip("pandas")
     predict("anabranch", [str(scaled), str(tmp_path / "new.csv")])
     rows = list(csv.reader(io.StringIO(capsys.readouterr().out)))
     assert rows[0] == ["row", "prediction"] and rows[2] == ["2", ""]
@@ -92,6 +92,7 @@ def test_new_rows_get_the_statistics_and_settings_of_the_run(scaled, tmp_path, c
 
 @needs_manual
 def test_the_manuals_example(scaled, tmp_path, monkeypatch):
+    pytest.importorskip("pandas")
     monkeypatch.chdir(tmp_path)
     scaled.rename("result")
     (tmp_path / "new.csv").rename("new-patients.csv")
@@ -100,6 +101,7 @@ def test_the_manuals_example(scaled, tmp_path, monkeypatch):
 
 
 def test_two_exports_keep_their_own_modules(scaled, tmp_path):
+    pytest.importorskip("pandas")
     other = exported(tmp_path / "other",
                      {"app.py": SCALED, "link.py": "def apply(x, scale):\n    return -x\n"},
                      {"w": np.array([1, 0], np.float32)}, settings={"training.extra.scale": "3"})
@@ -122,6 +124,7 @@ def test_a_changed_or_incomplete_folder_is_refused(scaled, file, content, messag
 
 
 def test_a_site_scores_files_in_the_format_that_it_has_stated(scaled, tmp_path, capsys, monkeypatch):
+    pytest.importorskip("pandas")
     monkeypatch.chdir(tmp_path)
     for name in "test.csv", "later.csv":
         (tmp_path / name).write_text("Alter,income\n30,40000\n-99,40000\n")
@@ -152,6 +155,7 @@ def test_only_the_reviewed_code_is_loaded(scaled):
 
 
 def test_the_template_scores_rows_without_labels_in_evaluation_mode(tmp_path):
+    torch = pytest.importorskip("torch")
     write_app(app := tmp_path / "risk")
     namespace = {}
     exec(source := (app / "app.py").read_text(), namespace)
@@ -207,6 +211,7 @@ def test_the_audit_record_continues_after_a_line_that_a_crash_has_cut(tmp_path):
 
 
 def test_a_sites_weights_become_an_equal_safetensors_file(tmp_path):
+    torch = pytest.importorskip("torch")
     model = torch.nn.Sequential(torch.nn.Linear(3, 2).half(), torch.nn.BatchNorm1d(2),
                                 torch.nn.Linear(2, 2).bfloat16())
     model.register_buffer("mask", torch.tensor([True, False]))
@@ -244,6 +249,7 @@ def make_model(extra):
 @pytest.mark.parametrize("origin", ["site", "server"])
 def test_an_export_without_its_base_loads_only_onto_the_base_that_was_trained(tmp_path, monkeypatch, origin):
     pytest.importorskip("peft")
+    torch = pytest.importorskip("torch")
     monkeypatch.setenv("BASE_REVISION", "1")
     exec(LORA, app := {})
     model, rows = app["make_model"]({}), torch.randn(7, 3)

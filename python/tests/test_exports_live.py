@@ -2,14 +2,14 @@
 """The server's and a site's export of a masked LoRA run predict alike, and only with the run's base."""
 
 import pytest
-import torch
 from consortium import Consortium, table_of, write_app
-from safetensors.torch import save_file
 
 import anabranch
 from anabranch._apps.folder import AppFolder
 
 pytestmark = pytest.mark.full
+torch = pytest.importorskip("torch")
+save_file = pytest.importorskip("safetensors.torch").save_file
 
 APP = """
 import numpy as np

@@ -12,17 +12,18 @@ import sys
 import threading
 
 import numpy as np
-import pandas as pd
 import pytest
 from connect_proxy import ConnectProxy
 from consortium import PATIENCE, Consortium, write_app
-from sklearn.datasets import load_breast_cancer
-from sklearn.metrics import roc_auc_score
 
 import anabranch
 from anabranch._apps.folder import AppFolder
 
 pytestmark = pytest.mark.full
+pytest.importorskip("torch")
+pd = pytest.importorskip("pandas")
+load_breast_cancer = pytest.importorskip("sklearn.datasets").load_breast_cancer
+roc_auc_score = pytest.importorskip("sklearn.metrics").roc_auc_score
 SITES = "north", "south", "west"
 COLUMNS = "mean_area", "mean_smoothness", "worst_texture", "worst_concavity"
 HOST = socket.gethostname().lower()  # a proxy is never used for the name localhost
