@@ -62,7 +62,7 @@ def study(tmp_path_factory):
         study.both = study.of("alice").submit(study.app, {"training.extra.padding": 300_000})
         study.bobs = study.of("bob").submit(study.app)
         for run in study.both, study.bobs:
-            assert study.of("alice").wait(run).state == "finished"
+            assert study.of("alice").wait(run, PATIENCE).state == "finished"
         yield study
 
 
@@ -233,12 +233,12 @@ def test_limits_and_the_servers_settings_are_refused_before_a_run_exists(study):
 def test_a_site_accepts_only_the_researchers_that_it_names(study):
     study.invite("dave", "--role=researcher")
     dave = study.of("dave")
-    run = dave.wait(dave.submit(study.app))
+    run = dave.wait(dave.submit(study.app), PATIENCE)
     assert run.sites["west"] == {"state": "refused", "detail": "researchers in site.yaml lacks dave"}
     assert f"run {run.id} (app, from dave)" in study.output("east")
     with pytest.raises(AnabranchError, match="only the operator can name a savepoint"):
         dave.resume(run, savepoint="/etc")
-    assert dave.wait(dave.resume(run, without=["west"])).state == "finished"
+    assert dave.wait(dave.resume(run, without=["west"]), PATIENCE).state == "finished"
     assert study.actions(run) == [("dave", "submitted"), ("dave", "resumed")]
 
 
@@ -248,7 +248,7 @@ def test_the_code_of_another_researcher_runs_only_with_consent(study):
         with pytest.raises(AnabranchError, match="would run the code that bob has submitted"):
             runs.submit_evaluation(study.bobs)
     trusting = study.of("alice", trust_code=True)
-    evaluation = trusting.wait(trusting.submit_evaluation(study.bobs))
+    evaluation = trusting.wait(trusting.submit_evaluation(study.bobs), PATIENCE)
     assert (evaluation.state, evaluation.start_from) == ("finished", f"{study.bobs.id}:final")
 
 

@@ -15,7 +15,7 @@ from confluent_kafka.admin import (
     ScramMechanism,
     UserScramCredentialUpsertion,
 )
-from consortium import Consortium, free_ports, get_json, write_app
+from consortium import PATIENCE, Consortium, free_ports, get_json, write_app
 from test_study import hold, read, release
 
 import anabranch
@@ -228,9 +228,16 @@ def test_a_savepoint_that_the_manager_has_missed_can_be_named(study, undisturbed
     assert study.runs.show(run).digest == undisturbed.digest
 
 
-def test_a_job_that_restarts_forever_says_why(study):
+@pytest.fixture
+def refused_transactions(study):
     study.kill("operator")
     start_manager(study, "--set=kafka.properties.transaction.timeout.ms=2000000000")
+    yield
+    study.kill("operator")
+    start_manager(study)
+
+
+def test_a_job_that_restarts_forever_says_why(study, refused_transactions):
     run = study.runs.submit(study.app, sites=SITES[:1])
     study.until(lambda: "Flink is restarting the job" in study.runs.show(run).reason)
     shown = study.command("operator", "run", "show", run.id)
@@ -253,7 +260,7 @@ def test_a_researcher_works_through_the_clusters_brokers_until_revoked(study):
     assert "User:east is in kafka.users" in invite("alice", "east", status=2)
     invite("alice", "sa-9", "--sites=east,west")
     first = study.until(lambda: connected("alice.invite"))
-    run = first.wait(first.submit(study.app))
+    run = first.wait(first.submit(study.app), PATIENCE)
     assert (run.state, list(run.sites), run.submitter) == ("finished", ["east", "west"], "alice")
 
     invite("alice", "sa-9", "--force", "--output=second.invite")  # with the same login
