@@ -14,7 +14,7 @@ import numpy as np
 import pytest
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
-from consortium import REGRESSION, Consortium, write_app
+from consortium import PATIENCE, REGRESSION, Consortium, write_app
 from safetensors.numpy import load_file
 
 import anabranch
