@@ -24,6 +24,7 @@ def test_they_decode_as_they_did(state):
     stored = [json.loads((FIXTURE / f"run-store/{run}/result.json").read_text()) for run in (1, 3)]
     assert statistics["columns"] == stored[1]["columns"]
     assert dict(evaluation["row"][1:]) == pytest.approx(dict(stored[0]["row"][1:]), rel=1e-12)
+    pytest.importorskip("pandas")
     with pytest.warns(anabranch.AnabranchWarning, match="in run 1, west sent no totals"):
         assert anabranch.Runs(state).evaluation(1).attrs["withheld"] == [["west"]]
 
