@@ -24,6 +24,7 @@ import anabranch.protocol.model.Segmenter.BlockShape;
 import anabranch.protocol.model.Segmenter.TensorShape;
 import java.io.File;
 import java.io.IOException;
+import java.io.StringWriter;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -40,6 +41,11 @@ import java.util.stream.Stream;
 import org.apache.flink.runtime.client.JobInitializationException;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.logging.log4j.Level;
+import org.apache.logging.log4j.core.Appender;
+import org.apache.logging.log4j.core.LoggerContext;
+import org.apache.logging.log4j.core.appender.WriterAppender;
+import org.apache.logging.log4j.core.config.LoggerConfig;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.slf4j.Logger;
@@ -49,12 +55,17 @@ import org.slf4j.LoggerFactory;
  * Submits a job from a savepoint with one flipped bit, as on a cluster that knows nothing of the
  * checksum file of {@code serve}. The job must refuse it without restarting, or else finish the
  * open round with the right model.
+ *
+ * <p>The job misses this for the 8 bytes that Flink puts around each enumerator's state, which it
+ * cannot read through a public interface. They are about 32 of this savepoint's 38,000 bytes, so
+ * one in six runs with 200 flips fails on them. See "Damaged state" in docs/operations.md.
  */
 class DamagedSavepointITCase {
 
   private static final Logger LOG = LoggerFactory.getLogger(DamagedSavepointITCase.class);
   private static final Duration PATIENCE = Duration.ofSeconds(40);
   private static final String RESTARTS = "the job keeps restarting after ";
+  private static final String NO_RESET = "Failed to reset the coordinator";
   private static final List<BlockShape> MODEL =
       List.of(new BlockShape("w", List.of(new TensorShape("w", List.of(2), Role.PARAMETER))));
 
@@ -71,6 +82,11 @@ class DamagedSavepointITCase {
       bytes[position] ^= (byte) (1 << bit);
       Files.write(file, bytes);
     }
+  }
+
+  /** Starts the job from a damaged savepoint, and returns why it does not continue. */
+  private interface Attempt {
+    Optional<String> on(Damage damage) throws Exception;
   }
 
   @Test
@@ -90,6 +106,21 @@ class DamagedSavepointITCase {
   }
 
   @Test
+  void damagedEnumeratorHeaderIsLoggedAndLosesNothing() throws Exception {
+    // The header has Flink's version, the job's version and the length, in four bytes each.
+    List<Function<Path, Damage>> damages =
+        List.of(
+            folder -> inEnumeratorHeader(folder, 3, 1),
+            folder -> inEnumeratorHeader(folder, 8, 7),
+            folder -> inEnumeratorHeader(folder, 10, 2),
+            folder -> inEnumeratorHeader(folder, 11, 5));
+
+    assertThat(run("damaged-header", damages, this::stall))
+        .hasSize(damages.size())
+        .allMatch(log -> log.contains(NO_RESET));
+  }
+
+  @Test
   @Tag("endurance")
   void damageAtSeededPositionsIsRefusedOrHarmless() throws Exception {
     SplittableRandom random = new SplittableRandom(Long.getLong("damage.seed", 34));
@@ -102,6 +133,11 @@ class DamagedSavepointITCase {
 
   /** Returns the reasons for which savepoints were refused. */
   private List<String> run(String name, List<Function<Path, Damage>> damages) throws Exception {
+    return run(name, damages, this::restore);
+  }
+
+  private List<String> run(String name, List<Function<Path, Damage>> damages, Attempt attempt)
+      throws Exception {
     List<String> refusals = new ArrayList<>();
     try (LocalFederation started =
             LocalFederation.of(
@@ -126,7 +162,7 @@ class DamagedSavepointITCase {
         Damage damage = choice.apply(savepoint);
         damage.flip();
         byte[] damaged = Files.readAllBytes(damage.file());
-        Optional<String> refusal = restore(damage);
+        Optional<String> refusal = attempt.on(damage);
         LOG.warn("{}: {}", damage, refusal.orElse("accepted"));
         assertThat(damage.file()).hasBinaryContent(damaged);
         if (refusal.isPresent()) {
@@ -181,6 +217,35 @@ class DamagedSavepointITCase {
     return federation.failure().map(JobFailures::reason);
   }
 
+  /** Cancels a job that cannot complete a checkpoint, and returns what Flink has logged. */
+  private Optional<String> stall(Damage damage) throws Exception {
+    StringWriter log = new StringWriter();
+    Appender appender = WriterAppender.newBuilder().setName("stall").setTarget(log).build();
+    LoggerConfig root = LoggerContext.getContext(false).getConfiguration().getRootLogger();
+    appender.start();
+    root.addAppender(appender, Level.ERROR, null);
+    try {
+      federation.submit(JobStart.PLAIN.from(FlinkPaths.of(savepoint)));
+      Await.until(
+          "the log line, and a restart or an attempted checkpoint after " + damage,
+          PATIENCE,
+          () ->
+              log.toString().contains(NO_RESET)
+                  && (federation.restarts() > 1 || attemptedCheckpoints() > 0));
+      assertThat(checkpoints()).isZero();
+      federation.cancel();
+      return log.toString().lines().filter(line -> line.contains(NO_RESET)).findFirst();
+    } finally {
+      root.removeAppender(appender.getName());
+      appender.stop();
+    }
+  }
+
+  private long attemptedCheckpoints() throws Exception {
+    var statistics = federation.execution().getCheckpointStatsSnapshot();
+    return statistics == null ? 0 : statistics.getCounts().getTotalNumberOfCheckpoints();
+  }
+
   private long checkpoints() throws Exception {
     var statistics = federation.execution().getCheckpointStatsSnapshot();
     return statistics == null ? 0 : statistics.getCounts().getNumberOfCompletedCheckpoints();
@@ -229,6 +294,13 @@ class DamagedSavepointITCase {
     int found = last ? content.lastIndexOf(text) : content.indexOf(text);
     assertThat(found).as("the position of %s", text).isNotNegative();
     return new Damage(file, found + text.length() + distance, 0);
+  }
+
+  /** Flink's version of the header is 1, and the job's versions start with "CB". */
+  private static Damage inEnumeratorHeader(Path folder, int offset, int bit) {
+    String start = "\0\0\0\1CB\0";
+    Damage first = behind(folder, start, false, offset - start.length());
+    return new Damage(first.file(), first.position(), bit);
   }
 
   private static Damage anywhere(Path folder, SplittableRandom random) {
