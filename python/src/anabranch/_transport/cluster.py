@@ -433,6 +433,9 @@ class Reader:
         now, received_at = time.monotonic(), self._activity.received_at
         if (now > max(record_at, received_at) + SECONDS + self._cluster.request_seconds
                 or now > record_at + MAX_TRANSFER_SECONDS):
+            # The statistics miss connections that are cut within a second, so bytes may have arrived.
+            if self._download and self.can_fetch_less:
+                self._cluster.slow_until = now + SLOW_SECONDS
             raise self._cluster.away()
         if self._download and now < received_at + 3:  # statistics come once a second
             self._download.receiving()
