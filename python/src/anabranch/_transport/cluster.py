@@ -434,7 +434,7 @@ class Reader:
         if (now > max(record_at, received_at) + SECONDS + self._cluster.request_seconds
                 or now > record_at + MAX_TRANSFER_SECONDS):
             # The statistics miss connections that are cut within a second, so bytes may have arrived.
-            if self._download and self.can_fetch_less:
+            if self._download and self.can_fetch_less and self._cluster.failed_at > record_at:
                 self._cluster.slow_until = now + SLOW_SECONDS
             raise self._cluster.away()
         if self._download and now < received_at + 3:  # statistics come once a second
