@@ -46,6 +46,13 @@ class ReferenceTest(unittest.TestCase):
         self.check(scored(logits, y, "dice"), "Dice", self.reference.f1_score(y, logits > 0))
         self.check(scored(logits, y + 1, "auc"), "AUC", self.reference.roc_auc_score(y, logits))
 
+    def test_two_probabilities_near_zero_keep_their_order(self):
+        y = self.random.random(300) < 0.1
+        for shift, dtype in (-25, np.float32), (-16, np.float32), (-50, np.float64), (0, np.float32):
+            risk = 1 / (1 + np.exp(-self.noisy(y) - shift))
+            outputs = np.column_stack([1 - risk, risk]).astype(dtype)
+            self.check(scored(outputs, y), "AUC", self.reference.roc_auc_score(y, outputs[:, 1]))
+
     def test_multi_class_and_one_hot(self):
         y = self.random.integers(4, size=300)
         logits = self.noisy(np.eye(4)[y])

@@ -150,7 +150,10 @@ def _classes(answers: Array, labels: Array, metric: str | None) -> Scoring | Non
     if metric == "accuracy" or metric is None and classes > 2:
         return Scoring("accuracy", answers, labels)
     if classes == 2:
-        return _binary(answers[:, 1] - answers[:, 0], labels == 1, "auc")
+        # The difference of two probabilities would lose the digits of one near 0.
+        are_probabilities = len(answers) and distribution_axes(answers)
+        scores = answers[:, 1] if are_probabilities else answers[:, 1] - answers[:, 0]
+        return _binary(scores, labels == 1, "auc")
     if len(answers) and not distribution_axes(answers):  # logits of different rows are not comparable
         answers = answers - np.logaddexp.reduce(answers.astype(np.float64), axis=1, keepdims=True)
     return _binary(answers, labels[:, None] == np.arange(classes), "auc")
