@@ -146,7 +146,7 @@ def _result(run: Run, result: Document) -> list[str]:
     elif run.task == "evaluation":
         parts = [_pairs(result["row"])]
     else:
-        shown = "column", "count", "missing", "mean", "std", "median"
+        shown = "column", "count", "missing", "mean", "std", "50%"
         parts = [_table(lines_of([{key: column[key] for key in shown if key in column}
                                   for column in result["columns"]]))]
     return [*parts, *map(_note, result.get("notes", ()))]
