@@ -1,10 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """Pooled scores from summed histograms, against scikit-learn on the pooled rows."""
 
+import types
+
 import numpy as np
 import pytest
 from test_statistics import averaged
 
+from anabranch._runs.results import _evaluation
 from anabranch._totals.evaluation import binary_outcomes
 from anabranch._totals.outcomes import LAYOUT, Outcomes
 from anabranch._totals.pooled_scores import pooled
@@ -82,3 +85,43 @@ def test_the_other_scores_are_those_of_the_pooled_rows(name):
     wins = (np.sign(scores[truth == 1, None] - scores[truth == 0]).astype(float) + 1) / 2
     error = np.sqrt(sum(wins.mean(axis).var(ddof=1) / wins.shape[1 - axis] for axis in (0, 1)))
     assert found["auc_interval"] == pytest.approx(wins.mean() + np.array([-1.96, 1.96]) * error, abs=1e-4)
+
+
+CROWDED = {
+    "an untrained model": lambda z: sigmoid(z * 1e-4), "in one bin": lambda z: 0.6 + z * 1e-7,
+    "in one bin, with outliers": lambda z: np.where(z > 3, 0.9, 0.6 + z * 1e-7),
+    "logits with an offset": lambda z: 1000 + z / 50, "beyond the bins": lambda z: 1e12 * z,
+}
+
+
+def evaluated(output):
+    """Returns the result of an evaluation run, and the error of its AUC."""
+    risks, labels = sites(3)
+    outputs = [output(z) for z in risks]
+    totals = averaged(LAYOUT, [each.totals for each in map(binary_outcomes, outputs, labels)])
+    result = _evaluation(types.SimpleNamespace(id=1, start_from="1"), totals, {"a": {}})
+    return result, abs(result["auc"] - metrics.roc_auc_score(np.concatenate(labels), np.concatenate(outputs)))
+
+
+@pytest.mark.parametrize("name", CROWDED)
+def test_outputs_that_the_bins_cannot_tell_apart_get_a_warning_with_the_error(name):
+    result, error = evaluated(CROWDED[name])
+    assert len(result["notes"]) == 1, f"the AUC is off by {error}"
+    assert 0.001 < error <= result["max_error"]["auc"]
+    assert f"pooled AUC by {result['max_error']['auc']:.2g}" in result["notes"][0]
+
+
+@pytest.mark.parametrize("output", [
+    *(output for output, _ in OUTPUTS.values()), lambda z: np.sign(z + 3), lambda z: np.maximum(z, 0),
+    lambda z: sigmoid(z + 25).astype(np.float32)])
+def test_distinct_outputs_and_true_ties_get_no_warning(output):
+    result, error = evaluated(output)
+    assert (result["notes"], result["max_error"]["auc"]) == ([], 0) and error < 1e-3
+
+
+@pytest.mark.parametrize("seed", range(12))
+def test_the_auc_of_outputs_of_any_spread_is_within_a_hundredth_or_the_stated_error(seed):
+    random = np.random.default_rng(seed)
+    center, spread = random.choice([0.5, 0.031, 0.97, -7.3, 4e4]), 10 ** random.uniform(-8, -3)
+    result, error = evaluated(lambda z: center * (1 + spread * z * np.sign(center)))
+    assert error <= max(0.01, result["max_error"]["auc"])

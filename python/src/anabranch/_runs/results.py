@@ -87,6 +87,7 @@ def _barely_masked(run: Run, result: Document, totals: list[Totals]) -> list[str
 def _evaluation(run: Run, totals: list[Totals], sites: dict[str, dict[str, float]]) -> Document:
     """The row is a list of pairs, because the order of its columns matters."""
     pooled = pooled_scores.pooled(totals) | pooled_scores.effect_of_limits(totals[-1], sites)
+    pooled = pooled_scores.with_effect_of_ties(pooled, totals)
     reported = {name for metrics in sites.values() for name in metrics}
     reported -= {"heldOutSamples", *outcomes.LIMIT_METRICS}
     row: list[list[object]] = [["model", run.start_from]]

@@ -15,6 +15,7 @@ from anabranch._totals.outcomes import GROUPED, MISCOUNTED, RARE_LABEL, WITHHELD
 
 ROC_POINTS = 200
 DECILES = 10
+TOLERATED_TIES = 0.01  # the worst-case error of the AUC that gets no warning
 LIMIT = "privacy.min_cell, which defaults to min_rows and at least 5"
 NORMAL_975 = 1.959963984540054  # the quantile of a two-sided 95% interval
 
@@ -100,6 +101,31 @@ def effect_of_limits(totals: Totals, sites: Mapping[str, Mapping[str, float]]) -
     return {"grouped": named(GROUPED, MISCOUNTED), "withheld": named(RARE_LABEL, WITHHELD),
             "max_error": error,
             "notes": [f"{', '.join(named(name))} {text}" for name, text in notes.items() if named(name)]}
+
+
+def with_effect_of_ties(result: Document, rounds: list[Totals]) -> Document:
+    """Adds to `max_error` and `notes` if the outputs are too close for the bins.
+
+    The totals do not show whether the outputs in a bin are equal. They are taken to be if it can hold only 0
+    or 1, or if its neighbors are empty and it lacks a tenth of the rows, as with a model of a few categories.
+    """
+    if result["auc"] is None:
+        return result
+    high = np.append(fine_edges(rounds[0]["scores"]), np.inf)
+    negative, positive = (np.array(rounds[1][name][:len(high)], float) for name in ("negative", "positive"))
+    both = negative + positive
+    padded = np.pad(both > 0, 1)
+    is_crowded = (padded[:-2] | padded[2:] | (both > 0.9 * both.sum())) & ~np.isin(high, (0, 1))
+    is_crowded[[0, -1]] = True  # the outermost bins are open
+    # A tie counts half, so its pair is off by at most that.
+    error = float(negative[is_crowded] @ positive[is_crowded] / 2 / negative.sum() / positive.sum())
+    if error <= TOLERATED_TIES:
+        return result
+    note = ("many outputs agree to about four digits or are beyond ±2^32, and count as ties. Unless they are "
+            f"equal, that changes the pooled AUC by {error:.2g} in the worst case, and also its interval, "
+            "the curves and average precision. The sites' own AUCs are not affected")
+    return result | {"max_error": result["max_error"] | {"auc": min(1, result["max_error"]["auc"] + error)},
+                     "notes": [*result["notes"], note]}
 
 
 def _roc(negative: Array, positive: Array) -> list[list[float]]:
