@@ -9,7 +9,7 @@ import unittest
 from typing import Any
 
 import numpy as np
-from offline_site import OfflineSite, needs, optional, warned
+from offline_site import OfflineSite, needs, optional, published, warned
 
 from anabranch import AnabranchError, Ask
 from anabranch.alone import Alone
@@ -85,6 +85,31 @@ class DpSgdTest(unittest.TestCase):
     def test_step_is_the_sum_of_clipped_gradients_for_any_micro_batch(self) -> None:
         for micro in 1, 5, 12:
             self.assert_clips(self.mlp, self.x, micro=micro)
+
+    def test_rows_without_a_finite_gradient_count_as_zero_with_a_warning(self) -> None:
+        x = self.x.clone()
+        x[:4, 2] = torch.nan
+        for micro in 1, 5:
+            with warned() as texts:
+                found = moved(self.mlp, ask_for(12, 12, micro=micro), (x, self.y), self.loss)
+            expected = clipped_sum(self.mlp, x[4:], self.y[4:], self.loss, 1)
+            torch.testing.assert_close(found, expected, atol=1e-4, rtol=0)
+            self.assertRegex("".join(texts), "4 of the 12 rows .* not finite")
+        with warned() as texts:
+            moved(self.mlp, ask_for(12, 12), (self.x, self.y), self.loss)
+        self.assertEqual(texts, [])
+
+    def test_dropped_changes_of_a_frozen_block_get_a_warning(self) -> None:
+        def fit(model: Any, ask: Ask) -> None:
+            model["w"] += 1
+
+        for frozen in "", "0":
+            module = {"w": np.zeros(2, np.float32)}
+            manifest, version = published(module)
+            manifest["settings"]["anabranch.frozen-blocks"] = frozen
+            with warned() as texts:
+                OfflineSite(self, module, fit, (manifest, version)).train(1, noise=NOISE)
+            self.assertEqual("the changes of w are dropped" in "".join(texts), bool(frozen))
 
     def test_one_row_changes_the_sum_by_at_most_the_clip(self) -> None:
         # The weighted mean over a batch would let the extra row rescale all others.

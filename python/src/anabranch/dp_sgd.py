@@ -63,6 +63,7 @@ def dp_sgd(model: Any, ask: Ask, optimizer: Any, data: Any, loss: Callable[[Any,
     expected = rate * (ask.samples or len(rows))  # the real size of a batch is private
     secret, seeded = KeyStream(), np.random.default_rng(ask.seed)
     at_once = max(1, min(ask.micro_batch_size, ask.batch_size))
+    drawn = ignored = 0
     with _without_statistics(module), RowGradients(module, optimizer, rows, loss, at_once) as gradients:
         for step in range(ask.steps):
             ask._tell(step, ask.steps)
@@ -71,10 +72,11 @@ def dp_sgd(model: Any, ask: Ask, optimizer: Any, data: Any, loss: Callable[[Any,
             batch = np.flatnonzero(draws < rate)
             if in_dry_run.get() and step < 2:  # a short round may not draw a batch as large as later ones
                 batch = np.arange(min(len(rows), 2 * at_once))
+            drawn += len(batch)
             sums = [torch.zeros_like(each, dtype=_wide(each)) for each in gradients.parameters]
             for begin in range(0, len(batch), at_once):
                 for part in gradients.of(batch[begin:begin + at_once]):
-                    _add_clipped(sums, part, ask.noise_clip)
+                    ignored += _add_clipped(sums, part, ask.noise_clip)
             optimizer.zero_grad()
             for parameter, total in zip(gradients.parameters, sums, strict=True):
                 if ask.noise_multiplier:
@@ -85,6 +87,10 @@ def dp_sgd(model: Any, ask: Ask, optimizer: Any, data: Any, loss: Callable[[Any,
                 parameter.grad = None
             if scheduler is not None:
                 scheduler.step()
+    if ignored and not in_dry_run.get():
+        warnings.warn(f"dp_sgd ignored {ignored:,} of the {drawn:,} rows that it drew, because their "
+                      "gradients are not finite. Check the data for NaN or extreme values. The server is not "
+                      "told", AnabranchWarning, 2)
     return {"noisySteps": ask.steps} if ask.noise_multiplier else {}
 
 
@@ -103,13 +109,16 @@ def _wide(tensor: Any) -> Any:
     return torch.promote_types(tensor.dtype, torch.float32)
 
 
-def _add_clipped(sums: Sequence[Any], gradients: Sequence[Any], clip: float) -> None:
-    """gradients: for each parameter, one per row along the first axis, or None if it was not used."""
+def _add_clipped(sums: Sequence[Any], gradients: Sequence[Any], clip: float) -> int:
+    """Returns the number of rows that count as zero.
+
+    gradients: for each parameter, one per row along the first axis, or None if it was not used
+    """
     torch = sys.modules["torch"]
     used = [(total, each.to(total.dtype)) for total, each in zip(sums, gradients, strict=True)
             if each is not None]
     if not used:
-        return
+        return 0
     device = used[0][1].device
     norms = torch.stack([each.reshape(len(each), -1).norm(dim=1).to(device) for _, each in used]).norm(dim=0)
     factors = (clip / norms).clamp(max=1) if clip else torch.ones_like(norms)
@@ -118,6 +127,7 @@ def _add_clipped(sums: Sequence[Any], gradients: Sequence[Any], clip: float) -> 
         factors, used = factors[finite], [(total, each[finite.to(each.device)]) for total, each in used]
     for total, each in used:
         total += torch.tensordot(factors.to(each), each, dims=1)
+    return len(norms) - len(factors)
 
 
 def _add_noise(total: Any, deviation: float, secret: KeyStream) -> None:
