@@ -20,7 +20,47 @@ from anabranch.privacy.model_key import VALUE_BITS, unit
 from anabranch.privacy.ranges import BUFFERS, PARAMETERS, OutOfRange, recreate_with, tensor_at
 
 FINE = 1 << 10  # with fewer integers on each side of zero, rounding is stochastic so that it is unbiased
+TOLERATED_ERROR = 0.5  # of an update's norm
 Doubles = npt.NDArray[np.float64]
+
+
+class RoundingLoss:
+    """Measures the error of rounding one update's parameters.
+
+    The unit follows from the cohort's size and its largest weight, so it can exceed all changes of a small
+    site. Only the site can tell. To limit repetition and cost, it checks rounds 1, 2, 4, 8 and so on.
+    """
+
+    def __init__(self, plan: Fields, weight: int) -> None:
+        self._plan, self._weight = plan, weight
+        self._squares = self._errors = 0.0
+
+    def add(self, x: Doubles, segment: Fields, manifest: Fields) -> None:
+        plan, asked, noise = self._plan, self._plan["protection"], self._plan["training"]["noise"]
+        if segment["role"] == "BUFFER" or plan["round"].bit_count() != 1:
+            return
+        truncates = False
+        if asked["kind"] == "ENCRYPTED":
+            step = unit(manifest) * asked["totalWeight"] / self._weight
+        else:
+            truncates = bool(noise and noise["by"] == "JOB")
+            if not truncates and masks.bound(asked["bits"], len(plan["cohort"])) < FINE:
+                return  # stochastic rounding keeps the mean
+            grid = next(each for each in plan["grids"] if each["block"] == segment["block"])
+            step = 2.0**grid["unitExponent"] / self._weight
+        self._squares += float(np.square(x).sum())
+        self._errors += float(np.square(x - step * (np.trunc if truncates else np.rint)(x / step)).sum())
+
+    def warning(self) -> str:
+        if not self._errors > TOLERATED_ERROR**2 * self._squares:
+            return ""
+        remedy = (f"create the encrypted model with a smaller {PARAMETERS}"
+                  if self._plan["protection"]["kind"] == "ENCRYPTED"
+                  else f"lower {PARAMETERS} or raise protection.bits")
+        return (f"this site's changes are so small for its weight that rounding them for "
+                f"{self._plan['protection']['kind'].lower()} sums has an error of "
+                f"{math.sqrt(self._errors / self._squares):.0%} of their norm. The operator is not told, and "
+                f"can {remedy}")
 
 
 def for_masking(plan: Fields, encoder: UpdateEncoder, segment: Fields, x: Doubles, weight: int) -> Numbers:

@@ -56,6 +56,7 @@ class ProtectedUpdate:
         self._weight = min(head["samples"], self._plan["maxSamples"])
         self._ticket = {"maskKey": b"", "signature": b""}
         self.clipped: str | None = None  # set by protect if aggregation.clipping scaled the update down
+        self._rounding = single_words.RoundingLoss(self._plan, self._weight)
         self.overhead = OVERHEAD_BYTES if self._kind in ("sealed", "masked") else 0  # of a record
         if self._kind == "masked":
             own, context = ExchangeKey(), masks.context(announcement, topics.records)
@@ -126,6 +127,8 @@ class ProtectedUpdate:
         except OutOfRange as error:
             LOG.warning("round %d: %s (found %g)", self._plan["round"], error, error.found)
             raise
+        if warning := self._rounding.warning():
+            LOG.warning("round %d: %s", self._plan["round"], warning)
 
     def _of_low_rank(self, part: Fields, segment: Fields, encoder: UpdateEncoder, bits: int,
                      old: Mapping[int, Sliced]) -> Fields:
@@ -163,6 +166,7 @@ class ProtectedUpdate:
             return MaskedBuffers(plan, encoder.manifest, segment).encode(
                 x.astype(np.float32), saturated(block[place(segment)]), self._weight, self._seeds)
         numbers = single_words.for_masking(plan, encoder, segment, x, self._weight)
+        self._rounding.add(x, segment, encoder.manifest)
         return pack(masks.masked(numbers, self._seeds, bits, plan["planId"], segment["index"]), bits)
 
     def _masked_sparse(self, sparse: SparseUpdate, x: Doubles, segment: Fields, encoder: UpdateEncoder,
@@ -176,6 +180,7 @@ class ProtectedUpdate:
     def _encrypted(self, x: Doubles, segment: Fields, encoder: UpdateEncoder, block: Sliced) -> bytes:
         assert self._topics.model_key.secret
         received = saturated(block[place(segment)])
+        self._rounding.add(x, segment, encoder.manifest)
         wide = EncryptedBuffers.of(encoder.manifest, segment)
         return self._topics.model_key.secret.encrypt(
             wide.encode(x.astype(np.float32), received, self._weight) if wide
