@@ -220,6 +220,23 @@ def test_a_folder_is_not_read_in_part(parts, name):
     assert name.partition("/")[0] in refusal(folder, "age").private
 
 
+@pytest.mark.parametrize("named", ["lake", "lake/visits", "lake/visits/data", "lake/visits/data/year=2024"])
+@pytest.mark.parametrize(("kind", "marker"), [
+    ("Delta", "_delta_log/0.json"), ("Hudi", ".hoodie/hoodie.properties"),
+    ("Iceberg", "metadata/00001-9c12.metadata.json"), ("Iceberg", "metadata/v2.metadata.json.gz"),
+    ("Paimon", "snapshot/snapshot-1")])
+def test_a_table_that_keeps_superseded_files_is_refused(tmp_path, kind, marker, named):
+    table = tmp_path / "lake/visits"
+    (table / "data/year=2024").mkdir(parents=True)
+    for version in 1, 2:
+        pq.write_table(pa.table({"age": [30, 40, 50 + version]}), table / f"data/year=2024/{version}.parquet")
+    assert len(values(tmp_path / named, "age")) == 6
+    (table / marker).parent.mkdir()
+    (table / marker).write_text("{}")
+    with pytest.raises(TableError, match=f"{kind}.*export it as Parquet"):
+        values(tmp_path / named, "age")
+
+
 @pytest.mark.parametrize("seed", range(20))
 def test_any_export_of_random_numbers_is_read_exactly_or_refused(saved, seed):
     random = np.random.default_rng(seed)

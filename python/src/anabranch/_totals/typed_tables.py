@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import collections
+import glob
 import pathlib
 import urllib.parse
 from collections.abc import Iterator, Sequence
@@ -16,6 +17,9 @@ from anabranch._totals.table_format import TableFormat
 from anabranch._totals.tables import Cells, Printed, Stored, Table, TableError, chunk_rows, reading
 
 NULL_PARTITION = "__HIVE_DEFAULT_PARTITION__"
+# Only their logs tell which files are current. Each is recognized by a path in the table's folder.
+VERSIONED_FORMATS = {"Delta": "_delta_log", "Hudi": ".hoodie", "Iceberg": "metadata/*.metadata.json*",
+                     "Paimon": "snapshot/snapshot-[0-9]*"}
 
 
 class FrameTable(Table):
@@ -100,11 +104,9 @@ def files_in(folder: pathlib.Path) -> Iterator[pathlib.Path]:
 
 
 def _parts_in(folder: pathlib.Path) -> list[pathlib.Path]:
-    if (folder / "_delta_log").exists():
-        raise TableError("the data is a Delta table, whose parts may hold deleted rows: export it as Parquet",
-                         str(folder / "_delta_log"))
-    parts = []
-    for file in files_in(folder):
+    files, parts = list(files_in(folder)), []
+    _require_unversioned([folder, *files])
+    for file in files:
         if not is_parquet(file):
             raise TableError("the data is a folder, but not all of its files are Parquet: move the others "
                              "out, or name one file", str(file))
@@ -112,6 +114,16 @@ def _parts_in(folder: pathlib.Path) -> list[pathlib.Path]:
     if not parts:
         raise TableError("the data is a folder without Parquet files", str(folder))
     return parts
+
+
+def _require_unversioned(paths: Sequence[pathlib.Path]) -> None:
+    """The named folder may be inside such a table, or contain one."""
+    real = [path.resolve() for path in paths]
+    for folder in dict.fromkeys([real[0], *(parent for path in real for parent in path.parents)]):
+        for kind, pattern in VERSIONED_FORMATS.items():
+            if markers := glob.glob(pattern, root_dir=folder):
+                raise TableError(f"the data is in a table of the {kind} format, whose files may hold deleted "
+                                 "or replaced rows: export it as Parquet", str(folder / markers[0]))
 
 
 def _of_arrow(column: Any) -> Cells:
