@@ -13,9 +13,10 @@ from anabranch._analysis import boosting, glm
 from anabranch._analysis.bins import feature_names, features
 from anabranch._analysis.definition import BINARY, BOOSTING, GLM, MULTICLASS, Analysis
 from anabranch._analysis.design import regressors
-from anabranch._analysis.rows import Memory, Rows, read_rows
+from anabranch._analysis.rows import Memory, Rows, read_new_rows, read_rows
 from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
+from anabranch._totals.scored_table import Predictions
 from anabranch.errors import AnabranchError
 
 _NODE_KEYS = "left_children", "split_indices", "split_conditions", "default_left"
@@ -54,11 +55,19 @@ class FittedModel:
         return self.analysis.options.get("family", self.analysis.options.get("objective")) in (
             "binomial", BINARY)
 
-    def rows(self, source: Any, with_outcome: bool, max_memory: int | None = None) -> Rows:
-        """With the outcome, drops the rows that cannot be scored."""
-        analysis = self.analysis
-        names = [name for name in analysis.columns if with_outcome or name != analysis["outcome"]]
-        required = () if not with_outcome else names if analysis.kind == GLM else analysis.responses
+    def predict(self, source: Any) -> Predictions:
+        """Gives NaN for a row that cannot be scored."""
+        names = [name for name in self.analysis.columns if name != self.analysis["outcome"]]
+        rows, table = read_new_rows(source, self.analysis, names)
+        values = self.predictions(self.margins(rows))
+        values[table.rejected_rows()] = np.nan
+        is_unscored = np.isnan(values if values.ndim == 1 else values[:, 0])
+        return Predictions.of(values, table, is_unscored, "the model's result is not a number")
+
+    def rows(self, source: Any, max_memory: int | None = None) -> Rows:
+        """The rows of an evaluation, without those that lack the outcome or cannot be scored."""
+        analysis, names = self.analysis, self.analysis.columns
+        required = names if analysis.kind == GLM else analysis.responses
         count = len(feature_names(analysis)) if analysis.kind == BOOSTING else 0
         memory = Memory(8 * len(names) + 4 * count + 32 * analysis.options.get("num_class", 1) + 200)
         return read_rows(source, analysis, names, required, memory, max_memory)

@@ -19,6 +19,7 @@ from anabranch._base.optional import optional
 from anabranch._base.printable import printable
 from anabranch._base.tabulation import aligned, lines_of, write_csv
 from anabranch._base.vectors import Array
+from anabranch._totals.scored_table import Predictions
 
 _BRACKETS = str.maketrans("[]<", "()_")  # which XGBoost does not allow in names
 
@@ -76,13 +77,16 @@ class AnalysisResult:
     def predict(self, table: Any) -> Array:
         """Returns the means or probabilities that a GLM or boosted trees predict for the rows of a table.
 
-        A GLM gives NaN for an incomplete row. Trees for several classes give a column for each.
+        There is one for each row, in the table's order. Trees for several classes give a column for each.
+        A row that cannot be scored gets NaN, and an `AnabranchWarning` says how many there are and why.
 
         Args:
             table: A pandas DataFrame, or the path of a CSV or Parquet file. It needs no outcome.
         """
-        model = FittedModel.of(Analysis.of(self.analysis), self._fit)
-        return model.predictions(model.margins(model.rows(table, with_outcome=False)))
+        return np.asarray(self._predict(table).reported())
+
+    def _predict(self, table: Any) -> Predictions:
+        return FittedModel.of(Analysis.of(self.analysis), self._fit).predict(table)
 
 
 class RegressionResult(AnalysisResult):

@@ -17,6 +17,7 @@ from anabranch._base.vectors import Array
 from anabranch._totals.cells import ABSENT, is_missing
 from anabranch._totals.columns import Reader, Scan, open_table
 from anabranch._totals.decimal_marks import Sample
+from anabranch._totals.scored_table import ScoredTable
 from anabranch._totals.tables import Cells, Stored, TableError, normalized
 
 NO_ID = np.iinfo(np.int64).min
@@ -91,6 +92,20 @@ def read_rows(source: Any, analysis: Analysis, names: Sequence[str], required: C
     return Rows({name: np.concatenate(parts.pop(name)) for name in names}, dropped)
 
 
+def read_new_rows(source: Any, analysis: Analysis, names: Sequence[str]) -> tuple[Rows, ScoredTable]:
+    """Keeps every row, also an empty one. A bad cell is NaN, and the table tells which cells are bad."""
+    scored = ScoredTable(open_table(source, names))
+    scan = Scan(scored.table, names, scored)
+    chunks = list(scan.read([_categories(scan, name, analysis.categories[name]) if name in analysis.categories
+                             else scan.reader(name, None) for name in names]))
+    columns = {}
+    for place, name in enumerate(names):
+        # The index -1 of an empty row selects the last value.
+        values = np.concatenate([*(chunk[place] for chunk in chunks), [np.nan]])
+        columns[name], scored.missing[name] = values[scored.indices], np.isnan(values)
+    return Rows(columns), scored
+
+
 def _require_room(memory: Memory, rows: int, max_memory: int | None) -> None:
     if max_memory and memory.total(rows) > max_memory:
         raise ShareableError(
@@ -119,12 +134,13 @@ def _categories(scan: Scan, name: str, categories: Sequence[str]) -> Reader:
 
     def read(cells: Cells, first_row: int) -> Array:
         indices = read_indices(cells, first_row)
-        if (unlisted := indices == len(categories)).any():
+        unlisted = indices == len(categories)
+        if unlisted.any() and not scan.rejects(name, unlisted, cells, first_row):
             row = int(np.argmax(unlisted))
             raise TableError(f"the column {name!r} has a value that is not among its categories: list it in "
                              "the analysis, or state it as a missing code in site.yaml",
                              Sample(first_row + row, cells[row]).describe(scan.table))
-        return np.where(indices == ABSENT, np.nan, indices)
+        return np.where(unlisted | (indices == ABSENT), np.nan, indices)
 
     return read
 

@@ -21,7 +21,7 @@ from anabranch.privacy.floor import PrivacyFloor
 
 
 def scored(model: FittedModel, source: Any, max_memory: int | None = None) -> tuple[Outcomes, Score]:
-    rows = model.rows(source, True, max_memory)
+    rows = model.rows(source, max_memory)
     if not len(rows):
         raise TableError("the table has no complete row")
     truth, margins = model.outcome(rows), model.margins(rows)

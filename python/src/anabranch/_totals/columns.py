@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import functools
 import os
 import pathlib
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -16,6 +17,7 @@ from anabranch._totals.cells import ABSENT, MissingCodes
 from anabranch._totals.csv_table import CsvTable
 from anabranch._totals.decimal_marks import DecimalMarks
 from anabranch._totals.numeric_column import NumericColumn
+from anabranch._totals.scored_table import UNLISTED, ScoredTable
 from anabranch._totals.table_format import format_of
 from anabranch._totals.tables import Cells, Table, TableError, reading
 from anabranch._totals.typed_tables import FrameTable, ParquetTable
@@ -59,19 +61,30 @@ def open_table(source: Any, names: Sequence[str]) -> Table:
 
 
 class Scan:
-    """One pass over some columns of a table."""
+    """One pass over some columns of a table.
 
-    def __init__(self, table: Table, names: Sequence[str]) -> None:
-        self.table, self._marks = table, DecimalMarks(table)
+    scored: receives the bad cells, which are then no errors
+    """
+
+    def __init__(self, table: Table, names: Sequence[str], scored: ScoredTable | None = None) -> None:
+        self.table, self._marks, self._scored = table, DecimalMarks(table), scored
         self._places = dict(zip(names, table.places(names), strict=True))
         self._numeric: list[NumericColumn] = []
 
     def reader(self, name: str, categories: Sequence[str] | None) -> Reader:
         place = self._places[name]
         if categories is None:
-            self._numeric.append(NumericColumn(self.table, name, place, self._marks.of(place)))
+            reject = functools.partial(self._scored.reject, name) if self._scored else None
+            self._numeric.append(NumericColumn(self.table, name, place, self._marks.of(place), reject))
             return self._numeric[-1].read
         return CategoryColumn(self.table, name, place, self._marks.of(place), categories).read
+
+    def rejects(self, name: str, is_unlisted: Array, cells: Cells, first_row: int) -> bool:
+        """Rejects the rows of these unlisted values. Returns False if they are an error instead."""
+        if self._scored:
+            for row in np.flatnonzero(is_unlisted).tolist():
+                self._scored.reject(name, first_row + row, cells[row], UNLISTED)
+        return self._scored is not None
 
     def read(self, readers: Sequence[Reader]) -> Iterator[list[Array]]:
         """readers: one for each name"""

@@ -28,6 +28,8 @@ WESTERN = "windows-1252"  # what Excel writes in Western locales
 
 
 class CsvTable(Table):
+    first_gap = 0  # the first blank line that `filled_rows` has skipped above a row
+
     def __init__(self, path: pathlib.Path, stated: TableFormat, names: Sequence[str]) -> None:
         # The limit is global, and lowering it afterwards could fail a reader in another thread.
         csv.field_size_limit(max(csv.field_size_limit(), MAX_FIELD))
@@ -56,6 +58,24 @@ class CsvTable(Table):
                     columns, limit = [[] for _ in places], text.buffer.tell() + CHUNK_BYTES
             if columns[0]:
                 yield list(columns)
+
+    def filled_rows(self) -> list[bool]:
+        """A blank line is a row only in a single column, where nothing else may mark a missing value."""
+        filled: list[bool] = []
+        blank_lines: list[int] = []  # since the last row
+        is_single = len(self.titles) == 1
+        with reading(self._path), self._records() as (_, reader):
+            for row in reader:
+                if not (_has_content(row) or len(row) > 1 or row and is_single):
+                    blank_lines.append(self.header.end + reader.line_num)
+                    continue
+                if is_single:
+                    filled += [False] * len(blank_lines)
+                elif blank_lines:
+                    self.first_gap = self.first_gap or blank_lines[0]
+                filled.append(_has_content(row))
+                blank_lines.clear()
+        return filled
 
     def locate(self, row: int) -> str:
         return self._find(row)[0]

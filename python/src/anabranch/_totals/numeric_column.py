@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 import numpy as np
 
@@ -15,10 +15,17 @@ from anabranch._totals.decimal_marks import NAMES, Marks, Sample
 from anabranch._totals.query import MAX_MAGNITUDE
 from anabranch._totals.tables import Cells, Printed, Stored, Table, TableError
 
+# Takes the index of a cell's row, its text, and what is wrong with it.
+Reject = Callable[[int, str, str], None]
+
 
 def _plain(text: str) -> str:
     # Python would take 1_000 for a number.
     return text.lower().replace(",", ".").replace("\u2212", "-").replace("_", "\1")
+
+
+def _is_grouped(cell: str) -> bool:
+    return any(ungrouped(cell, mark) != cell for mark in OTHER_MARK)
 
 
 _WORDS = BOOLEANS | dict.fromkeys(map(_plain, MISSING), "nan")
@@ -27,9 +34,14 @@ _TOTAL = re.compile(r"(?i)(grand )?total[es]?|totaal|sum|summ?a|summe|somme|gesa
 
 
 class NumericColumn:
-    """marks: receives what the column shows of its decimal mark, unless the site has stated that"""
+    """marks: receives what the column shows of its decimal mark, unless the site has stated that
 
-    def __init__(self, table: Table, name: str, place: int, marks: Marks) -> None:
+    reject: receives each bad cell, which then counts as missing. Without it, a bad cell is an error
+    """
+
+    def __init__(self, table: Table, name: str, place: int, marks: Marks, reject: Reject | None = None
+                 ) -> None:
+        self._reject = reject
         self._table, self._name, self._marks, self._mark = table, name, marks, table.decimal_of(place)
         self._rows, self._nonzero, self._sum, self._last = 0, 0, 0.0, math.nan
 
@@ -40,9 +52,12 @@ class NumericColumn:
         else:
             values = self._parse(cells, first_row)
         if (huge := np.abs(values) > MAX_MAGNITUDE).any():
-            row = int(np.argmax(huge))
-            raise self._error(f"has a value that is infinite or beyond {MAX_MAGNITUDE:g}", first_row + row,
-                              cells[row])
+            fault = f"is infinite or beyond {MAX_MAGNITUDE:g}"
+            for row in np.flatnonzero(huge).tolist():
+                if not self._reject:
+                    raise self._error(f"has a value that {fault}", first_row + row, cells[row])
+                self._reject(first_row + row, cells[row], fault)
+            values[huge] = np.nan
         if len(values):
             self._rows, self._last = first_row + len(values), float(values[-1])
             self._nonzero += int(np.count_nonzero(np.abs(values) > 0))
@@ -78,15 +93,24 @@ class NumericColumn:
         except ValueError:
             values = np.empty(0)
         if len(values) != len(cells):
+            if self._reject and (rest := self._without_words(cells, first_row, self._reject)) != list(cells):
+                return self._parse(rest if is_written else Printed(rest), first_row)
             row, cell = next(((row, cell) for row, cell in enumerate(cells) if not self.is_number(cell)),
                              (0, cells[0]))
-            is_grouped = any(ungrouped(cell, mark) != cell for mark in OTHER_MARK)
             raise self._error("is not numeric: correct the value, or state " + (
-                "the decimal mark in site.yaml to read thousands separators" if is_grouped
+                "the decimal mark in site.yaml to read thousands separators" if _is_grouped(cell)
                 else "it as a missing code in site.yaml"), first_row + row, cell)
         if is_written and not self._mark:
             self._marks.observe(cells, text, first_row)
         return values
+
+    def _without_words(self, cells: Sequence[str], first_row: int, reject: Reject) -> list[str]:
+        """Keeps a number with thousands separators, because it puts the column's other numbers in doubt."""
+        words = {cell for cell in set(cells) if not self.is_number(cell) and not _is_grouped(cell)}
+        for row, cell in enumerate(cells, first_row):
+            if cell in words:
+                reject(row, cell, "is not a number")
+        return ["" if cell in words else cell for cell in cells]
 
     def _without_grouping(self, cells: Sequence[str], text: str, mark: str, first_row: int) -> str:
         if not any(each in text for each in OTHER_MARK[mark] + SPACERS):

@@ -101,6 +101,10 @@ class Table(abc.ABC):
     def chunks(self, places: Sequence[int]) -> Iterator[list[Cells]]:
         """Yields the cells of these columns."""
 
+    @abc.abstractmethod
+    def filled_rows(self) -> list[bool]:
+        """For each row that a user sees, whether `chunks` yields it."""
+
     def locate(self, row: int) -> str:
         """Tells a user where to find the data row with this index. It may read the table again."""
         return f"data row {row + 1}"

@@ -34,6 +34,9 @@ class FrameTable(Table):
         for begin in range(0, len(self._frame), rows):
             yield [_of_series(self._frame.iloc[begin:begin + rows, place]) for place in places]
 
+    def filled_rows(self) -> list[bool]:
+        return [True] * len(self._frame)
+
 
 class ParquetTable(Table):
     """In a folder, the subfolders named `COLUMN=VALUE` add columns, as in Spark and pyarrow."""
@@ -72,6 +75,13 @@ class ParquetTable(Table):
                 for batch in file.iter_batches(chunk_rows(len(places)), columns=list(own), use_threads=False):
                     yield [_of_arrow(batch.column(title)) if title in own
                            else Printed([constants.get(title, "")] * batch.num_rows) for title in titles]
+
+    def filled_rows(self) -> list[bool]:
+        rows = 0
+        for part in self.parts:
+            with reading(part), self._file(part) as file:
+                rows += file.metadata.num_rows
+        return [True] * rows
 
     def locate(self, row: int) -> str:
         for part in self.parts:
