@@ -27,6 +27,7 @@ from anabranch._model.base_digests import published_base, published_digests
 from anabranch._model.model import model_of
 from anabranch.publish import describe
 
+pytestmark = pytest.mark.filterwarnings("ignore:1 of 2 rows has no prediction")
 FIXTURES = pathlib.Path(__file__).parent / "fixtures"
 # The statistics are optional, so without them this app would give wrong scores and no error.
 SCALED = """
@@ -85,7 +86,7 @@ def test_new_rows_get_the_statistics_and_settings_of_the_run(scaled, tmp_path, c
     pytest.importorskip("pandas")
     predict("anabranch", [str(scaled), str(tmp_path / "new.csv")])
     rows = list(csv.reader(io.StringIO(capsys.readouterr().out)))
-    assert rows[0] == ["row", "prediction"] and rows[2] == ["2", ""]
+    assert rows[0][:2] == ["row", "prediction"] and rows[2] == ["2", "", "the column 'income' has no value"]
     assert float(rows[1][1]) == pytest.approx(3 * (2 * (30 - 50) / 10 - (60000.5 - 4e4) / 2e4), rel=1e-12)
     assert anabranch.load_export(scaled).statistics["mean"]["age"] == 50 and "link" not in sys.modules
 
@@ -132,7 +133,8 @@ def test_a_site_scores_files_in_the_format_that_it_has_stated(scaled, tmp_path, 
         "data: {test: test.csv}\ntables: {test: {missing: [-99], rename: {Alter: age}}}")
     for arguments in ["test.csv"], ["later.csv", "--dataset=test"]:
         predict("anabranch", [str(scaled), *arguments])
-        assert capsys.readouterr().out == "row,prediction\n1,-12.0\n2,\n"
+        assert capsys.readouterr().out == (
+            "row,prediction,reason\n1,-12.0,\n2,,the column 'age' has no value\n")
     with pytest.warns(AnabranchWarning, match="pass --dataset test"):
         predict("anabranch", [str(scaled), "new.csv"])
 

@@ -17,12 +17,14 @@ import numpy as np
 
 from anabranch._apps.site_config import FILE, SiteConfig
 from anabranch._base.tabulation import Lines, write_csv
+from anabranch._runs.app_predictions import array_of
 from anabranch._runs.exported import ExportedRun, load_export
 from anabranch._runs.run import VERSIONS
+from anabranch._totals.scored_table import Predictions
 from anabranch._totals.table_format import TableFormat, Tables, declared, format_of
 from anabranch.errors import AnabranchError, AnabranchWarning
 
-COLUMN = "prediction"
+ROW, COLUMN, REASON = "row", "prediction", "reason"
 
 
 def predict(program: str, arguments: Sequence[str]) -> None:
@@ -32,6 +34,8 @@ def predict(program: str, arguments: Sequence[str]) -> None:
     parser.add_argument("folder", metavar="FOLDER", help="from 'run export' or 'site export'")
     parser.add_argument("file", metavar="FILE", type=pathlib.Path, help="the new rows")
     parser.add_argument("--output", metavar="FILE", type=pathlib.Path, help="write the CSV to this new file")
+    parser.add_argument("--id", metavar="COLUMN", action="append", default=[],
+                        help="copy this column of FILE to the output; can be repeated")
     parser.add_argument("--model", choices=VERSIONS, default="final", help="which model (default: final)")
     parser.add_argument("--code", metavar="SHA256", help="refuse any code but this, which you have reviewed")
     parser.add_argument("--dataset", metavar="NAME",
@@ -42,14 +46,42 @@ def predict(program: str, arguments: Sequence[str]) -> None:
     with declared(_formats(given.file,
                            given.dataset)), contextlib.redirect_stdout(sys.stderr):  # the app may print
         exported = load_export(given.folder, version=given.model, code=given.code)
-        columns = _columns(exported.predict(given.file), _classes(exported))
-    lines: Lines = [["row", *columns],
-                    *([row, *cells] for row, cells in enumerate(zip(*columns.values(), strict=True), 1))]
+        predictions = exported._predict(given.file)
+        lines = _lines(predictions, _classes(exported), given.id)
     if given.output:
         with given.output.open("x", encoding="utf-8", newline="") as stream:
             write_csv(lines, stream)
     else:
         write_csv(lines, sys.stdout)
+    predictions.reported()  # last, so that a long output does not hide the warnings
+
+
+def _lines(predictions: Predictions, classes: Sequence[object], ids: Sequence[str]) -> Lines:
+    """Ids and reasons come last, so that the predictions have the same position in every output."""
+    columns = _columns(predictions.values, classes)
+    rows = range(len(next(iter(columns.values()))))
+    for name, cells in zip(ids, _ids(predictions, ids) if ids else (), strict=True):
+        if name in (ROW, *columns):
+            raise AnabranchError(f"the output already has a column {name!r}: choose another for --id")
+        columns[name] = cells
+    if predictions.reasons:
+        title = REASON
+        while title in columns:
+            title += "_"
+        columns[title] = [predictions.reasons.get(row) for row in rows]
+    numbers = [row + 1 if predictions.is_in_order else None for row in rows]
+    return [[ROW, *columns], *zip(numbers, *columns.values(), strict=True)]
+
+
+def _ids(predictions: Predictions, names: Sequence[str]) -> list[list[str]]:
+    if not predictions.table:
+        raise AnabranchError("--id needs a CSV or Parquet table with a header, and a prediction for each row"
+                             + "".join(f": {note}" for note in predictions.notes))
+    columns = predictions.table.texts(names)
+    if predictions.table.table.has_guessed_encoding and not all("".join(each).isascii() for each in columns):
+        warnings.warn("the ids were read as Windows-1252, which is a guess: check them, or save the file as "
+                      "UTF-8", AnabranchWarning, stacklevel=2)
+    return columns
 
 
 def _formats(file: pathlib.Path, dataset: str | None) -> Tables:
@@ -80,17 +112,17 @@ def _columns(predicted: Any, classes: Sequence[object]) -> dict[str, list[Any]]:
     is_named = isinstance(predicted, Mapping) or hasattr(predicted, "columns")
     columns = {}
     for name, values in predicted.items() if is_named else [(COLUMN, predicted)]:
-        if hasattr(values, "detach"):  # NumPy has no bfloat16
-            values = (values.detach().double() if values.is_floating_point() else values).cpu()
-        array = np.asarray(values)
+        array = array_of(values)
         if array.ndim not in (1, 2):
             raise AnabranchError("predict must return one value or one row of values for each row, or a dict "
                                  f"or DataFrame of those, but {name} has the shape {array.shape}")
         matrix = array.reshape(len(array), 1) if array.ndim == 1 else array
         labels = classes if len(classes) == matrix.shape[1] else range(matrix.shape[1])
         for label, column in zip(labels, matrix.T.tolist(), strict=True):
-            columns[f"{name}_{label}" if matrix.shape[1] > 1 else str(name)] = [
-                None if isinstance(cell, float) and np.isnan(cell) else cell for cell in column]
+            if (title := f"{name}_{label}" if matrix.shape[1] > 1 else str(name)) in columns:
+                raise AnabranchError(f"the output already has a column {title!r}: predict must give each of "
+                                     "its columns another name")
+            columns[title] = [None if isinstance(cell, float) and np.isnan(cell) else cell for cell in column]
     if len(set(map(len, columns.values()))) != 1:
         raise AnabranchError("predict must return at least one column, and all of the same length")
     return columns

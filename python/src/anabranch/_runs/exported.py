@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import hashlib
 import importlib
 import json
@@ -13,11 +14,11 @@ import sys
 from typing import Any
 
 from anabranch._analysis.reports import require_result
-from anabranch._analysis.results import result_from
+from anabranch._analysis.results import AnalysisResult, result_from
 from anabranch._apps.archive import Archive
 from anabranch._apps.code import AppCode, ImportedApp
 from anabranch._apps.folder import extra_of
-from anabranch._base import documents
+from anabranch._base import documents, held_files
 from anabranch._base.factory import built
 from anabranch._model import base_digests
 from anabranch._model.adapter import BASE_DIGESTS
@@ -25,8 +26,10 @@ from anabranch._model.adapter import WEIGHTS as ADAPTER_WEIGHTS
 from anabranch._model.layout import some
 from anabranch._model.model import model_of
 from anabranch._model.wrappers import unwrap
+from anabranch._runs.app_predictions import matched
 from anabranch._runs.run import ENDED, Run, read_run
 from anabranch._runs.weights import load_weights, open_safetensors
+from anabranch._totals.scored_table import Predictions
 from anabranch._totals.summary import as_frame
 from anabranch.errors import AnabranchError
 
@@ -71,20 +74,33 @@ class ExportedRun:
         """The statistics that the app was trained with, as a pandas DataFrame, or None."""
         return self._statistics and as_frame(self._statistics)
 
-    def predict(self, path: str | os.PathLike[str]) -> Any:
+    def predict(self, path: Any) -> Any:
         """Scores new rows. It returns what the app's `predict` returns, or an array for an analysis.
 
+        A table gets one prediction for each row. A row that cannot be scored gets NaN or None, and an
+        `AnabranchWarning` says how many there are and why. See docs/exports.md.
+
         Args:
-            path: A file in the format of the sites' data. It needs no label.
+            path: A file in the format of the sites' data, or a pandas DataFrame, which an app gets as a
+                temporary CSV file. It needs no label.
         """
-        file = pathlib.Path(path).expanduser()
-        if not file.exists():
+        return self._predict(path).reported()
+
+    def _predict(self, path: Any) -> Predictions:
+        is_frame = hasattr(path, "to_csv")
+        file = path if is_frame else pathlib.Path(path).expanduser()
+        if not is_frame and not file.exists():
             raise AnabranchError(f"there is no file {file} to score")
         if not (self._app and self._code):
-            return self.model.predict(file)
+            result: AnalysisResult = self.model
+            return result._predict(file)
+        if is_frame:
+            with held_files.temporary_folder() as folder:
+                path.to_csv(folder / "rows.csv", index=False)
+                return self._predict(folder / "rows.csv")
         torch = sys.modules.get("torch")
         with self._app.active(), torch.no_grad() if torch else contextlib.nullcontext():
-            return self._code.predict(self.model, file)
+            return matched(functools.partial(self._code.predict, self.model, file), file)
 
 
 def load_export(folder: str | os.PathLike[str], *, version: str = "final", code: str | None = None

@@ -3,10 +3,13 @@
 
 from __future__ import annotations
 
+import contextlib
+import contextvars
+import dataclasses
 import functools
 import os
 import warnings
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 import numpy as np
@@ -18,10 +21,32 @@ from anabranch._totals.cells import exact_number, is_missing
 from anabranch._totals.columns import Reader, Scan, open_table
 from anabranch._totals.decimal_marks import Sample
 from anabranch._totals.query import MAX_BINS, Categories, category_names
+from anabranch._totals.scored_table import ScoredTable
 from anabranch._totals.tables import Cells, Stored, Table, TableError, normalized
 from anabranch.errors import AnabranchError, AnabranchWarning
 
 OTHER = "(other)"
+
+
+@dataclasses.dataclass
+class Reading:
+    """table: the file that an app scores, once it has called `read_table` on it"""
+
+    path: str
+    table: ScoredTable | None = None
+
+
+_reading: contextvars.ContextVar[Reading | None] = contextvars.ContextVar("reading", default=None)
+
+
+@contextlib.contextmanager
+def scoring(path: str | os.PathLike[str]) -> Iterator[Reading]:
+    """Makes `read_table` record the bad cells of this file, whose predictions the caller must then remove."""
+    token = _reading.set(reading := Reading(os.path.realpath(path)))
+    try:
+        yield reading
+    finally:
+        _reading.reset(token)
 
 
 def read_table(path: str | os.PathLike[str], numeric: Iterable[str] = (), categories: Categories = None,
@@ -29,6 +54,7 @@ def read_table(path: str | os.PathLike[str], numeric: Iterable[str] = (), catego
     """Reads columns of a CSV or Parquet table, whichever separator, decimal mark and encoding a site uses.
 
     The rules are those of a statistics run, with what the site states in its site.yaml; see docs/tables.md.
+    In an app's `predict`, a bad cell of the new rows is no error, but its row gets no prediction.
 
     Args:
         path: The file, or a folder of Parquet parts.
@@ -55,7 +81,8 @@ def read_table(path: str | os.PathLike[str], numeric: Iterable[str] = (), catego
     pandas = optional("pandas", "tables")
     types = {name: _feature_type(pandas, name, values) for name, values in features.items()}
     try:
-        scan = Scan(open_table(path, names), names)
+        scored = _scored(path, names)
+        scan = Scan(scored.table if scored else open_table(path, names), names, scored)
         columns = _columns(scan, names, [
             *(scan.reader(name, None) for name in numeric),
             *(_label_reader(scan, name, listed) for name, listed in category_names(labels).items()),
@@ -65,12 +92,22 @@ def read_table(path: str | os.PathLike[str], numeric: Iterable[str] = (), catego
         if str(path) in problem.private:
             raise
         raise TableError(problem.shared, ": ".join(filter(None, (str(path), problem.private)))) from None
+    if scored:
+        scored.missing.update({name: np.isnan(columns[name]) for name in numeric})
     for name in text:
         if doubt := _doubt_about_text(scan.table, columns[name]):
             warnings.warn(f"{path}: the column {name!r} {doubt}", AnabranchWarning, stacklevel=2)
     for name, dtype in types.items():
         columns[name] = pandas.Categorical.from_codes(columns[name], dtype=dtype)
     return pandas.DataFrame(columns)
+
+
+def _scored(path: Any, names: Sequence[str]) -> ScoredTable | None:
+    reading = _reading.get()
+    if not reading or not isinstance(path, (str, os.PathLike)) or os.path.realpath(path) != reading.path:
+        return None
+    reading.table = reading.table or ScoredTable(open_table(path, names))
+    return reading.table
 
 
 def _unordered() -> AnabranchError:
@@ -117,14 +154,15 @@ def _label_reader(scan: Scan, name: str, categories: Sequence[str]) -> Reader:
 
     def read(cells: Cells, first_row: int) -> Array:
         indices = read_indices(cells, first_row)
-        if (unlisted := (indices < 0) | (indices == len(categories))).any():
+        unlisted = (indices < 0) | (indices == len(categories))
+        if unlisted.any() and not scan.rejects(name, unlisted, cells, first_row):
             row = int(np.argmax(unlisted))
             sample = Sample(first_row + row, cells[row])
             raise TableError(
                 f"the column {name!r} has a value that is not among its categories: "
                 "correct or remove the row, or read a feature in categorical_features",
                 f"{sample.describe(scan.table)}; the categories are {', '.join(categories)[:1000]}")
-        return indices
+        return np.where(unlisted, 0, indices)
 
     return read
 
