@@ -15,7 +15,7 @@ from test_install import ROOT, Machine
 
 README = (ROOT / "README.md").read_text(encoding="utf-8")
 FIRST, SUBMIT, TRAIN = re.findall(r"```sh\n(.*?)```", README, re.S)[:3]
-EXTRA = {"features": "4", "hidden": "16"}
+EXTRA = {"hidden": "16"}
 ASK = types.SimpleNamespace(learning_rate=0.05, momentum=0.9, batch_size=20, each_epoch=lambda *kept: [0])
 
 

@@ -158,16 +158,17 @@ def test_only_the_reviewed_code_is_loaded(scaled):
 
 def test_the_template_scores_rows_without_labels_in_evaluation_mode(tmp_path):
     torch = pytest.importorskip("torch")
+    pytest.importorskip("pandas")
     write_app(app := tmp_path / "risk")
     namespace = {}
     exec(source := (app / "app.py").read_text(), namespace)
-    model = namespace["make_model"]({"features": "4", "hidden": "5"})
+    model = namespace["make_model"]({"hidden": "5"})
     x, _ = namespace["read_rows"](app / "sites/site-1/test.csv")
     model(3 * x + 1)  # moves the running statistics
     folder = exported(tmp_path, {"app.py": source}, {key: each.numpy() for key,
                                                      each in model.state_dict().items()},
-                      settings={"training.extra.features": "4", "training.extra.hidden": "5"})
-    np.savetxt(tmp_path / "new.csv", x[:1], delimiter=",", header="a,b,c,d")
+                      settings={"training.extra.hidden": "5"})
+    np.savetxt(tmp_path / "new.csv", x[:1], delimiter=",", header="x1,x2,x3,x4", comments="")
     predict("anabranch", [str(folder), str(tmp_path / "new.csv"), "--output", str(tmp_path / "out.csv")])
     (row,) = csv.DictReader((tmp_path / "out.csv").open())
     assert float(row["probability"]) == torch.sigmoid(model.eval()(x[:1])).item()

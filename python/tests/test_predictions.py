@@ -12,6 +12,7 @@ from test_exports import FIXTURES, exported
 
 import anabranch
 from anabranch import AnabranchError, AnabranchWarning
+from anabranch._apps.scaffold import write_app
 from anabranch._base import documents
 from anabranch._commands.predict_command import predict
 
@@ -294,3 +295,21 @@ def test_an_app_scores_a_data_frame(app):
 def test_columns_of_the_same_name_do_not_replace_each_other(app, saved, command):
     with pytest.raises(AnabranchError, match="already has a column 'dose'"):
         command(app("pd.concat([doses(path), -doses(path)], axis=1)"), saved("dose\n1\n"))
+
+
+def test_the_template_selects_columns_by_name(tmp_path, command):
+    torch = pytest.importorskip("torch")
+    write_app(tmp_path / "risk")
+    exec(source := (tmp_path / "risk/app.py").read_text(), code := {})
+    weights = {name: each.numpy() for name, each in code["make_model"]({"hidden": "5"}).state_dict().items()}
+    folder = exported(tmp_path, {"app.py": source}, weights, settings={"training.extra.hidden": "5"})
+    table = pd.read_csv(file := tmp_path / "risk/sites/site-1/train.csv")
+    for changed in table.reset_index(), table.iloc[:, ::-1]:
+        changed.to_csv(other := tmp_path / "other.csv", index=False)
+        assert command(folder, other) == command(folder, file)
+        assert all(map(torch.equal, code["read_rows"](other), code["read_rows"](file)))
+    table.loc[1, "x3"] = NAN
+    table.to_csv(other, index=False)
+    assert command(folder, other)[0][2] == ["2", "", "the column 'x3' has no value"]
+    with pytest.raises(ValueError, match="missing values"):
+        code["read_rows"](other)

@@ -31,7 +31,7 @@ def write_app(folder: pathlib.Path) -> None:
     folder.mkdir(parents=True, exist_ok=True)
     shutil.copyfile(TEMPLATE / f"{MAIN}.txt", folder / MAIN)
     shutil.copyfile(TEMPLATE / SETTINGS, folder / SETTINGS)
-    (folder / requirements.FILE).write_text("numpy\ntorch\n", "ascii")
+    (folder / requirements.FILE).write_text("pandas\ntorch\n", "ascii")
     random = np.random.default_rng(1)
     for number, rows in enumerate(TRAINING_ROWS, 1):
         site = folder / SITES / f"site-{number}"
