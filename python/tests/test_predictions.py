@@ -6,6 +6,7 @@ import io
 import shutil
 import warnings
 
+import analysis_sites
 import numpy as np
 import pytest
 from test_exports import FIXTURES, exported
@@ -28,7 +29,7 @@ def fitted(**analysis):
     table = pd.DataFrame({"dose": random.integers(0, 40, 300), "ward": random.choice(WARDS, 300)})
     table["cost"] = 10 + 2 * table.dose + 100 * (table.ward == "b") + random.normal(0, 1e-4, 300)
     wards = {"categories": {"ward": WARDS}} if "ward" in analysis["terms"] else {}
-    return anabranch.simulate_analysis([table], {"outcome": "cost", **wards, **analysis})
+    return analysis_sites.fitted({"site": table}, {"outcome": "cost", **wards, **analysis})
 
 
 @pytest.fixture(scope="module")
