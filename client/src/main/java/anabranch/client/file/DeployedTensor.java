@@ -9,6 +9,8 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.function.IntFunction;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * A tensor of the deployed model with its values.
@@ -20,6 +22,9 @@ import java.util.function.IntFunction;
  * @param block flat vector of its block; null if only the layout is needed
  */
 record DeployedTensor(String name, Tensor tensor, FloatType type, int blockIndex, float[] block) {
+
+  private static final Logger LOG = LoggerFactory.getLogger(DeployedTensor.class);
+  private static final float LARGEST_F16 = 65504;
 
   /**
    * All of a model in the manifest's order: neither blocks that only earlier stages of block-wise
@@ -74,6 +79,22 @@ record DeployedTensor(String name, Tensor tensor, FloatType type, int blockIndex
 
   /** The values, in its own type or another. */
   byte[] values(FloatType as) {
+    warnIfClamped(block);
     return as.encode(block, tensor.offset(), tensor.size());
+  }
+
+  /** Sites may train in float32 what was published in float16. */
+  void warnIfClamped(float[] vector) {
+    for (int i = 0; type == FloatType.F16 && i < tensor.size(); i++) {
+      float value = vector[tensor.offset() + i];
+      if (Float.isFinite(value) && Math.abs(value) > LARGEST_F16) {
+        LOG.warn(
+            "tensor '{}' was published as float16, so the file has ±65504 in place of values such as"
+                + " {}. Publish the model in float32",
+            name,
+            value);
+        return;
+      }
+    }
   }
 }

@@ -39,13 +39,28 @@ enum FloatType {
   /** The bytes of some values, rounded to the nearest. */
   byte[] encode(float[] values, int from, int count) {
     if (code != null) {
-      return code.encode(values, from, count);
+      byte[] encoded = code.encode(values, from, count);
+      if (bytes == Short.BYTES) {
+        restoreInfinities(encoded, values, from);
+      }
+      return encoded;
     }
     ByteBuffer doubles = ByteBuffer.allocate(bytes * count).order(ByteOrder.LITTLE_ENDIAN);
     for (int i = 0; i < count; i++) {
       doubles.putDouble(values[from + i]);
     }
     return doubles.array();
+  }
+
+  /** The codes of updates saturate, but a file must keep the infinities of an attention mask. */
+  private void restoreInfinities(byte[] encoded, float[] values, int from) {
+    ByteBuffer halves = ByteBuffer.wrap(encoded).order(ByteOrder.LITTLE_ENDIAN);
+    for (int at = 0; at < encoded.length; at += bytes) {
+      if (Float.isInfinite(values[from + at / bytes])) {
+        // In both types, infinity follows the largest finite value.
+        halves.putShort(at, (short) (halves.getShort(at) + 1));
+      }
+    }
   }
 
   /** The values of some bytes, rounded to the nearest. */

@@ -67,6 +67,7 @@ public final class SafetensorsStream {
         blocks = null;
         blocks = source.apply(groupFrom(next));
       }
+      tensor.warnIfClamped(blocks.get(tensor.blockIndex()));
       int size = tensor.tensor().size();
       for (int from = 0; from < size; from += CHUNK_ELEMENTS) {
         out.write(
