@@ -20,6 +20,8 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.IntStream;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * The gradient of DP-SGD (Abadi et al., arXiv 1607.00133): each sample is in a batch by a secret
@@ -27,6 +29,8 @@ import java.util.stream.IntStream;
  * by the expected size of a batch.
  */
 final class NoisyGradient {
+
+  private static final Logger LOG = LoggerFactory.getLogger(NoisyGradient.class);
 
   private final Network network;
   private final Noise noise;
@@ -36,6 +40,8 @@ final class NoisyGradient {
 
   /** All layers but the first, which flattens, if the network is a perceptron; else empty. */
   private final List<Layer> perceptron;
+
+  private boolean hasWarned;
 
   /**
    * @throws IllegalArgumentException if samples of a batch meet in it
@@ -132,6 +138,12 @@ final class NoisyGradient {
       double norm =
           Math.sqrt(
               gradients.stream().mapToDouble(gradient -> gradient.square().sum().getFloat()).sum());
+      if (!Double.isFinite(norm) && !hasWarned) {
+        hasWarned = true;
+        LOG.warn(
+            "DP-SGD ignores samples whose gradients are not finite. Check the data for NaN or"
+                + " extreme values. The server is not told");
+      }
       for (int i = 0; i < gradients.size(); i++) {
         if (Double.isFinite(norm)) {
           sums.get(trained.get(i)).addi(gradients.get(i).muli(Math.min(1, noise.clip() / norm)));

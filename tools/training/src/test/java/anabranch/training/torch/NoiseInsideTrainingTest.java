@@ -5,9 +5,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.within;
 
+import anabranch.client.testkit.LoggedWarnings;
 import anabranch.client.train.TrainingTask;
 import anabranch.protocol.message.Noise;
 import anabranch.protocol.message.TrainingSettings;
+import anabranch.training.data.Dataset;
 import anabranch.training.data.FashionMnist;
 import anabranch.training.data.LocalData;
 import anabranch.training.model.Architecture;
@@ -69,16 +71,63 @@ class NoiseInsideTrainingTest {
         .hasMessageContaining("batch normalization");
   }
 
+  @Test
+  void sampleWithoutAFiniteGradientCountsAsZeroWithAWarning() throws InterruptedException {
+    Dataset images = FashionMnist.shipped().train().subset(new int[] {0, 1, 2, 3});
+    Dataset damaged =
+        new Dataset() {
+          @Override
+          public int size() {
+            return images.size();
+          }
+
+          @Override
+          public List<Integer> shape() {
+            return images.shape();
+          }
+
+          @Override
+          public int classes() {
+            return images.classes();
+          }
+
+          @Override
+          public int label(int sample) {
+            return images.label(sample);
+          }
+
+          @Override
+          public void copyFeatures(int sample, float[] target, int offset) {
+            images.copyFeatures(sample, target, offset);
+            target[offset] += sample < 2 ? 0 : Float.NaN;
+          }
+        };
+    try (LoggedWarnings log = new LoggedWarnings(NoisyGradient.class)) {
+      RealVector expected = change(MLP, noise(1e-9, 1), 0, 1).mapDivide(2);
+      assertThat(log.lines()).isEmpty();
+
+      RealVector found = change(MLP, noise(1e-9, 1), damaged);
+
+      assertThat(found.getDistance(expected) / expected.getNorm()).isLessThan(1e-4);
+      assertThat(log.lines()).singleElement().asString().contains("not finite");
+    }
+  }
+
   private static Noise noise(double multiplier, double clip) {
     return new Noise(Noise.By.TRAINING, multiplier, clip, 1, 0, 1e-5);
   }
 
   private RealVector change(ModelDefinition model, Noise noise, int... samples)
       throws InterruptedException {
+    return change(model, noise, FashionMnist.shipped().train().subset(samples));
+  }
+
+  private RealVector change(ModelDefinition model, Noise noise, Dataset data)
+      throws InterruptedException {
     List<float[]> initial = model.initialWeights(1);
     List<Integer> all = IntStream.range(0, initial.size()).boxed().toList();
     TrainingSettings step =
-        new TrainingSettings(1, samples.length, 1, 0, 0, Map.of()).withNoise(noise);
+        new TrainingSettings(1, data.size(), 1, 0, 0, Map.of()).withNoise(noise);
     Map<Integer, float[]> trained =
         trainer
             .train(
@@ -92,7 +141,7 @@ class NoiseInsideTrainingTest {
                     0,
                     0,
                     1),
-                LocalData.withoutHeldOut(FashionMnist.shipped().train().subset(samples)))
+                LocalData.withoutHeldOut(data))
             .blocks();
     return new ArrayRealVector(
         all.stream()
