@@ -94,18 +94,20 @@ CROWDED = {
 }
 
 
-def evaluated(output):
+def evaluated(output, least=1):
     """Returns the result of an evaluation run, and the error of its AUC."""
     risks, labels = sites(3)
     outputs = [output(z) for z in risks]
-    totals = averaged(LAYOUT, [each.totals for each in map(binary_outcomes, outputs, labels)])
+    outcomes = [each._replace(least=least) for each in map(binary_outcomes, outputs, labels)]
+    totals = averaged(LAYOUT, [each.totals for each in outcomes])
     result = _evaluation(types.SimpleNamespace(id=1, start_from="1"), totals, {"a": {}})
     return result, abs(result["auc"] - metrics.roc_auc_score(np.concatenate(labels), np.concatenate(outputs)))
 
 
+@pytest.mark.parametrize("least", [1, 5])
 @pytest.mark.parametrize("name", CROWDED)
-def test_outputs_that_the_bins_cannot_tell_apart_get_a_warning_with_the_error(name):
-    result, error = evaluated(CROWDED[name])
+def test_outputs_that_the_bins_cannot_tell_apart_get_a_warning_with_the_error(name, least):
+    result, error = evaluated(CROWDED[name], least)
     assert len(result["notes"]) == 1, f"the AUC is off by {error}"
     assert 0.001 < error <= result["max_error"]["auc"]
     assert f"pooled AUC by {result['max_error']['auc']:.2g}" in result["notes"][0]
