@@ -26,6 +26,7 @@ from anabranch._loop.ask import Ask
 from anabranch._transport.console import Console
 from anabranch.errors import AnabranchError, Away, WarnOnce
 from anabranch._base.formats import require_format
+from anabranch._base.presence import exists
 from anabranch.invitation import Invitation, invitation
 from anabranch._join import app_settings
 from anabranch._join.options import SiteOptions
@@ -253,7 +254,7 @@ class Site:
             raise AnabranchError(f"{self._file} is damaged ({problem}). To continue without the app's "
                                  "Context.state, delete that file") from None
         # Lower round numbers mean a restored server if run.json has identified the run, else a new run.
-        is_same_run = kept["round"] <= round_ or self._file.with_name("run.json").exists()
+        is_same_run = kept["round"] <= round_ or exists(self._file.with_name("run.json"))
         return cast(Fields, kept["state"]) if is_same_run else {}
 
     def _keep_state(self, round_: int, state: Fields) -> None:

@@ -13,6 +13,7 @@ from anabranch._apps import signatures
 from anabranch._apps.archive import MAIN, SUFFIXES, Archive, require_size
 from anabranch._apps.requirements import requirements
 from anabranch._apps.yaml_file import read_yaml
+from anabranch._base.presence import exists
 from anabranch._base.text_file import read_text
 from anabranch._wire.signature import Signer
 from anabranch._wire.signing_key import read_signing_key
@@ -74,7 +75,7 @@ class AppFolder:
     def settings(self, overrides: Mapping[str, object] | None = None) -> dict[str, str]:
         """The default settings with these overrides, as text."""
         file = self.path / SETTINGS
-        defaults, given = _flat(read_yaml(file) if file.exists() else {}), _flat(overrides or {})
+        defaults, given = _flat(read_yaml(file) if exists(file) else {}), _flat(overrides or {})
         for key in given:
             if key.startswith(EXTRA) and key not in defaults:
                 known = ", ".join(EXTRA + name for name in extra_of(defaults)) or "none"

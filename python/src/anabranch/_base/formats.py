@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any, TypeVar
 
 from anabranch._base import held_files
+from anabranch._base.presence import exists
 from anabranch.errors import AnabranchError
 
 Entry = TypeVar("Entry")
@@ -47,7 +48,7 @@ def json_record(topic: str, value: bytes | None) -> dict[str, Any]:
 
 def read_journal(file: pathlib.Path, entry: Callable[[str], Entry]) -> list[Entry]:
     """Parses the complete lines of an append-only journal. A later format adds the line `format N;`."""
-    content = held_files.read_bytes(file) if file.exists() else b""
+    content = held_files.read_bytes(file) if exists(file) else b""
     lines = [line.decode("latin-1") for line in content.splitlines()]
     # Nothing was sent after a line that a crash cut short.
     complete = {number: line[:-1] for number, line in enumerate(lines, 1) if line.endswith(";")}

@@ -19,6 +19,7 @@ from anabranch._apps.folder import EXTRA
 from anabranch._apps.site_config import SiteConfig
 from anabranch._base import documents
 from anabranch._base.documents import Document
+from anabranch._base.presence import exists
 from anabranch._daemon import provenance
 from anabranch._daemon.past_runs import SiteRun, run_named
 from anabranch._daemon.site_folder import SiteFolder
@@ -41,7 +42,7 @@ def export(folder: SiteFolder, config: SiteConfig, name: str, target: pathlib.Pa
     if run.state != "finished":
         raise AnabranchError(f"run {run.name} has not finished at this site ({run.state}), so the site has "
                              "no result of it")
-    if not any((run.folder / each).exists() for each in ("model.npz", ADAPTER, "result.json")):
+    if not any(exists(run.folder / each) for each in ("model.npz", ADAPTER, "result.json")):
         raise AnabranchError(f"the result of run {run.name} has been pruned: ask the operator for an export")
     task = documents.read(run.folder / "task.json")
     with new_folder(target) as draft:
@@ -64,7 +65,7 @@ def _copy_results(folder: SiteFolder, run: SiteRun, task: Document, draft: pathl
     if run.task == "analysis":
         shutil.copyfile(run.folder / "result.json", draft / "result.json")
         analyses.export_beside(documents.read(draft / "result.json"), draft)
-    elif (run.folder / ADAPTER).is_dir():
+    elif exists(run.folder / ADAPTER):
         shutil.copytree(run.folder / ADAPTER, draft / ADAPTER)
     else:
         _convert(run.folder / "model.npz", draft / "final.safetensors")
@@ -91,11 +92,11 @@ def _convert(source: pathlib.Path, target: pathlib.Path) -> None:
 def _definition(folder: SiteFolder, run: SiteRun, task: Document, draft: pathlib.Path) -> Document:
     """A site of release 0.3 has kept no history."""
     entry, given = folder.path / HISTORY / f"{run.folder.name}.json", draft / "input.json"
-    offer = documents.read(entry) if entry.exists() else {}
+    offer = documents.read(entry) if exists(entry) else {}
     effective = {"seed": str(task["seed"]), "protection.kind": offer.get("protection", "unknown"),
                  "noise.by": offer.get("noise", "unknown")}
     return {"id": int(run.folder.name.partition("-")[0]), "federation": task["federation"], "task": run.task,
-            "input": hashlib.sha256(given.read_bytes()).hexdigest() if given.exists() else None,
+            "input": hashlib.sha256(given.read_bytes()).hexdigest() if exists(given) else None,
             "app": run.app, "code": task["code"], "signatures": [], "sites": [folder.name],
             "settings": {f"{EXTRA}{key}": value for key, value in task["extra"].items()},
             "effective": effective, "from": None, "submittedAt": "",

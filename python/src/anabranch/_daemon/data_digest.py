@@ -13,6 +13,8 @@ import time
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
+from anabranch._base.presence import exists
+
 CHUNK_BYTES = 1 << 20
 MAX_REMEMBERED = 64
 
@@ -74,5 +76,5 @@ def _walk(name: str, path: pathlib.Path, above: tuple[os.stat_result, ...]
         yield name, path, status
     elif stat.S_ISDIR(status.st_mode) and not any(os.path.samestat(status, each) for each in above):
         for entry in sorted(os.listdir(path)):
-            if (path / entry).exists():
+            if exists(path / entry):
                 yield from _walk(f"{name}/{entry}", path / entry, (*above, status))

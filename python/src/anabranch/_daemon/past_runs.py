@@ -15,6 +15,7 @@ from anabranch._apps.archive import is_app
 from anabranch._base import documents
 from anabranch._base.documents import Document
 from anabranch._base.file_lock import locked
+from anabranch._base.presence import exists
 from anabranch._daemon.site_folder import SiteFolder
 from anabranch._daemon.status_file import HISTORY
 from anabranch.errors import AnabranchError, AnabranchWarning
@@ -89,7 +90,7 @@ def _state(last: Document, finished: Document, is_offered: bool, is_suspended: b
 def _read(file: pathlib.Path) -> Document:
     """One damaged file must not hide the other runs."""
     try:
-        return documents.read(file) if file.exists() else {}
+        return documents.read(file) if exists(file) else {}
     except AnabranchError as problem:
         warnings.warn(str(problem), AnabranchWarning, stacklevel=2)
         return {}

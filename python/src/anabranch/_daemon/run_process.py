@@ -17,6 +17,7 @@ from anabranch._base import documents, held_files
 from anabranch._base._durable import make_private_folder, replacing
 from anabranch._base.file_lock import locked
 from anabranch._base.os_errors import os_reason
+from anabranch._base.presence import exists
 from anabranch._daemon import watchdog
 from anabranch._daemon.gate import Status
 from anabranch._daemon.process_tree import ProcessTree
@@ -65,12 +66,12 @@ class RunProcess:
     def result(self) -> str | None:
         """The site's own score, once the run has finished here."""
         file = self.folder / "finished.json"
-        return documents.read(file)["result"] if file.exists() else None
+        return documents.read(file)["result"] if exists(file) else None
 
     @property
     def is_closed(self) -> bool:
         """Whether the server has acknowledged the end of a run that has finished here."""
-        return (self.folder / "closed").exists()
+        return exists(self.folder / "closed")
 
     def close(self) -> None:
         with contextlib.suppress(OSError):

@@ -13,6 +13,7 @@ from collections.abc import Iterable
 from anabranch._apps.archive import Archive
 from anabranch._base import documents, held_files
 from anabranch._base._durable import append, delete, make_private_folder, rename, replacing
+from anabranch._base.presence import exists
 from anabranch._daemon.offers import Offer, offers_of, suspended_in
 from anabranch._site.state import default_folder
 from anabranch._wire.signature import Signer
@@ -42,7 +43,7 @@ class SiteFolder:
             raise AnabranchError(
                 f"{self.path} belongs to {self.name} of '{self._identity['federation']}': give "
                 f"{invitation.client} a site.yaml in another folder, or another `state` in it")
-        if not self.key_file.exists():
+        if not exists(self.key_file):
             draft = self.key_file.with_suffix(".unfinished")
             held_files.remove(draft)
             generate_signing_key(draft)
@@ -51,7 +52,7 @@ class SiteFolder:
     @property
     def is_entered(self) -> bool:
         """Whether a site has ever started with this folder. It has no name or journal before that."""
-        return (self.path / "site.json").exists()
+        return exists(self.path / "site.json")
 
     @functools.cached_property
     def _identity(self) -> documents.Document:
@@ -78,7 +79,7 @@ class SiteFolder:
 
     @property
     def has_inbox(self) -> bool:
-        return (self.path / "inbox.json").exists()
+        return exists(self.path / "inbox.json")
 
     def offers(self) -> list[Offer]:
         """The runs that the service has last heard of."""
@@ -135,7 +136,7 @@ class SiteFolder:
     def decision(self, code: str) -> bool | None:
         """Whether the site has approved or rejected this code; None if neither."""
         file = self.archive_file(code).with_suffix(".json")
-        return documents.read(file).get("approved") is True if file.exists() else None
+        return documents.read(file).get("approved") is True if exists(file) else None
 
     def decisions(self) -> dict[str, documents.Document]:
         """Whether each code was "approved", and "at" what time, by its SHA-256. The oldest comes first."""
@@ -166,7 +167,7 @@ class SiteFolder:
     def _newest_approved(self) -> documents.Document:
         """Release 0.3 did not record signatures."""
         file = self.path / "approved.json"
-        return {"apps": {}, "signatures": {}} | (documents.read(file) if file.exists() else {})
+        return {"apps": {}, "signatures": {}} | (documents.read(file) if exists(file) else {})
 
     def note_approved(self, offers: Iterable[Offer]) -> None:
         """Records the approved or signed code of each app, for the next review to compare with."""
@@ -190,7 +191,7 @@ class SiteFolder:
         documents.write(self.path / "keys" / f"{fingerprint}.json", {"at": now()})
 
     def is_confirmed(self, fingerprint: str) -> bool:
-        return (self.path / "keys" / f"{fingerprint}.json").exists()
+        return exists(self.path / "keys" / f"{fingerprint}.json")
 
     def confirmed(self) -> dict[str, documents.Document]:
         """At what time the keys were confirmed, by their fingerprint."""

@@ -11,6 +11,7 @@ from anabranch._base import documents
 from anabranch._base._durable import make_private_folder
 from anabranch._base.documents import Document
 from anabranch._base.file_lock import locked
+from anabranch._base.presence import exists
 from anabranch._daemon.offers import Offer
 from anabranch._daemon.site_folder import SiteFolder, now
 from anabranch.errors import AnabranchError
@@ -62,7 +63,7 @@ class StatusFile:
 def connection(folder: SiteFolder) -> Document:
     """Returns the "state", its "detail" and "since" when it holds. A killed site leaves an outdated file."""
     file = folder.path / FILE
-    last = documents.read(file) if file.exists() else {"state": "stopped", "since": None, "detail": ""}
+    last = documents.read(file) if exists(file) else {"state": "stopped", "since": None, "detail": ""}
     if _is_running(folder):
         return UNKNOWN if last["state"] == "stopped" else last
     return last if last["state"] == "stopped" else {"state": "stopped", "since": None, "detail": ""}

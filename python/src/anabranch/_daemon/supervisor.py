@@ -15,6 +15,7 @@ from anabranch._base import documents
 from anabranch._base.documents import Document
 from anabranch._base.optional import MissingPackages
 from anabranch._base.os_errors import os_error_in, os_reason
+from anabranch._base.presence import exists
 from anabranch._daemon.gate import (
     FINISHED,
     READY,
@@ -124,7 +125,7 @@ class Supervisor:
             if offer.state == "finished" and not process.is_closed:
                 process.close()
             return FINISHED
-        if offer.state == "finished" and not process.folder.exists():
+        if offer.state == "finished" and not exists(process.folder):
             return Status("absent", "the run has ended without this site")
         if is_paused:
             process.stop()

@@ -24,6 +24,7 @@ from anabranch._apps.code import AppCode, import_app
 from anabranch._base import documents, held_files
 from anabranch._base._durable import replacing
 from anabranch._base.file_lock import locked
+from anabranch._base.presence import exists
 from anabranch._base.vectors import chunks
 from anabranch._daemon import analysis_runs, downloads, failure, provenance, watchdog, working_folder
 from anabranch._daemon.run_process import CANNOT_WRITE
@@ -95,11 +96,11 @@ def _exit_without_service(lease: pathlib.Path) -> None:
 def _take_part(folder: pathlib.Path, task: documents.Document, saves: bool) -> str:
     """Returns what the site's administrator is told at the end."""
     floor = SharedFloor(**task["floor"], journal=pathlib.Path(task["journal"]))
-    if floor.epsilon and not floor.journal.exists():
+    if floor.epsilon and not exists(floor.journal):
         raise AnabranchError(f"{floor.journal} is missing, so the spent privacy budget is unknown. Restore "
                              "that file, and make sure that a launch command can see it")
     floor.journal.parent.mkdir(0o700, parents=True, exist_ok=True)
-    if (listed := folder / "code" / requirements.FILE).exists():
+    if exists(listed := folder / "code" / requirements.FILE):
         requirements.require_installed({listed.name: held_files.read_bytes(listed).decode()})
     if task.get("token_callback"):  # a launch command may not pass the environment on
         os.environ[token_source.VARIABLE] = task["token_callback"]

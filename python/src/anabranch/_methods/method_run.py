@@ -9,6 +9,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 
 import numpy as np
 
+from anabranch._base.presence import exists
 from anabranch._loop.method_steps import StepWatch
 from anabranch._loop.steps import METRIC as STEPS
 from anabranch._methods.gradient_hook import GradientHook
@@ -197,12 +198,12 @@ class MethodRun:
         adjusts = not self._is_plain and overrides(method, "adjust_gradients")
         hook = GradientHook(method, round_, self._tensors) if adjusts else None
         self._hook = "adjust_gradients"
-        resumed = self._adjustable.exists() or any(self._loop.folder.iterdir())
+        resumed = exists(self._adjustable) or any(self._loop.folder.iterdir())
         measured, watch = self._fit(self._loop.folder, hook, self._loop.restrict,
                                     round_.anchor, round_.proximal, method.assumes_sgd and not resumed)
         round_.anchor = round_.received
         if (adjusts or round_.proximal != self._announcement["plan"]["training"]["proximal"]
-                ) and not self._adjustable.exists():
+                ) and not exists(self._adjustable):
             raise SitOut(f"the client method '{method.name}' adjusts gradients, but fit took no step with a "
                          "torch.optim optimizer of the given model and did not call ask.adjust. Steps that "
                          "a GradScaler skips do not count")
@@ -357,7 +358,7 @@ class MethodRun:
     def train_again(self, start: Arrays, anchor: Arrays, proximal: float) -> Pass | None:
         """See `MethodRound.train`."""
         self._require_hook("train", "after_training")
-        if proximal and not self._adjustable.exists():
+        if proximal and not exists(self._adjustable):
             return None
         self._passes += 1
         folder = self._loop.folder.with_name(f"pass-{self._passes}")

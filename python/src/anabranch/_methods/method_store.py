@@ -12,6 +12,7 @@ import numpy as np
 
 from anabranch._base import held_files
 from anabranch._base._durable import delete, rename, replacing
+from anabranch._base.presence import exists
 from anabranch._methods.method_api import PERSONAL
 from anabranch._model.model import Array
 from anabranch._transport.runs import AFTER_RESTORE
@@ -45,7 +46,7 @@ class MethodStore:
     def load(self, method: ClientMethod, announcement: Fields) -> dict[str, Array]:
         """The state as of the last aggregated update; empty if there is none for this model."""
         file = self._committed(method.name)
-        if not file.exists():
+        if not exists(file):
             return {}
         header, arrays = _read(file)
         rolled_back = header["rollbacks"] not in (features.rollbacks(announcement["plan"]), AFTER_RESTORE)
@@ -57,7 +58,7 @@ class MethodStore:
     def read(self, name: str, prefix: str) -> dict[str, Array]:
         """The entries of a method's committed state that have this prefix, without it."""
         file = self._committed(name)
-        arrays = _read(file, prefix)[1] if file.exists() else {}
+        arrays = _read(file, prefix)[1] if exists(file) else {}
         return {key.removeprefix(prefix): array for key, array in arrays.items()}
 
     def stage(self, method: ClientMethod, announcement: Fields, state: Mapping[str, Array]) -> None:
@@ -75,7 +76,7 @@ class MethodStore:
 
     def settle(self, plan_id: int, aggregated: bool | None) -> None:
         """Commits or discards the staged state. aggregated: None if that will never be known."""
-        if not self._staged.exists():
+        if not exists(self._staged):
             return
         header, _ = _read(self._staged, None)
         if header["plan"] == plan_id and aggregated:
@@ -99,7 +100,7 @@ class MethodStore:
             self._write(file, {**header, "rollbacks": count}, arrays)
 
     def _forget(self, file: pathlib.Path, prefixes: tuple[str, ...]) -> None:
-        if file.exists():
+        if exists(file):
             header, arrays = _read(file)
             kept = {name: array for name, array in arrays.items() if not name.startswith(prefixes)}
             self._write(file, header, kept)

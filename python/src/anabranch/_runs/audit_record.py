@@ -13,6 +13,7 @@ from anabranch._base import documents
 from anabranch._base._durable import append
 from anabranch._base.documents import Document
 from anabranch._base.formats import require_format
+from anabranch._base.presence import exists
 from anabranch._runs.run import OPERATOR
 from anabranch.errors import AnabranchError, AnabranchWarning
 
@@ -31,7 +32,7 @@ def record_export(store: pathlib.Path, run: int, what: str) -> None:
 
 
 def _is_cut(file: pathlib.Path) -> bool:
-    if not file.exists() or not file.stat().st_size:
+    if not exists(file) or not file.stat().st_size:
         return False
     with file.open("rb") as stream:
         stream.seek(-1, os.SEEK_END)
@@ -41,7 +42,7 @@ def _is_cut(file: pathlib.Path) -> bool:
 def read_record(store: pathlib.Path) -> list[Document]:
     """By time. An invitation may have been noticed after later entries."""
     file, rows = store / FILE, []
-    for number, line in enumerate(file.read_bytes().splitlines() if file.exists() else (), 1):
+    for number, line in enumerate(file.read_bytes().splitlines() if exists(file) else (), 1):
         try:
             entry = dict(json.loads(line)) if line else None
         except (ValueError, TypeError):

@@ -24,6 +24,7 @@ from anabranch._apps.archive import is_app
 from anabranch._apps.folder import EXTRA, AppFolder
 from anabranch._base.documents import Document
 from anabranch._base.optional import optional
+from anabranch._base.presence import exists
 from anabranch._runs import analyses, audit_record, comparison, tracking
 from anabranch._runs.channel import Unanswered
 from anabranch._runs.export import export_folder, require_new
@@ -97,7 +98,7 @@ class Runs:
                 "then pass --trust-code, or trust_code=True to Runs")
 
     def _needs_code(self, run: Run) -> bool:
-        return run.task == "analysis" and run.state == "finished" and not run._file("result.json").exists()
+        return run.task == "analysis" and run.state == "finished" and not exists(run._file("result.json"))
 
     def _decoded(self, run: Run, task: str) -> Document:
         if task == "analysis" and self._needs_code(run):
@@ -304,7 +305,7 @@ class Runs:
             try:
                 runs += [read_run(folder)] if folder.name.isdecimal() else []
             except (AnabranchError, OSError) as problem:
-                if folder.exists():  # otherwise it has just been deleted
+                if exists(folder):  # otherwise it has just been deleted
                     warnings.warn(f"run {folder.name} is left out: {problem}", AnabranchWarning, stacklevel=2)
         return sorted(runs, key=lambda run: run.id)
 
@@ -316,7 +317,7 @@ class Runs:
         """
         if self._remote:
             return rows_of(self._remote.get("overview"), True, "the server's list of sites")
-        if not (self._store / SITES).exists():
+        if not exists(self._store / SITES):
             if rows := sites_of_runs(self.list()):
                 warnings.warn("a server of release 0.3 keeps no list of sites, so these are the sites of its "
                               "runs", AnabranchWarning, stacklevel=2)
@@ -427,7 +428,7 @@ class Runs:
         """
         found, deadline = self.show(run), time.monotonic() + COMMAND_SECONDS
         self._manager().send(f"{found.id}/delete")
-        while self._remote.has(found.id) if self._remote else found.folder.exists():
+        while self._remote.has(found.id) if self._remote else exists(found.folder):
             if time.monotonic() > deadline:
                 raise TimeoutError(f"run {found.id} will be deleted when the server can reach its clusters")
             time.sleep(POLL_SECONDS)

@@ -11,6 +11,7 @@ from collections.abc import Iterator
 
 from anabranch._base import documents
 from anabranch._base.documents import Document
+from anabranch._base.presence import exists
 from anabranch._runs import analyses, comparison
 from anabranch._runs.report import write_report
 from anabranch._runs.run import ENDED, Run
@@ -18,7 +19,7 @@ from anabranch.errors import AnabranchError
 
 
 def require_new(target: pathlib.Path) -> None:
-    if target.exists() and (not target.is_dir() or any(target.iterdir())):
+    if exists(target) and (not target.is_dir() or any(target.iterdir())):
         raise AnabranchError(f"{target} already exists and is not empty: choose another output")
 
 
@@ -26,7 +27,7 @@ def require_new(target: pathlib.Path) -> None:
 def new_folder(target: pathlib.Path) -> Iterator[pathlib.Path]:
     """Yields a draft, whose files appear in the target only if all could be written."""
     require_new(target)
-    is_new, draft = not target.exists(), target / f".unfinished-{secrets.token_hex(4)}"
+    is_new, draft = not exists(target), target / f".unfinished-{secrets.token_hex(4)}"
     draft.mkdir(parents=True)
     try:
         yield draft
@@ -44,7 +45,7 @@ def export_folder(run: Run, result: Document, target: pathlib.Path) -> None:
     with new_folder(target) as draft:
         shutil.copytree(run.folder, draft, dirs_exist_ok=True, ignore=shutil.ignore_patterns(*unfinished))
         draft.chmod(0o700)  # it has got the mode of the store, which may be a read-only backup
-        if result and not (draft / "result.json").exists():
+        if result and not exists(draft / "result.json"):
             documents.write(draft / "result.json", result)
         if result and run.task == "analysis":
             analyses.export_beside(result, draft)

@@ -12,6 +12,7 @@ from typing import Any
 
 from anabranch._apps.yaml_file import read_yaml
 from anabranch._base import documents
+from anabranch._base.presence import exists
 from anabranch._transport.local_login import _is_running
 from anabranch.errors import AnabranchError
 from anabranch.invitation import Invitation
@@ -23,7 +24,7 @@ TIMEOUT_SECONDS = 300
 def find_store(state: str | os.PathLike[str] | None) -> pathlib.Path:
     if state is None:
         config = pathlib.Path("federation.yaml")
-        name = read_yaml(config).get("federation", "default") if config.exists() else "default"
+        name = read_yaml(config).get("federation", "default") if exists(config) else "default"
         state = pathlib.Path("runs", str(name))
     store = pathlib.Path(state).expanduser().absolute() / STORE
     if not os.path.isdir(store):
@@ -48,7 +49,7 @@ class Manager:
         file = store / "manager.json"
         self._absent = AnabranchError(f"the server of {store.parent} is not running: start it with "
                                       "'anabranch serve' or 'anabranch run-manager', and try again")
-        self._endpoint = documents.read(file) if file.exists() else {}
+        self._endpoint = documents.read(file) if exists(file) else {}
         # A killed server leaves the file behind, and another program may have the port by now.
         if not self._endpoint or not _is_running(self._endpoint["pid"]):
             raise self._absent

@@ -11,6 +11,7 @@ from collections.abc import Iterable, Sequence
 from anabranch._apps.archive import is_app
 from anabranch._base import documents
 from anabranch._base.documents import Document
+from anabranch._base.presence import exists
 from anabranch._base.tabulation import Lines, lines_of, table_cell
 from anabranch._runs import comparison, provenance
 from anabranch._runs.comparison import Row
@@ -40,7 +41,7 @@ def write_report(folder: pathlib.Path, run: Run, rounds: Sequence[Row], site: st
     site: who has exported it, unless that was done at the server. The rounds have that site's own metrics
     epsilon: replaces the last value in the rounds
     """
-    given, result = (documents.read(file) if file.exists() else {}
+    given, result = (documents.read(file) if exists(file) else {}
                      for file in (folder / "input.json", folder / "result.json"))
     title = f"Run {run.id}: {run.name or run.app}"
     scope = f"Exported at {site}, which knows only its own data and scores and some of the settings."

@@ -8,6 +8,7 @@ import statistics
 
 from anabranch._base import documents
 from anabranch._base.documents import Document
+from anabranch._base.presence import exists
 from anabranch._runs import analyses
 from anabranch._runs.run import Run
 from anabranch._runs.scores import SCORES, metrics_of
@@ -34,7 +35,7 @@ def result_of(run: Run, task: str) -> Document:
         reason = run.reason or f"wait for it with 'anabranch run show {run.id} --wait'"
         raise AnabranchError(f"run {run.id} has no result ({run.state}): {reason}{hint}")
     file = run._file("result.json")
-    if file.exists():
+    if exists(file):
         return documents.read(file)
     result = analyses.decode(run) if task == "analysis" else _of_totals(run, task)
     with contextlib.suppress(AnabranchError):  # the folder may be a read-only backup
@@ -43,7 +44,7 @@ def result_of(run: Run, task: str) -> Document:
 
 
 def totals_of(run: Run, layout: Layout) -> list[Totals]:
-    if run._file(sum_log.FILE).exists():
+    if exists(run._file(sum_log.FILE)):
         return layout_sums.decode(layout, analyses.stored_sums(run))
     with open_safetensors(run._file("final.safetensors"), "np") as stored:
         return layout.decode(stored.get_tensor(TENSOR))

@@ -10,6 +10,7 @@ from typing import Any
 
 from anabranch._base import documents
 from anabranch._base.formats import json_record
+from anabranch._base.presence import exists
 from anabranch.errors import AnabranchError
 
 ENDED = "finished", "stopped", "failed"
@@ -108,7 +109,7 @@ class Run:
     def _report_lines(self) -> list[bytes]:
         file = self._file(REPORTS)
         # The text after the last line break is being written.
-        return file.read_bytes().split(b"\n")[:-1] if file.exists() else []
+        return file.read_bytes().split(b"\n")[:-1] if exists(file) else []
 
     def _report(self, line: bytes) -> dict[str, Any]:
         try:

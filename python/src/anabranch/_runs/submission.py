@@ -25,6 +25,7 @@ from anabranch._apps.folder import EXTRA, AppFolder, extra_of
 from anabranch._base import documents
 from anabranch._base.documents import Document
 from anabranch._base.factory import built
+from anabranch._base.presence import exists
 from anabranch._base.randomness import seeded
 from anabranch._model.model import model_of
 from anabranch._runs.features import Features
@@ -65,7 +66,7 @@ class App(NamedTuple):
         statistics = run._file("input.json")
         return App(run.app, Archive.read(run._file("app.tar").read_bytes(), run.code),
                    documents.read(run.folder / "run.json")["signatures"], run.settings,
-                   documents.read(statistics) if statistics.exists() else None, run.statistics)
+                   documents.read(statistics) if exists(statistics) else None, run.statistics)
 
 
 class Weights(NamedTuple):

@@ -12,6 +12,7 @@ from collections.abc import Collection
 from typing import Any, NamedTuple
 
 from anabranch._base import held_files
+from anabranch._base.presence import exists
 from anabranch._base.randomness import global_random, set_global_random
 from anabranch._loop.ask import read, write
 from anabranch._model.model import Model
@@ -52,7 +53,7 @@ def store(folder: pathlib.Path, model: Model, names: Collection[str], result: Fi
 
 def restore(folder: pathlib.Path, model: Model) -> FitResult | None:
     """Restores what was stored. Returns None, and changes nothing, if it is missing or incomplete."""
-    if (stored := read(folder / INDEX)) and (folder / TENSORS).exists():
+    if (stored := read(folder / INDEX)) and exists(folder / TENSORS):
         entries = {name: Entry(*each) for name, each in stored["tensors"].items()}
         tensors = Snapshot.open(folder / TENSORS, entries)
         if not tensors.is_intact():

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from anabranch._base.presence import exists
 from anabranch._model import tensor_file
 from anabranch._model.model import Model
 from anabranch._model.names import own_names
@@ -28,7 +29,7 @@ class Origin:
             tensor_file.save(self._file, {name: view for name, view in model.views().items()
                                           if name not in omitted})
         self._problem: AnabranchError | None = None
-        if has_trained and self._file.exists():  # opened now, because the folder may be temporary
+        if has_trained and exists(self._file):  # opened now, because the folder may be temporary
             try:
                 stored, _ = tensor_file.load(self._file)
                 names = own_names(stored, model)

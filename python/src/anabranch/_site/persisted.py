@@ -14,6 +14,7 @@ import numpy as np
 
 from anabranch._base import held_files
 from anabranch._base._durable import rename
+from anabranch._base.presence import exists
 from anabranch._loop.ask import Ask, held_of, restore
 from anabranch._model.model import Model, TorchModel, storage_of
 from anabranch._site import optimizer_state, persisted_file
@@ -78,8 +79,8 @@ class Persisted:
             self._groups[position] = optimizer_state.groups_of(value, self._model, self._asked)
         latest = self._latest(position)
         initial = self._initial / f"{PREFIX}{position}.initial"
-        if latest.exists() or initial.exists():
-            self._load(latest if latest.exists() else initial, position)
+        if exists(latest) or exists(initial):
+            self._load(latest if exists(latest) else initial, position)
         else:
             self._save(initial, position)
         self._require_same_groups()

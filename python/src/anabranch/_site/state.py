@@ -23,6 +23,7 @@ from anabranch._base.file_lock import locked as locked
 from anabranch._storage.archive import archive, complete_archiving
 from anabranch.errors import AnabranchError
 from anabranch._base.formats import require_format, require_known
+from anabranch._base.presence import exists
 from anabranch.codec.innovation import Expected
 from anabranch._model.model import Array
 from anabranch._wire.records import Fields
@@ -91,9 +92,9 @@ class State:
         self._file = folder / "state.json"
         try:
             complete_archiving(folder)
-            self.resumed = self._file.exists()  # whether the session is from before this process
+            self.resumed = exists(self._file)  # whether the session is from before this process
             self._take_up({"format": FORMAT, "federation": federation, "client": client})
-        except AnabranchError:
+        except (AnabranchError, OSError):
             self._lock.close()
             raise
 
@@ -137,7 +138,7 @@ class State:
 
     def _read_run(self) -> Run:
         file = self.folder / "run.json"
-        if not file.exists():
+        if not exists(file):
             return Run()
         try:
             stored = json.loads(held_files.read_bytes(file).decode())

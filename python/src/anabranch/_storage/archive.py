@@ -8,6 +8,7 @@ import pathlib
 
 from anabranch._base import held_files
 from anabranch._base._durable import delete, make_private_folder, replacing, sync_folder
+from anabranch._base.presence import exists
 from anabranch.errors import AnabranchError
 
 # Everything else stays. That includes the journal `releases`: a privacy budget belongs to the site's data,
@@ -33,7 +34,7 @@ def archive(folder: pathlib.Path) -> pathlib.Path:
 def complete_archiving(folder: pathlib.Path) -> None:
     """Completes a move that has begun, if there is one."""
     marker = folder / MARKER
-    if not marker.exists():
+    if not exists(marker):
         return
     try:
         target = pathlib.Path(held_files.read_bytes(marker).decode())
@@ -52,7 +53,7 @@ def _new_folder(folder: pathlib.Path) -> pathlib.Path:
     beside = os.access(folder.parent, os.W_OK) and not os.path.ismount(folder)
     candidates = (folder.with_name(f"{folder.name}.earlier-{number}") if beside
                   else folder / f"earlier-{number}" for number in itertools.count(1))
-    target = next(candidate for candidate in candidates if not candidate.exists())
+    target = next(candidate for candidate in candidates if not exists(candidate))
     make_private_folder(target)
     return target
 

@@ -13,17 +13,18 @@ import re
 import shutil
 
 from anabranch._base import held_files
+from anabranch._base.presence import exists
 
 
 def current(training: pathlib.Path) -> pathlib.Path:
     """The folder of the latest training, which may not exist."""
-    return _folder(training, _last_number(training) if (training / "task").exists() else _next(training))
+    return _folder(training, _last_number(training) if exists(training / "task") else _next(training))
 
 
 def enter(training: pathlib.Path, task: str) -> pathlib.Path:
     """Returns an empty folder, unless the latest training had the same name."""
     name, folder = training / "task", current(training)
-    if not (name.exists() and held_files.read_bytes(name) == task.encode() and folder.is_dir()):
+    if not (exists(name) and held_files.read_bytes(name) == task.encode() and exists(folder)):
         forget(training)
         folder = _folder(training, _next(training))
         folder.mkdir(parents=True)

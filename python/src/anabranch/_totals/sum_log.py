@@ -14,6 +14,7 @@ import numpy as np
 from anabranch._base import held_files
 from anabranch._base._durable import append, replacing, writing_to
 from anabranch._base.formats import require_format
+from anabranch._base.presence import exists
 from anabranch._base.vectors import Vector
 from anabranch.errors import AnabranchError
 from anabranch.privacy.exact_sums import DIGEST_BYTES, MAX_RUNS, Runs, payload_bytes, runs_of
@@ -43,7 +44,7 @@ class SumLog:
 
     def __init__(self, file: pathlib.Path) -> None:
         self.file, self.entries, self._end = file, dict[bytes, _Entry](), len(HEADER)
-        if not file.exists():
+        if not exists(file):
             return
         size = file.stat().st_size
         with open(file, "rb", opener=held_files.opener) as stream:
@@ -66,7 +67,7 @@ class SumLog:
 
     def add(self, record: bytes) -> None:
         """The record is on the disk when this returns."""
-        if not self.file.exists():
+        if not exists(self.file):
             with replacing(self.file) as stream:
                 stream.write(HEADER)
         with writing_to(self.file.parent):

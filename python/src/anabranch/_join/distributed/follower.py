@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from anabranch._base._durable import make_private_folder
+from anabranch._base.presence import exists
 from anabranch._base.randomness import preserved
 from anabranch._join.distributed.messages import Arguments, Call, Outcome, decode, encode
 from anabranch._join.distributed.rank import Rank
@@ -135,6 +136,6 @@ class Follower(Rank):
         for file in list(target.parent.glob(f"{target.name}*")) if target else ():
             position = str(file).removeprefix(str(target))
             is_leaders = re.fullmatch(r"\d+(-\w+)?", position)
-            if is_leaders and not (copied := pathlib.Path(f"{own}{position}")).exists():
+            if is_leaders and not exists(copied := pathlib.Path(f"{own}{position}")):
                 shutil.copy(file, copied)  # the site was restarted with more ranks
         return Persisted(self._model, self._folder / name, own, plan_id, on_add)
