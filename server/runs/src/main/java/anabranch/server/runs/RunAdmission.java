@@ -78,6 +78,9 @@ record RunAdmission(RunStore store, RunSettings settings, RunTopics topics, Rese
         request.input() == null || request.input().length <= MAX_ARCHIVE_BYTES,
         "the run's columns or statistics take more than %d KiB: use fewer columns or bins",
         MAX_ARCHIVE_BYTES >> 10);
+    if (researcher != null) {
+      settings.requireNoHiddenParameters(request.settings());
+    }
     topics.membership().refresh();
     List<String> sites = sites(request);
     boolean trains = request.task().equals(RunDefinition.TRAINING);
@@ -267,7 +270,7 @@ record RunAdmission(RunStore store, RunSettings settings, RunTopics topics, Rese
         run.id(),
         fewest,
         rest.sites().size());
-    settings.validate(rest.settings(), rest.sites().size());
+    settings.validate(RunSettings.usable(rest), rest.sites().size());
   }
 
   private void requireLogin(String name, Role role) {

@@ -5,6 +5,7 @@ import anabranch.job.config.ConfigException;
 import anabranch.job.config.ConvergenceCheck;
 import anabranch.job.config.FederationConfig;
 import anabranch.job.config.FederationConfigLoader;
+import anabranch.job.config.RunKeys;
 import anabranch.job.config.Secrets;
 import anabranch.protocol.message.Openers;
 import anabranch.protocol.message.Protection;
@@ -18,7 +19,6 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.TreeMap;
-import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
 /**
@@ -26,9 +26,6 @@ import java.util.stream.Stream;
  * logins and paths always come from the server's current configuration.
  */
 final class RunSettings {
-  private static final Pattern OF_SERVER =
-      Pattern.compile(
-          "(format|federation|auth|checkpoint|plugins)\\b.*|kafka(?!\\.keep-updates$).*|protection\\.(job-key|key-file|openers)");
   private static final String SIZE = "cohort.size";
   private static final String AVAILABLE = "cohort.min-available";
   private static final String QUORUM = "round.quorum";
@@ -60,15 +57,9 @@ final class RunSettings {
   /** Returns the settings to store with a run: the requested ones over the server's. */
   Map<String, String> resolve(Map<String, String> requested, int sites, boolean trains)
       throws ConfigException {
-    Map<String, String> own = FederationConfigLoader.given(null, lines(requested));
-    for (String key : own.keySet()) {
-      if (OF_SERVER.matcher(key).matches()) {
-        throw new IllegalArgumentException(
-            "%s is a setting of the server, so a run cannot set it: remove it".formatted(key));
-      }
-    }
+    Map<String, String> own = RunKeys.read(lines(requested));
     Map<String, String> all = new TreeMap<>(server);
-    all.keySet().removeIf(OF_SERVER.asMatchPredicate().or(SITE_COUNTS::contains));
+    all.keySet().removeIf(key -> RunKeys.belongsToServer(key) || SITE_COUNTS.contains(key));
     if (!trains) {
       // Compression, clipping or a server optimizer would change the sums.
       all.keySet().retainAll(List.of("round.deadline", "round.max-deadline"));
@@ -89,6 +80,29 @@ final class RunSettings {
           "round.max-deadline", seconds < Duration.ofDays(1).toSeconds() ? seconds + "s" : "24h");
     }
     return all;
+  }
+
+  /**
+   * Refuses a value into which {@link #withSecrets} would put one of the server's secrets, unless
+   * it is the server's own. An error message or another method could give the secret away.
+   */
+  void requireNoHiddenParameters(Map<String, String> requested) throws ConfigException {
+    RunKeys.read(lines(requested))
+        .forEach(
+            (key, value) ->
+                RunAdmission.require(
+                    isForSites(key)
+                        || Secrets.restoreParameters(value, "").isPresent()
+                        || value.equals(Secrets.hideParameters(server.getOrDefault(key, ""))),
+                    "%s refers to a hidden parameter of the server: state its value, or leave the key out",
+                    key));
+  }
+
+  /** A run's stored settings, without the keys of the server that release 0.4 has let through. */
+  static Map<String, String> usable(RunDefinition run) {
+    Map<String, String> own = new TreeMap<>(run.settings());
+    own.keySet().removeIf(RunKeys::belongsToServer);
+    return own;
   }
 
   static Protection.Kind protection(Map<String, String> settings) {
@@ -121,7 +135,7 @@ final class RunSettings {
    * @param openers null unless the run is masked
    */
   Map<String, String> ofJob(RunDefinition run, Openers openers) throws IOException {
-    Map<String, String> all = complete(run.settings(), run.federation(), openers);
+    Map<String, String> all = complete(usable(run), run.federation(), openers);
     if (openers != null) {
       // An unmasking server answers each plan id once. Those ids are hashed from the settings,
       // which repeat if a restored backup reuses a run id.
@@ -138,7 +152,7 @@ final class RunSettings {
   private Map<String, String> complete(
       Map<String, String> settings, String federation, Openers openers) throws IOException {
     Map<String, String> all = new TreeMap<>(server);
-    all.keySet().removeIf(OF_SERVER.asMatchPredicate().negate());
+    all.keySet().removeIf(key -> !RunKeys.belongsToServer(key));
     all.keySet().removeAll(List.of(JOB_KEY, KEY_FILE, OPENERS, "checkpoint.dir"));
     settings.forEach(
         (key, value) -> all.put(key, isForSites(key) ? value : withSecrets(key, value)));
