@@ -214,14 +214,10 @@ final class ActiveRun {
   }
 
   /**
-   * Queues a suspended run again. With sites to leave out, the run may also be waiting for them.
-   *
    * @param savepoint from which a suspended run's job starts instead of its checkpoint, or null
-   * @param who asks for it
-   * @throws IllegalArgumentException if it cannot continue so; nothing has changed then
+   * @throws IllegalArgumentException if its state rules that out
    */
-  void resume(List<String> without, String savepoint, String who)
-      throws IOException, ConfigException {
+  void requireResumable(List<String> without, String savepoint) {
     RunAdmission.require(
         status.state != State.ENDING,
         "run %d is storing its results: try again in a moment",
@@ -235,15 +231,14 @@ final class ActiveRun {
         run.id(),
         status.paused ? "paused" : status.state.name().toLowerCase(Locale.ROOT),
         status.paused ? ": use " + resumeCommand() : "");
-    if (!without.isEmpty()) {
-      RunAdmission.requireViableWithout(run, without, context.settings());
-    }
-    if (savepoint != null) {
-      context
-          .host()
-          .jobs()
-          .startNextFrom(savepoint, run.definition().federation(), run.checkpoints());
-    }
+  }
+
+  /**
+   * Queues a suspended run again. With sites to leave out, the run may also be waiting for them.
+   *
+   * @param who asks for it
+   */
+  void resume(List<String> without, String who) throws IOException {
     context
         .audit()
         .record(

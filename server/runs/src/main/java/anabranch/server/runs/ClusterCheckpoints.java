@@ -67,7 +67,10 @@ record ClusterCheckpoints(Path folder) {
   }
 
   private void write(Note note) throws IOException {
-    Files.createDirectories(folder);
+    if (Files.notExists(folder)) {
+      // Not its parent, since the run may have been deleted while Flink was being asked.
+      Files.createDirectory(folder);
+    }
     Documents.write(file(), note);
   }
 

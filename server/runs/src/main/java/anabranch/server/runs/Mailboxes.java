@@ -16,6 +16,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
 import java.util.stream.Stream;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
@@ -41,7 +42,7 @@ final class Mailboxes implements AutoCloseable {
   private final KafkaConsumer<byte[], byte[]> consumer;
   private final KafkaProducer<byte[], byte[]> producer;
   private final Map<TopicPartition, String> members = new HashMap<>();
-  private final Map<String, Received> received = new HashMap<>();
+  private final Map<String, Received> received = new ConcurrentHashMap<>();
   private final Map<TopicPartition, Long> endsAtOpening = new HashMap<>();
   private final Map<String, Instant> seen = new HashMap<>();
   private final Set<String> addressed = new HashSet<>();
@@ -169,6 +170,7 @@ final class Mailboxes implements AutoCloseable {
     }
   }
 
+  /** Any thread may call this. */
   Outbox report(String member) {
     return received.containsKey(member) ? received.get(member).report() : Outbox.EMPTY;
   }

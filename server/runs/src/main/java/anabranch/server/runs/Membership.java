@@ -35,6 +35,7 @@ final class Membership implements AutoCloseable {
   private long rosterEnd = -1;
   private long recordedEnd;
   private long readAt;
+  private boolean isExpired = true;
 
   private record Checked(String text, Optional<KeyGroup.Signed> key) {}
 
@@ -48,8 +49,13 @@ final class Membership implements AutoCloseable {
         host.hasLogins() ? new Logins(server.kafka().clientProperties(), server.topics()) : null;
   }
 
+  /** A submission may name a member that was invited a moment ago. */
+  void expire() {
+    isExpired = true;
+  }
+
   void refreshIfOld() {
-    if (rosterEnd < 0 || System.nanoTime() - readAt > MAX_AGE.toNanos()) {
+    if (isExpired || System.nanoTime() - readAt > MAX_AGE.toNanos()) {
       refresh();
     }
   }
@@ -65,6 +71,7 @@ final class Membership implements AutoCloseable {
       rosterEnd = end;
     }
     readAt = System.nanoTime();
+    isExpired = false;
   }
 
   /** Adds the invitations and revocations since the last call to the record. */

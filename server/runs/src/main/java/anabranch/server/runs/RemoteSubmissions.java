@@ -2,6 +2,7 @@
 package anabranch.server.runs;
 
 import anabranch.job.config.ConfigException;
+import anabranch.protocol.Topics;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -18,7 +19,9 @@ record RemoteSubmissions(RunManager manager, RunStore store, Uploads uploads, Ru
       throws IOException, ConfigException {
     Documents.decode("the request", body, Labels.class).check();
     RunAdmission.Draft draft =
-        manager.preview(Documents.decode("the request", body, Submission.class), researcher);
+        manager
+            .intake()
+            .preview(Documents.decode("the request", body, Submission.class), researcher);
     return Map.of(
         "sites", draft.sites(),
         "settings", draft.settings(),
@@ -42,14 +45,16 @@ record RemoteSubmissions(RunManager manager, RunStore store, Uploads uploads, Ru
     Path file = uploads.complete(researcher, request.upload(), request.sha256());
     try (UploadedRun upload = new UploadedRun(file)) {
       RunAdmission.Admitted admitted =
-          manager.submit(
-              upload.request(Submission.class),
-              upload.request(Labels.class),
-              researcher,
-              request.upload());
+          manager
+              .intake()
+              .submit(
+                  upload.request(Submission.class),
+                  upload.request(Labels.class),
+                  researcher,
+                  request.upload());
       int id = admitted.run().id();
       try {
-        upload.publish(host.admin(), admitted.run().topics());
+        upload.publish(host.admin(), new Topics(admitted.run().federation()));
         manager.enqueue(id);
       } catch (IOException | RuntimeException e) {
         manager.delete(id, RunManager.SERVER);

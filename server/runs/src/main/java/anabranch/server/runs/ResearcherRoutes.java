@@ -228,8 +228,9 @@ final class ResearcherRoutes {
   }
 
   private Object features(Call call) throws IOException, ConfigException {
-    return manager.features(
-        Documents.decode("the request", call.request.body(), Submission.class), call.who);
+    return manager
+        .intake()
+        .features(Documents.decode("the request", call.request.body(), Submission.class), call.who);
   }
 
   private Object upload(Call call) throws IOException {

@@ -20,13 +20,20 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.function.Function;
 
 /**
- * Checks a submission, and turns it into a stored run with topics.
+ * Checks a submission, and defines its run. This may wait for the brokers and for files.
  *
+ * @param reports the newest of each member
  * @param researcher who submits it; null for the operator
  */
-record RunAdmission(RunStore store, RunSettings settings, RunTopics topics, Researcher researcher) {
+record RunAdmission(
+    RunStore store,
+    RunSettings settings,
+    RunTopics topics,
+    Function<String, Outbox> reports,
+    Researcher researcher) {
   // With the limit on unfinished runs, these keep a member's inbox within one Kafka record.
   static final int MAX_ARCHIVE_BYTES = 800 << 10;
   private static final int MAX_OFFER_BYTES = 3_000;
@@ -37,7 +44,10 @@ record RunAdmission(RunStore store, RunSettings settings, RunTopics topics, Rese
       List.of(
           RunDefinition.TRAINING, "statistics", RunDefinition.EVALUATION, RunDefinition.ANALYSIS);
 
-  record Admitted(Run run, FederationConfig config, List<String> warnings) {}
+  /**
+   * @param config from which its topics are created
+   */
+  record Admitted(RunDefinition run, FederationConfig config, List<String> warnings) {}
 
   /** A submission that has passed the checks. */
   record Draft(
@@ -53,11 +63,9 @@ record RunAdmission(RunStore store, RunSettings settings, RunTopics topics, Rese
   }
 
   /**
-   * @param unfinished the runs that still have topics
    * @throws IllegalArgumentException if the submission is refused
    */
-  Draft check(Submission request, List<Run> unfinished) throws ConfigException, IOException {
-    requireRoom(unfinished);
+  Draft check(Submission request) throws ConfigException, IOException {
     require(
         TASKS.contains(String.valueOf(request.task())),
         "the server needs a newer release for this kind of run");
@@ -81,7 +89,6 @@ record RunAdmission(RunStore store, RunSettings settings, RunTopics topics, Rese
     if (researcher != null) {
       settings.requireNoHiddenParameters(request.settings());
     }
-    topics.membership().refresh();
     List<String> sites = sites(request);
     boolean trains = request.task().equals(RunDefinition.TRAINING);
     Map<String, String> given = settings.resolve(request.settings(), sites.size(), trains);
@@ -109,7 +116,19 @@ record RunAdmission(RunStore store, RunSettings settings, RunTopics topics, Rese
     return new Draft(sites, openers, resolved, config);
   }
 
-  private void requireRoom(List<Run> unfinished) {
+  /** Whom a submission would involve. */
+  FeatureQueries.Query members(Submission request) throws ConfigException {
+    List<String> sites = sites(request);
+    Map<String, String> asked = Objects.requireNonNullElse(request.settings(), Map.of());
+    Protection.Kind kind = RunSettings.protection(settings.resolve(asked, sites.size(), false));
+    return new FeatureQueries.Query(
+        sites, kind == Protection.Kind.MASKED ? topics.membership().openers() : List.of());
+  }
+
+  /**
+   * @param unfinished the runs that still have topics. Hold the manager's lock
+   */
+  void requireRoom(List<Run> unfinished) {
     require(
         unfinished.size() < MAX_UNFINISHED,
         "%d runs are unfinished or suspended, which is the limit: wait for some, or stop or delete them",
@@ -170,12 +189,12 @@ record RunAdmission(RunStore store, RunSettings settings, RunTopics topics, Rese
     }
     FederationConfig ofTopics =
         settings.validate(RunPatience.ofTopics(resolved, config), sites.size());
-    return new Admitted(store.create(definition, request), ofTopics, warnings);
+    return new Admitted(definition, ofTopics, warnings);
   }
 
   /** A site that has never reported is assumed to have every feature. */
   private boolean lacks(String site, String feature) {
-    Outbox report = topics.mailboxes().report(site);
+    Outbox report = reports.apply(site);
     return report != Outbox.EMPTY && !report.features().contains(feature);
   }
 
@@ -183,7 +202,8 @@ record RunAdmission(RunStore store, RunSettings settings, RunTopics topics, Rese
     return content == null ? null : Digest.ofContent(content, 0, content.length).toHex();
   }
 
-  List<String> sites(Submission request) {
+  private List<String> sites(Submission request) {
+    topics.membership().refresh();
     List<String> requested = Objects.requireNonNullElse(request.sites(), List.of());
     List<String> enrolled =
         topics.membership().sites().stream()
@@ -247,8 +267,13 @@ record RunAdmission(RunStore store, RunSettings settings, RunTopics topics, Rese
     return openers;
   }
 
-  /** Refuses to leave out sites that the run does not have, or that it cannot do without. */
-  static void requireViableWithout(Run run, List<String> absent, RunSettings settings)
+  /**
+   * Refuses to leave out sites that the run does not have, or that it cannot do without.
+   *
+   * @param current the run's {@link Run#current}, so that this needs no lock
+   */
+  static void requireViableWithout(
+      Run run, RunDefinition current, List<String> absent, RunSettings settings)
       throws ConfigException, IOException {
     for (String site : absent) {
       require(
@@ -262,7 +287,7 @@ record RunAdmission(RunStore store, RunSettings settings, RunTopics topics, Rese
         !run.definition().task().equals(RunDefinition.ANALYSIS) || !run.hasCompletedRound(),
         "run %d has sums of all its sites, and a sum without some would reveal their values: bring them back, or submit the analysis again with --sites",
         run.id());
-    RunDefinition rest = run.current().without(absent);
+    RunDefinition rest = current.without(absent);
     int fewest = rest.openers().isEmpty() ? 1 : Masks.FEWEST_CONTRIBUTORS;
     require(
         rest.sites().size() >= fewest,

@@ -5,18 +5,17 @@ import anabranch.job.config.ConfigException;
 import anabranch.job.config.FederationConfig;
 import anabranch.kafka.security.Role;
 import anabranch.protocol.Internal;
-import anabranch.protocol.message.Protection;
-import anabranch.protocol.privacy.ExactSum;
 import anabranch.server.dashboard.Dashboard;
 import anabranch.server.runs.RunStatus.State;
 import java.io.IOException;
+import java.io.InterruptedIOException;
 import java.io.PrintWriter;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
-import java.util.Comparator;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -26,9 +25,14 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
 import org.apache.flink.util.FileUtils;
 
-/** The durable queue of runs. It starts those whose sites are ready, in the order of submission. */
+/**
+ * The durable queue of runs. It starts those whose sites are ready, in the order of submission.
+ * While a request holds its lock, it uses only the run store: no broker, no Flink and no other
+ * file.
+ */
 @Internal
 public final class RunManager implements AutoCloseable {
   /** The audit record's name for the manager itself. */
@@ -59,9 +63,19 @@ public final class RunManager implements AutoCloseable {
 
   private final SiteList sites;
   private final OpenRounds rounds;
+  private final RunIntake intake;
+  private final FeatureQueries queries = new FeatureQueries();
+
+  /**
+   * Taken before the manager's lock. Two resumptions could each leave enough sites, but not both.
+   */
+  private final Object resuming = new Object();
+
+  /** The id of the stored run whose topics are being created, or 0. */
+  private int creating;
 
   /** Null until it is needed, so that a server without enrolled sites opens no connection. */
-  private RunTopics topics;
+  private volatile RunTopics topics;
 
   /** Null until a run has started or the warm-up has. */
   private volatile Future<?> warmUp;
@@ -73,8 +87,7 @@ public final class RunManager implements AutoCloseable {
   private long sitesDueAt = System.nanoTime();
   private long changedAt = System.nanoTime();
 
-  private RunManager(RunStore store, RunHost host, PrintWriter out)
-      throws IOException, ConfigException {
+  RunManager(RunStore store, RunHost host, PrintWriter out) throws IOException, ConfigException {
     this.store = store;
     this.host = host;
     RunSettings settings = new RunSettings(host.settings(), host.jobKey());
@@ -85,6 +98,7 @@ public final class RunManager implements AutoCloseable {
         new ActiveRun.Context(host, settings, keys, Executors.newCachedThreadPool(), audit, out);
     this.sites = new SiteList(store.folder().resolve(SiteList.FILE));
     this.rounds = new OpenRounds(host.admin(), context.threads(), out);
+    this.intake = new RunIntake(this, store, settings, host);
     for (Run run : store.all(this::warn)) {
       hasRuns = true;
       if (run.status().released) {
@@ -146,97 +160,68 @@ public final class RunManager implements AutoCloseable {
     return closed;
   }
 
-  private RunTopics topics() {
+  void requireOpen() {
     if (closed) {
       throw new IllegalStateException("the server is stopping");
     }
+  }
+
+  private RunTopics topics() {
+    requireOpen();
     if (topics == null) {
       topics = new RunTopics(context.settings().server(), host);
     }
     return topics;
   }
 
-  /**
-   * Creates a run and its topics. The caller publishes the model, and then calls {@link #enqueue}.
-   *
-   * @param researcher null for the operator, who has no {@code upload} either
-   */
-  synchronized RunAdmission.Admitted submit(
-      Submission request, Labels labels, Researcher researcher, String upload)
-      throws ConfigException, IOException {
-    labels.check();
-    RunAdmission.Admitted admitted =
-        admission(researcher).admit(request, preview(request, researcher), upload);
-    Run run = admitted.run();
-    active.put(run.id(), new ActiveRun(run, context));
+  RunIntake intake() {
+    return intake;
+  }
+
+  /** A member's newest report. It does not wait for the manager's lock. */
+  Outbox report(String member) {
+    return topics == null ? Outbox.EMPTY : topics.mailboxes().report(member);
+  }
+
+  /** Shows the runs that still have topics. */
+  synchronized void inspect(Consumer<List<Run>> reader) {
+    reader.accept(runs());
+  }
+
+  /** Stores a run, which {@link #activate} must follow. */
+  synchronized Run create(RunDefinition definition, Submission request) throws IOException {
+    requireOpen();
+    Run run = store.create(definition, request);
+    creating = run.id();
+    return run;
+  }
+
+  /** Sites are offered a run only once it has topics. A run that is not whole is discarded. */
+  synchronized void activate(Run run, boolean isWhole) throws IOException {
+    creating = 0;
     hasRuns = true;
-    try {
-      audit()
-          .record(run.definition().submitter(), "submitted", run.id(), run.definition().summary());
-      run.status().name = labels.name();
-      run.status().tags = labels.tags();
-      active.get(run.id()).save();
-      topics.create(run, admitted.config(), request);
-    } catch (IOException | RuntimeException e) {
-      discard(run.id(), SERVER);
-      throw e;
-    }
-    if (researcher == null) {
-      admitted.warnings().addAll(Suspensions.warnings(runs()));
-    }
-    if (store.isDrained()) {
-      admitted.warnings().add(DRAINED);
-    }
+    active.put(run.id(), new ActiveRun(run, context));
     wake();
-    return admitted;
-  }
-
-  synchronized RunAdmission.Draft preview(Submission request, Researcher researcher)
-      throws ConfigException, IOException {
-    return admission(researcher).check(request, runs());
-  }
-
-  private RunAdmission admission(Researcher researcher) {
-    return new RunAdmission(store, context.settings(), topics(), researcher);
-  }
-
-  /**
-   * Returns the features of this server, the unmasking servers and the sites that a submission
-   * would select, or null for a member that has never reported. Such a site gets its mailbox now,
-   * so a later call may have its answer.
-   */
-  synchronized Map<String, Object> features(Submission request, Researcher researcher)
-      throws IOException, ConfigException {
-    topics().membership().refresh();
-    List<String> sites = admission(researcher).sites(request);
-    topics.mailboxes().open(sites);
-    for (String site : sites) {
-      topics.admitToMailbox(site, Role.SITE);
+    if (!isWhole) {
+      discard(run.id(), SERVER);
+    } else if (topics != null) {
+      topics.adopt(run);
     }
-    Map<String, String> settings = Objects.requireNonNullElse(request.settings(), Map.of());
-    List<String> openers =
-        RunSettings.protection(context.settings().resolve(settings, sites.size(), false))
-                == Protection.Kind.MASKED
-            ? topics.membership().openers()
-            : List.of();
-    topics.mailboxes().open(openers);
-    for (String opener : openers) {
-      topics.admitToMailbox(opener, Role.OPENER);
-    }
-    tick();
-    return Map.of(
-        "sites", featuresOf(sites),
-        "openers", featuresOf(openers),
-        "server", List.of(ExactSum.FEATURE));
   }
 
-  private Map<String, List<String>> featuresOf(List<String> members) {
-    Map<String, List<String>> features = new TreeMap<>();
-    for (String member : members) {
-      Outbox report = topics.mailboxes().report(member);
-      features.put(member, report == Outbox.EMPTY ? null : report.features());
+  synchronized List<String> warnings(Researcher researcher) {
+    List<String> all =
+        new ArrayList<>(researcher == null ? Suspensions.warnings(runs()) : List.of());
+    if (store.isDrained()) {
+      all.add(DRAINED);
     }
-    return features;
+    return all;
+  }
+
+  synchronized void ask(FeatureQueries.Query query) {
+    requireOpen();
+    queries.add(query);
+    wake();
   }
 
   synchronized void enqueue(int id) throws IOException {
@@ -259,14 +244,38 @@ public final class RunManager implements AutoCloseable {
     }
   }
 
-  synchronized void resume(int id, List<String> without, String savepoint, String who)
+  /**
+   * @param savepoint from which a suspended run's job starts instead of its checkpoint, or null
+   */
+  void resume(int id, List<String> without, String savepoint, String who)
       throws IOException, ConfigException {
+    synchronized (resuming) {
+      Run run;
+      RunDefinition current;
+      synchronized (this) {
+        run = resumable(id, without, savepoint).run();
+        current = run.current();
+      }
+      if (!without.isEmpty()) {
+        RunAdmission.requireViableWithout(run, current, without, context.settings());
+      }
+      if (savepoint != null) {
+        host.jobs().startNextFrom(savepoint, current.federation(), run.checkpoints());
+      }
+      synchronized (this) {
+        resumable(id, without, savepoint).resume(without, who);
+        saveAndWake(id);
+      }
+    }
+  }
+
+  private ActiveRun resumable(int id, List<String> without, String savepoint) throws IOException {
     RunAdmission.require(
         !statusOf(id).released,
         "run %d has ended for good. To continue from its model, submit it again with --from %1$d",
         id);
-    active.get(id).resume(without, savepoint, who);
-    saveAndWake(id);
+    active.get(id).requireResumable(without, savepoint);
+    return active.get(id);
   }
 
   /** Starts or ends a drain. Returns the runs that still use the clusters. */
@@ -309,7 +318,16 @@ public final class RunManager implements AutoCloseable {
     return Researcher.mayBeNamed(who) ? who : "the " + who;
   }
 
+  /** Gives up the lock while the run's topics are being created. */
   private RunStatus statusOf(int id) throws IOException {
+    try {
+      while (creating != 0 && creating == id) {
+        wait();
+      }
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+      throw new InterruptedIOException("interrupted while run %d was being created".formatted(id));
+    }
     RunStatus status = (active.containsKey(id) ? active.get(id).run() : store.get(id)).status();
     RunAdmission.require(
         status.released || active.containsKey(id),
@@ -333,11 +351,12 @@ public final class RunManager implements AutoCloseable {
     try {
       while (!closed) {
         try {
-          if (!active.isEmpty()) {
+          if (!active.isEmpty() || !queries.isEmpty()) {
             tick();
           }
           warned = "";
         } catch (IOException | RuntimeException e) {
+          queries.fail(e);
           if (!closed && !warned.equals(ActiveRun.message(e))) {
             warn("runs are held up; retrying: " + ActiveRun.message(e));
           }
@@ -355,6 +374,7 @@ public final class RunManager implements AutoCloseable {
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
     } finally {
+      queries.fail(new IllegalStateException("the server is stopping"));
       active.values().forEach(ActiveRun::detach);
       rounds.close();
       if (topics != null) {
@@ -427,7 +447,11 @@ public final class RunManager implements AutoCloseable {
   }
 
   private void tick() throws IOException {
+    if (!queries.isEmpty()) {
+      topics().membership().expire();
+    }
     topics().membership().refreshIfOld();
+    queries.openMailboxes(topics);
     topics
         .mailboxes()
         .open(
@@ -436,6 +460,7 @@ public final class RunManager implements AutoCloseable {
                 .distinct()
                 .toList());
     topics.mailboxes().poll(Duration.ZERO);
+    queries.answer(topics.mailboxes());
     active.values().forEach(each -> each.advance(topics));
     boundSuspensions();
     schedule();
@@ -477,45 +502,10 @@ public final class RunManager implements AutoCloseable {
       }
       return;
     }
-    List<ActiveRun> ready =
-        active.values().stream()
-            .filter(ActiveRun::isReady)
-            .sorted(Comparator.comparingLong(each -> each.run().status().queuedAt))
-            .toList();
-    for (ActiveRun next : ready) {
-      List<ActiveRun> running = active.values().stream().filter(ActiveRun::hasSlot).toList();
-      List<String> willing =
-          next.run().sitesIn(Outbox.Entry.READY, Outbox.Entry.RUNNING, Outbox.Entry.FINISHED);
-      List<String> busy =
-          running.size() >= host.maxRuns()
-              ? List.of()
-              : willing.stream().filter(site -> isBusy(site, running)).toList();
-      if (running.size() < host.maxRuns()
-          && willing.size() - busy.size() >= next.run().current().neededSites()) {
-        next.start();
-        warmUp = Objects.requireNonNullElse(warmUp, CompletableFuture.completedFuture(null));
-        wake();
-        continue;
-      }
-      next.run().status().reason =
-          busy.isEmpty()
-              ? "waiting for another run to end (--max-runs %d)".formatted(host.maxRuns())
-              : "waiting for another run to end at %s (max_runs in site.yaml)"
-                  .formatted(String.join(", ", busy));
-      running.forEach(ActiveRun::yieldIfStalled);
+    if (new RunQueue(host.maxRuns(), site -> report(site).maxRuns()).schedule(active.values())) {
+      warmUp = Objects.requireNonNullElse(warmUp, CompletableFuture.completedFuture(null));
+      wake();
     }
-  }
-
-  private boolean isBusy(String site, List<ActiveRun> running) {
-    return running.stream()
-            .map(each -> each.run().status().sites.get(site))
-            .filter(
-                entry ->
-                    entry != null
-                        && List.of(Outbox.Entry.READY, Outbox.Entry.RUNNING)
-                            .contains(entry.state()))
-            .count()
-        >= topics.mailboxes().report(site).maxRuns();
   }
 
   private void offer(List<Run> runs) throws IOException {
@@ -561,9 +551,12 @@ public final class RunManager implements AutoCloseable {
   @Override
   public void close() throws IOException {
     closed = true;
-    gateway.close();
+    if (gateway != null) {
+      gateway.close();
+    }
     boolean interrupted = Thread.interrupted();
     try (lock) {
+      intake.close();
       Files.deleteIfExists(store.folder().resolve(RunRoutes.ENDPOINT));
       thread.join(TimeUnit.SECONDS.toMillis(STOP_SECONDS));
       if (warmUp != null) {

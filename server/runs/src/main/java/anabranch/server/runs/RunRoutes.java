@@ -152,13 +152,16 @@ final class RunRoutes implements RunSource {
     if (route.equals("submit")) {
       Labels labels = Documents.decode("the request", body, Labels.class);
       RunAdmission.Admitted admitted =
-          manager.submit(
-              Documents.decode("the request", body, Submission.class), labels, null, null);
+          manager
+              .intake()
+              .submit(Documents.decode("the request", body, Submission.class), labels, null, null);
       ObjectNode answer = Documents.JSON.valueToTree(labels);
       return answer.put("id", admitted.run().id()).putPOJO("warnings", admitted.warnings());
     }
     if (route.equals("features")) {
-      return manager.features(Documents.decode("the request", body, Submission.class), null);
+      return manager
+          .intake()
+          .features(Documents.decode("the request", body, Submission.class), null);
     }
     if (route.equals("drain") || route.equals("undrain")) {
       return Map.of("busy", manager.drain(route.equals("drain")));

@@ -80,6 +80,11 @@ final class RunTopics implements AutoCloseable {
       mailboxes.write(
           names.app(run.id()), "input".getBytes(StandardCharsets.UTF_8), request.input());
     }
+  }
+
+  /** Takes note of a run that another instance has just created, so that its roster is empty. */
+  void adopt(Run run) {
+    membership.expire();
     rosters.put(run.id(), new HashMap<>());
   }
 

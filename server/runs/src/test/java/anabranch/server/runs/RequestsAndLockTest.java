@@ -1,0 +1,161 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.server.runs;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import anabranch.client.topic.KafkaConnection;
+import java.io.OutputStream;
+import java.io.PrintWriter;
+import java.io.Writer;
+import java.lang.management.ManagementFactory;
+import java.lang.management.MonitorInfo;
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.net.Socket;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.Callable;
+import java.util.concurrent.FutureTask;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.DisabledOnOs;
+import org.junit.jupiter.api.condition.OS;
+import org.junit.jupiter.api.io.TempDir;
+
+/** A request that waits for a broker, a file or Flink leaves the manager's lock to others. */
+class RequestsAndLockTest {
+  private static final Submission REQUEST =
+      new Submission(
+          "training", null, "risk", new byte[0], List.of(), List.of(), Map.of(), null, null);
+
+  @TempDir Path folder;
+  private ServerSocket silentBroker;
+  private RunStore store;
+  private RunManager manager;
+  private final List<String> locksWhileAskingFlink = new ArrayList<>();
+
+  @BeforeEach
+  void startManagerWithASuspendedRun() throws Exception {
+    silentBroker = new ServerSocket(0, 50, InetAddress.getByName("127.0.0.1"));
+    silentBroker.setSoTimeout(120_000);
+    String address = "127.0.0.1:" + silentBroker.getLocalPort();
+    store = new RunStore(folder.resolve(RunStore.NAME));
+    Run run = TestRuns.store(store, 1, List.of("north", "south"), Map.of());
+    run.status().suspend("a site has failed");
+    run.status().state = run.status().outcome;
+    run.save();
+    Map<String, String> server = new HashMap<>(TestRuns.SERVER);
+    server.put("kafka.bootstrap-servers", address);
+    Files.writeString(folder.resolve("secret"), "a");
+    server.put("kafka.properties.client.rack", "${file:%s}".formatted(folder.resolve("secret")));
+    RunJobs jobs =
+        new RunJobs() {
+          @Override
+          public Job start(Map<String, String> settings, Path checkpoints, boolean hasBegun) {
+            throw new AssertionError("the manager's thread is not running");
+          }
+
+          @Override
+          public void cancel(String federation, Path checkpoints) {}
+
+          @Override
+          public void startNextFrom(String savepoint, String federation, Path checkpoints) {
+            locksWhileAskingFlink.addAll(locksOf(Thread.currentThread()));
+          }
+        };
+    KafkaConnection admin = new KafkaConnection(address);
+    RunHost host = new RunHost(server, admin, false, List.of(), jobs, null, 1, "test");
+    manager = new RunManager(store, host, new PrintWriter(Writer.nullWriter()));
+  }
+
+  @AfterEach
+  void stop() throws Exception {
+    manager.close();
+    silentBroker.close();
+  }
+
+  private static List<String> locksOf(Thread thread) {
+    var info = ManagementFactory.getThreadMXBean().dumpAllThreads(true, false);
+    return Stream.of(info)
+        .filter(each -> each.getThreadName().equals(thread.getName()))
+        .flatMap(each -> Stream.of(each.getLockedMonitors()))
+        .map(MonitorInfo::getClassName)
+        .toList();
+  }
+
+  private static Thread start(Callable<?> request) {
+    Thread thread = new Thread(new FutureTask<>(request), "request-" + System.nanoTime());
+    thread.setDaemon(true);
+    thread.start();
+    return thread;
+  }
+
+  private void stopsARunWhileTheBrokerIsSilentTo(Callable<?> request) throws Exception {
+    Thread thread = start(request);
+    try (Socket unanswered = silentBroker.accept()) {
+      assertThat(unanswered.getInputStream().read()).isNotNegative();
+      assertThat(locksOf(thread)).doesNotContain(RunManager.class.getName());
+      manager.stop(1, AuditLog.OPERATOR);
+      assertThat(store.get(1).status().state).isEqualTo(RunStatus.State.STOPPED);
+    } finally {
+      thread.interrupt();
+      thread.join();
+    }
+  }
+
+  @Test
+  void previewWaitsForTheBrokerAlone() throws Exception {
+    stopsARunWhileTheBrokerIsSilentTo(() -> manager.intake().preview(REQUEST, null));
+  }
+
+  @Test
+  void submissionWaitsForTheBrokerAlone() throws Exception {
+    stopsARunWhileTheBrokerIsSilentTo(
+        () -> manager.intake().submit(REQUEST, new Labels(null, null), null, null));
+  }
+
+  @Test
+  void questionAboutFeaturesWaitsForTheBrokerAlone() throws Exception {
+    stopsARunWhileTheBrokerIsSilentTo(() -> manager.intake().features(REQUEST, null));
+  }
+
+  @Test
+  void resumptionWaitsForFlinkAlone() throws Exception {
+    manager.resume(1, List.of(), "s3://bucket/savepoint", AuditLog.OPERATOR);
+
+    assertThat(locksWhileAskingFlink).doesNotContain(RunManager.class.getName());
+    assertThat(store.get(1).status().state).isEqualTo(RunStatus.State.QUEUED);
+  }
+
+  @Test
+  @DisabledOnOs(OS.WINDOWS)
+  void resumptionWaitsForAFileAloneAndDoesNotUndoAStop() throws Exception {
+    Path secret = folder.resolve("secret");
+    Files.delete(secret);
+    assertThat(new ProcessBuilder("mkfifo", secret.toString()).start().waitFor()).isZero();
+    Thread thread =
+        start(
+            () -> {
+              manager.resume(1, List.of("south"), null, AuditLog.OPERATOR);
+              return null;
+            });
+    // This returns once the request has opened the pipe.
+    try (OutputStream pipe = Files.newOutputStream(secret)) {
+      assertThat(locksOf(thread)).doesNotContain(RunManager.class.getName());
+      manager.stop(1, AuditLog.OPERATOR);
+      Files.delete(secret);
+      Files.writeString(secret, "a");
+      pipe.write('a');
+    }
+    thread.join();
+
+    assertThat(store.get(1).status().state).isEqualTo(RunStatus.State.STOPPED);
+    assertThat(store.get(1).status().leftOut).isEmpty();
+  }
+}
