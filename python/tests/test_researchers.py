@@ -208,6 +208,21 @@ def test_a_limited_researcher_learns_nothing_of_other_sites(study):
         bob.submit(study.app, start_from=study.both.id)
 
 
+@pytest.mark.full
+def test_a_run_from_the_model_of_other_sites_stays_hidden_once_that_is_deleted(study):
+    first = study.runs.submit(study.app, {"training.extra.padding": 300_000}, sites=["east"],
+                              start_from=study.both)
+    assert study.ended(first).state == "finished"
+    second = study.runs.submit(study.app, {"training.extra.padding": 300_000}, sites=["east"],
+                               start_from=first)
+    study.runs.delete(first)
+    assert study.of("alice").wait(second, PATIENCE).state == "finished"
+    assert second.id not in [run.id for run in study.of("bob").list()]
+    with pytest.raises(AnabranchError, match=f"there is no run {second.id}:"):
+        study.of("bob").show(second)
+    study.runs.delete(second)
+
+
 def test_limits_and_the_servers_settings_are_refused_before_a_run_exists(study):
     bob, before = study.of("bob"), study.runs.audit_log()
     with pytest.raises(AnabranchError, match="at least 1.16 MiB, and your limit is 1.00"):

@@ -59,7 +59,14 @@ public record Researcher(
   }
 
   boolean sees(Run run) {
-    return run.definition().sites().stream().allMatch(this::sees) && !run.isTentative();
+    return sees(run.definition()) && !run.isTentative();
+  }
+
+  /** Whoever has submitted a run has had its inputs, even if their sites are no longer known. */
+  boolean sees(RunDefinition run) {
+    Lineage all = run.allSites();
+    return all.sites().stream().allMatch(this::sees)
+        && (!all.incomplete() || sites.isEmpty() || name.equals(run.submitter()));
   }
 
   boolean owns(Run run) {

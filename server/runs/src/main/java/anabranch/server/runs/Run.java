@@ -14,6 +14,7 @@ import java.util.stream.Stream;
 record Run(Path folder, RunDefinition definition, RunStatus status) {
   static final String DEFINITION = "run.json";
   static final String STATUS = "status.json";
+  static final String INPUT = "input.json";
   static final String RESULT = "result.json";
 
   static Run read(Path folder) throws IOException {
@@ -34,6 +35,10 @@ record Run(Path folder, RunDefinition definition, RunStatus status) {
 
   Topics topics() {
     return new Topics(definition.federation());
+  }
+
+  Path input() {
+    return folder.resolve(INPUT);
   }
 
   Path reports() {

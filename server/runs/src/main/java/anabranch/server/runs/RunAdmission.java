@@ -42,7 +42,10 @@ record RunAdmission(
 
   private static final List<String> TASKS =
       List.of(
-          RunDefinition.TRAINING, "statistics", RunDefinition.EVALUATION, RunDefinition.ANALYSIS);
+          RunDefinition.TRAINING,
+          RunDefinition.STATISTICS,
+          RunDefinition.EVALUATION,
+          RunDefinition.ANALYSIS);
 
   /**
    * @param config from which its topics are created
@@ -179,7 +182,9 @@ record RunAdmission(
             new RunDefinition.Origin(
                 researcher == null ? AuditLog.OPERATOR : researcher.name(),
                 upload,
-                request.statistics()));
+                request.statistics()),
+            null);
+    definition = new RunSources(store).admit(definition, request.input(), researcher);
 
     List<String> warnings = new ArrayList<>(ConfigWarnings.atStartup(config));
     ConfigWarnings.ofStopMetric(config).ifPresent(warnings::add);

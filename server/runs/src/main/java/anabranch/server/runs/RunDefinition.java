@@ -8,6 +8,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
@@ -21,6 +22,7 @@ import java.util.stream.Stream;
  * @param settings the keys that the run sets or has inherited
  * @param effective every key with its value, without secrets
  * @param origin null for a run of release 0.3
+ * @param lineage null unless it {@link #hasSources}. Releases 0.3 and 0.4 have stored none
  */
 record RunDefinition(
     int id,
@@ -37,7 +39,8 @@ record RunDefinition(
     Map<String, String> effective,
     String from,
     String submittedAt,
-    @JsonInclude(JsonInclude.Include.NON_NULL) Origin origin) {
+    @JsonInclude(JsonInclude.Include.NON_NULL) Origin origin,
+    @JsonInclude(JsonInclude.Include.NON_NULL) Lineage lineage) {
 
   /**
    * @param upload the id that a researcher's command has chosen, or null for the operator's run
@@ -47,6 +50,7 @@ record RunDefinition(
   record Origin(String submitter, String upload, Integer statistics) {}
 
   static final String TRAINING = "training";
+  static final String STATISTICS = "statistics";
   static final String EVALUATION = "evaluation";
 
   static final String ANALYSIS = "analysis";
@@ -66,11 +70,45 @@ record RunDefinition(
     return origin == null ? AuditLog.OPERATOR : origin.submitter();
   }
 
+  private boolean hasApp() {
+    return !code.equals(Digest.ofContent(new byte[0], 0, 0).toHex());
+  }
+
+  /** The run whose weights or fitted model it was given. An app may also evaluate a file. */
+  Optional<Integer> modelRun() {
+    return Optional.ofNullable(from)
+        .filter(label -> label.matches(hasApp() ? "\\d{1,9}:\\w+" : "\\d{1,9}"))
+        .map(label -> Integer.valueOf(label.split(":")[0]));
+  }
+
+  /** Whether its input is the result of a statistics run. */
+  boolean hasStatistics() {
+    return input != null && (task.equals(TRAINING) || task.equals(EVALUATION) && hasApp());
+  }
+
+  /** Empty also if release 0.3 has submitted it. */
+  Optional<Integer> statisticsRun() {
+    return Optional.ofNullable(origin).map(Origin::statistics);
+  }
+
+  boolean hasSources() {
+    return modelRun().isPresent() || hasStatistics();
+  }
+
+  /** Its own sites, and those of its sources. */
+  Lineage allSites() {
+    return Lineage.of(sites)
+        .plus(Objects.requireNonNullElse(lineage, hasSources() ? Lineage.UNKNOWN : Lineage.NONE));
+  }
+
+  RunDefinition with(Lineage traced) {
+    return copy(sites, settings, effective, traced);
+  }
+
   /** For the audit record. */
   String summary() {
-    boolean hasApp = !code.equals(Digest.ofContent(new byte[0], 0, 0).toHex());
     return "%s, %s, %sat %s"
-        .formatted(task, app, hasApp ? "code " + code + ", " : "", String.join(", ", sites));
+        .formatted(task, app, hasApp() ? "code " + code + ", " : "", String.join(", ", sites));
   }
 
   List<String> members() {
@@ -94,6 +132,11 @@ record RunDefinition(
       all.put(key, Integer.toString(Math.min(left.size(), Integer.parseInt(all.get(key)))));
       own.put(key, all.get(key));
     }
+    return copy(left, own, all, lineage);
+  }
+
+  private RunDefinition copy(
+      List<String> left, Map<String, String> own, Map<String, String> all, Lineage traced) {
     return new RunDefinition(
         id,
         uid,
@@ -109,7 +152,8 @@ record RunDefinition(
         all,
         from,
         submittedAt,
-        origin);
+        origin,
+        traced);
   }
 
   /** The app's own settings. */

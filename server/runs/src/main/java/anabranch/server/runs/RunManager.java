@@ -99,6 +99,7 @@ public final class RunManager implements AutoCloseable {
     this.sites = new SiteList(store.folder().resolve(SiteList.FILE));
     this.rounds = new OpenRounds(host.admin(), context.threads(), out);
     this.intake = new RunIntake(this, store, settings, host);
+    new RunSources(store).recordMissing(this::warn);
     for (Run run : store.all(this::warn)) {
       hasRuns = true;
       if (run.status().released) {

@@ -101,7 +101,7 @@ public record RunStore(Path folder) {
     Path draft = Files.createDirectory(emptyScratch());
     Directories.syncFile(Files.write(draft.resolve("app.tar"), request.archive()));
     if (request.input() != null) {
-      Directories.syncFile(Files.write(draft.resolve("input.json"), request.input()));
+      Directories.syncFile(Files.write(draft.resolve(Run.INPUT), request.input()));
     }
     Documents.write(draft.resolve(Run.DEFINITION), definition);
     Documents.write(draft.resolve(Run.STATUS), new RunStatus());

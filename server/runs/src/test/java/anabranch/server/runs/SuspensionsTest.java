@@ -38,6 +38,7 @@ class SuspensionsTest {
             Map.of(),
             null,
             "",
+            null,
             null);
     runs.add(new Run(Path.of("unused"), definition, status));
     return status;
