@@ -53,7 +53,7 @@ class LowRankSum:
         terms = Terms.of(plan)
         assert terms
         self._terms, self._seed, self._pieces = terms, terms.seed_of(segment), terms.pieces(manifest, segment)
-        self._directions, count = Directions.read(content, self._pieces, terms.rank), word_count(self._pieces)
+        self._directions, count = Directions.read(content, self._pieces, terms.tag), word_count(self._pieces)
         total = sum((unpack(part["values"], count, terms.bits) for part in parts
                      if part["valueCode"][0] == HIDDEN), np.zeros(count, np.int64))
         self._sums = masks.opened(
@@ -116,7 +116,7 @@ def next_directions(sums: Integers, pieces: list[Piece], old: Directions, max_ex
         added = piece.rows * piece.columns // words.shape[2]
         scales.append(max(MIN_SCALE, min(scale, 4 * max_exponent + 2 * (added - 1).bit_length())))
         vectors.append(_rounded(words[0]) if piece.rank else before)
-    return Directions(old.rank, min(old.saturated + 1, 127) if is_beyond else 0, scales, vectors)
+    return Directions(old.tag, min(old.saturated + 1, 127) if is_beyond else 0, scales, vectors)
 
 
 def _rounded(sums: Integers) -> Integers:

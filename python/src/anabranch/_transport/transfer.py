@@ -15,7 +15,7 @@ from anabranch._wire import block_marks
 from anabranch._wire.features import max_deadline_millis
 from anabranch._wire.records import Fields
 from anabranch.codec._bounded_error import error_of
-from anabranch.codec._shared_low_rank import is_asked as is_low_rank
+from anabranch.codec._shared_low_rank import Terms, word_count
 from anabranch.errors import Away
 
 LINE_SECONDS = 30  # between two printed lines about one transfer
@@ -101,6 +101,7 @@ class Transfers(Observer):
         self._downloaded_at = self._training_seconds = 0.0
         self._download_seconds = 0.0  # of the latest download, which the next version will need again
         self._manifest: Fields = {}
+        self._upload_bytes = 0  # estimated once per download, because that takes a while for a large model
         self._warned: set[str] = set()
 
     def follow(self, plan: Fields | None) -> None:
@@ -116,7 +117,7 @@ class Transfers(Observer):
     def downloading(self, manifest: Fields) -> Iterator[Transfer]:
         """Observes a download."""
         transfer = self._begin("download")
-        self._manifest = manifest
+        self._manifest, self._upload_bytes = manifest, 0
         try:
             yield transfer
         finally:
@@ -207,7 +208,8 @@ class Transfers(Observer):
             return
         seconds = transfer.total / transfer.rate
         if transfer.direction == "download":
-            needed = seconds + upload_bytes(self._plan, self._manifest) / transfer.rate
+            self._upload_bytes = self._upload_bytes or upload_bytes(self._plan, self._manifest)
+            needed = seconds + self._upload_bytes / transfer.rate
             what = "with the upload, not counting training"
         else:
             needed = self._download_seconds + self._training_seconds + seconds
@@ -235,9 +237,10 @@ def upload_bytes(plan: Fields, manifest: Fields) -> int:
     """Estimates an update's size from its values alone. Tensors that only this site freezes count too."""
     encoding = plan["encoding"]
     trained = set(plan["assignment"]["trainBlocks"]) - block_marks.marked(manifest)
-    elements = sum(segment["length"] for segment in manifest["segments"] if segment["block"] in trained)
-    if is_low_rank(plan):
-        return elements // 8
+    segments = [segment for segment in manifest["segments"] if segment["block"] in trained]
+    elements = sum(segment["length"] for segment in segments)
+    if terms := Terms.of(plan):
+        return sum(word_count(terms.pieces(manifest, segment)) for segment in segments) * terms.bits // 8
     if error := error_of(encoding):
         return int(elements * math.log2(1 / error) / 8)
     return int(elements * encoding["fraction"] * VALUE_BITS.get(encoding["value"], encoding["bits"]) / 8)

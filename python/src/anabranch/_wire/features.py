@@ -5,7 +5,7 @@ from __future__ import annotations
 from anabranch._wire.records import Fields
 
 FEATURES = ("skip-reports", "rollback", "buffer-range", "schemas", "tensor-lists", "lookahead",
-            "fixed-uploads", "packed", "link-rates")
+            "fixed-uploads", "packed", "link-rates", "lr2")
 PROVISIONAL = "provisional-count"  # a feature only of a site that has not counted its rows yet
 _EVALUATOR = "evaluator"  # a feature only of a site that does not train
 PREFIX = "anabranch."  # of the keys in a plan's training.extra that are reserved for the protocol

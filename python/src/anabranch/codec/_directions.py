@@ -88,31 +88,32 @@ def orthonormal(vectors: Integers) -> Doubles:
 class Directions:
     """Each list has an entry per grid: one for a whole piece, and else its rows' and its columns'.
 
+    tag: the rank and the layout that they belong to
     saturated: the rounds in a row in which a site's values were far beyond a range
     vectors: as many rows as the piece's rank. A row of zeros stands for random signs
     """
 
-    rank: int
+    tag: int
     saturated: int
     scales: list[int]
     vectors: list[Integers]
 
     @staticmethod
-    def read(content: bytes, pieces: list[Piece], rank: int) -> Directions:
-        """No content, or that of another rank, gives the directions of a first round."""
+    def read(content: bytes, pieces: list[Piece], tag: int) -> Directions:
+        """No content, or that with another tag, gives the directions of a first round."""
         shapes = [(piece.rank, side) for piece in pieces for side in piece.sides]
-        if content[:1] != bytes([rank]):
-            return Directions(rank, 0, [FIRST_SCALE] * len(shapes), [np.zeros(s, np.int64) for s in shapes])
+        if content[:1] != bytes([tag]):
+            return Directions(tag, 0, [FIRST_SCALE] * len(shapes), [np.zeros(s, np.int64) for s in shapes])
         ends = np.cumsum([HEADER_BYTES + 2 * len(shapes), *map(math.prod, shapes)])
         require(len(content) == ends[-1], "LENGTH", f"directions of {len(content)} bytes, not {ends[-1]}")
         scales = np.frombuffer(content[HEADER_BYTES:ends[0]], "<i2").tolist()
         require(MIN_SCALE <= min(scales) and max(scales) <= MAX_SCALE, "PARAMETER", "a scale is out of range")
         parts = np.split(np.frombuffer(content, np.int8).astype(np.int64), ends[:-1])[1:]
-        return Directions(rank, content[1], scales,
+        return Directions(tag, content[1], scales,
                           [part.reshape(shape) for part, shape in zip(parts, shapes, strict=True)])
 
     def content(self) -> bytes:
-        return b"".join([bytes([self.rank, self.saturated]), np.array(self.scales, "<i2").tobytes(),
+        return b"".join([bytes([self.tag, self.saturated]), np.array(self.scales, "<i2").tobytes(),
                          *(each.astype(np.int8).tobytes() for each in self.vectors)])
 
     def basis(self, grid: int, seed: int) -> Doubles:

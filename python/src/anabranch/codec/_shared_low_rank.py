@@ -12,16 +12,17 @@ import numpy as np
 
 from anabranch._wire.features import PREFIX
 from anabranch._wire.records import Fields
-from anabranch.codec._bounded_error import shapes
-from anabranch.codec._directions import Directions, Doubles, Integers, Piece, pieces_of, range_of
+from anabranch.codec._directions import Directions, Doubles, Integers, Piece, range_of
+from anabranch.codec._low_rank_layout import FIRST_LAYOUT, NEWEST_LAYOUT, pieces_in
 from anabranch.codec.refusal import Refused
 from anabranch.codec.splitmix import draw
 from anabranch.codec.values import Floats
 from anabranch.errors import SitOut
 
 NAME = "shared-low-rank"
-TERMS, DIRECTIONS = PREFIX + "low-rank", PREFIX + "directions"
-MAX_RANK, MAX_SITES = 64, 1000
+LAYOUT_FEATURE = "low-rank-layout-2"  # of a standing site, an unmasking server and the server
+TERMS, DIRECTIONS, LAYOUT = PREFIX + "low-rank", PREFIX + "directions", PREFIX + "low-rank-layout"
+DEFAULT_RANK, MAX_RANK, MAX_SITES = 14, 64, 1000
 # A site votes for the first of these changes of a scale with which its values would have fitted.
 STEPS = (-48, -32, -20, -12, -8, -6, -4, -2, 0, 2, 4, 8, 16, 28, 48)
 CHECK_WORDS = 8  # their sum is 0 unless a mask was wrong
@@ -33,6 +34,12 @@ def is_asked(plan: Fields) -> bool:
     return bool(plan["encoding"].get("preset", "").startswith(NAME + "("))
 
 
+def rank_of(preset: str) -> int | None:
+    """None for another preset."""
+    found = re.fullmatch(NAME + r"(?:\((\d{1,2})\))?", preset)
+    return int(found[1] or DEFAULT_RANK) if found else None
+
+
 class Terms(NamedTuple):
     """What a plan fixes for all its sites. total_weight: of the sites that may answer"""
 
@@ -41,6 +48,7 @@ class Terms(NamedTuple):
     total_weight: int
     max_exponent: int
     seed: int
+    layout: int = FIRST_LAYOUT
 
     @staticmethod
     def of(plan: Fields) -> Terms | None:
@@ -51,7 +59,16 @@ class Terms(NamedTuple):
         terms = re.fullmatch(r"([1-9]\d{0,17}),(-?\d{1,2})", plan["training"]["extra"].get(TERMS, ""))
         if not (rank and terms and 0 < int(rank[1]) <= MAX_RANK and 0 < len(plan["cohort"]) <= MAX_SITES):
             raise SitOut(f"the plan's terms for {NAME} are malformed")
-        return Terms(int(rank[1]), len(plan["cohort"]), int(terms[1]), int(terms[2]), plan["seed"])
+        layout = plan["training"]["extra"].get(LAYOUT, str(FIRST_LAYOUT))
+        if layout not in (str(FIRST_LAYOUT), str(NEWEST_LAYOUT)):
+            raise SitOut(f"the plan's layout of {NAME} needs a newer release: upgrade")
+        return Terms(int(rank[1]), len(plan["cohort"]), int(terms[1]), int(terms[2]), plan["seed"],
+                     int(layout))
+
+    @property
+    def tag(self) -> int:
+        """The first byte of the directions that fit these terms."""
+        return self.rank | (self.layout != FIRST_LAYOUT) << 7
 
     @property
     def bits(self) -> int:
@@ -71,7 +88,7 @@ class Terms(NamedTuple):
         return self.base // 2 + self.half * weight // (2 * self.total_weight)
 
     def pieces(self, manifest: Fields, segment: Fields) -> list[Piece]:
-        return pieces_of(shapes(manifest, segment), self.rank)
+        return pieces_in(manifest, segment, self.rank, self.layout)
 
     def seed_of(self, segment: Fields) -> int:
         return draw(self.seed, segment["index"])
@@ -103,7 +120,7 @@ class LowRankEncoder:
             raise SitOut("this site weighs more than the plan's total weight")
         pieces, seed = self.terms.pieces(self._manifest, segment), self.terms.seed_of(segment)
         try:
-            directions = Directions.read(self._published(segment["index"]), pieces, self.terms.rank)
+            directions = Directions.read(self._published(segment["index"]), pieces, self.terms.tag)
         except Refused as problem:
             raise SitOut(f"the directions of segment {segment['index']} are malformed: {problem}") from None
         words: list[Integers] = []
