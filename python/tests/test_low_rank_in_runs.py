@@ -20,7 +20,8 @@ import numpy as np
 
 
 def make_model(extra):
-    return {"matrix": np.zeros((200, 700), np.float32), "bias": np.zeros(200, np.float32)}
+    return {"matrix": np.zeros((200, 700), np.float32), "bias": np.zeros(200, np.float32),
+            "head": np.zeros((25, 200), np.float32)}
 
 
 def load_data(paths, extra):
@@ -65,8 +66,10 @@ def study(tmp_path_factory):
 def test_every_round_completes_with_about_a_bit_per_parameter(study):
     reports = study.undisturbed.reports()
 
-    assert [(each["outcome"], each["note"]) for each in reports] == [("COMPLETED", "")] * 5
-    assert 8 * reports[-1]["contributions"][0]["payloadBytes"] < 1.2 * 200 * 701
+    assert [each["outcome"] for each in reports] == ["COMPLETED"] * 5
+    assert "is lossy" in reports[0]["note"] and [each["note"] for each in reports[1:]] == [""] * 4
+    head = 25 * 200  # sent whole, in one byte per value
+    assert 0.8 * 200 * 701 < 8 * (reports[-1]["contributions"][0]["payloadBytes"] - head) < 1.2 * 200 * 701
 
 
 def test_killed_processes_and_lost_directions_change_no_bit(study):

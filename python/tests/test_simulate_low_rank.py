@@ -9,6 +9,7 @@ import numpy as np
 import pytest
 from offline_site import optional
 from test_frozen import SAMPLES, observe
+from test_low_rank_accuracy import ROUNDS, SITES, Classification
 from test_simulate import built
 
 import anabranch
@@ -19,7 +20,7 @@ torch = optional("torch")
 pytestmark = pytest.mark.skipif(bool(built()), reason="the jars are not built")
 PLAIN = {"encoding.preset": "shared-low-rank"}
 MASKED = PLAIN | {"protection.kind": "masked"}
-SHAPES = {"two segments": (300, 600), "narrow": (8, 3, 300), "bias": (600,), "scalar": (1,), "long": (5000,)}
+SHAPES = {"two segments": (300, 600), "narrow": (8, 300, 3), "bias": (600,), "scalar": (1,), "long": (5000,)}
 
 
 def arrays():
@@ -42,6 +43,20 @@ def test_masks_change_no_bit_and_the_auditor_recomputes_everything():
         assert values.any() and np.array_equal(values, masked.results["north"].model[name])
     sent = max(each["payloadBytes"] for each in masked.reports[-1]["contributions"])
     assert sent < 0.05 * 4 * sum(values.size for values in arrays().values())
+
+
+@pytest.mark.full
+def test_a_masked_classifier_reaches_the_accuracy_of_dense_fedavg():
+    task = Classification(77, 384, 3)
+
+    def fit(model, ask, sites):
+        model["head"] += task.change(model["head"].ravel(), int(sites[0])).reshape(task.shape)
+
+    result = anabranch.simulate(
+        {"head": np.zeros(task.shape, np.float32)}, fit, [(np.full(9, site),) for site in range(SITES)],
+        rounds=ROUNDS, test=lambda _: 0.0, settings=MASKED, quiet=True, alone=False)["site-1"]
+
+    assert task.accuracy(result.model["head"]) > task.dense() - 1
 
 
 @pytest.mark.full
@@ -68,7 +83,8 @@ class Quadratic:
 
     def errors(self, settings, rounds=60):
         """The distance to the optimum over that of the start, and the warnings."""
-        model = {"matrix": np.zeros((192, 192), np.float32), "bias": np.zeros(192, np.float32)}
+        model = {"matrix": np.zeros((192, 192), np.float32), "bias": np.zeros(192, np.float32),
+                 "head": np.zeros((2, 192), np.float32)}  # or the matrix would be sent whole
         with warnings.catch_warnings(record=True) as warned:
             warnings.simplefilter("always")
             model = anabranch.simulate(

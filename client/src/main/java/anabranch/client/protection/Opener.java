@@ -8,6 +8,7 @@ import anabranch.protocol.codec.Reference;
 import anabranch.protocol.codec.SegmentUpdate;
 import anabranch.protocol.codec.TransformCode;
 import anabranch.protocol.lowrank.LowRankSum;
+import anabranch.protocol.lowrank.SharedLowRank;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.ClientUpdate;
 import anabranch.protocol.message.Noise;
@@ -115,7 +116,9 @@ public final class Opener {
             .map(segment -> share(asking, manifest, segment, seeds))
             .toList();
     Map<String, Double> support = new HashMap<>(Map.of(MaskedBuffers.SUPPORT_METRIC, 1.0));
-    LowRankSum.of(plan).ifPresent(sum -> support.put(LowRankSum.SUPPORT_METRIC, 1.0));
+    LowRankSum.of(plan)
+        .ifPresent(
+            sum -> support.put(LowRankSum.SUPPORT_METRIC, (double) SharedLowRank.NEWEST_LAYOUT));
     if (isExactSum) {
       support.put(ExactSum.SUPPORT_METRIC, 1.0);
     }

@@ -40,7 +40,7 @@ public final class Directions {
   /** Of a direction's integers. Rounding them turns it by about 11 degrees. */
   private static final double SPREAD = 1.5;
 
-  private final int rank;
+  private final byte tag;
   private final List<Grid> grids;
   private final int[] scales;
 
@@ -50,17 +50,17 @@ public final class Directions {
   private int saturated;
 
   /**
-   * @param stored null, or that of another rank, gives the directions of a first round
+   * @param stored null, or that of another rank or layout, gives the directions of a first round
    */
-  Directions(int rank, List<Grid> grids, Bytes stored) {
-    this.rank = rank;
+  Directions(int rank, int layout, List<Grid> grids, Bytes stored) {
+    tag = (byte) (layout == SharedLowRank.FIRST_LAYOUT ? rank : rank | 0x80);
     this.grids = grids;
     scales = new int[grids.size()];
     vectors = new long[grids.size()][][];
     Arrays.fill(scales, FIRST_SCALE);
     Arrays.setAll(vectors, grid -> new long[grids.get(grid).rank()][grids.get(grid).side()]);
     ByteBuffer content = stored == null ? null : littleEndian(stored.toArray());
-    if (content != null && content.get() == rank) {
+    if (content != null && content.get() == tag) {
       saturated = content.get();
       for (int grid = 0; grid < scales.length; grid++) {
         scales[grid] = content.getShort();
@@ -157,7 +157,7 @@ public final class Directions {
           HEADER_BYTES + Short.BYTES * index,
           (short) Math.max(MIN_SCALE, Math.min(scale, 4 * maxExponent + 2 * root)));
     }
-    content.put(0, (byte) rank);
+    content.put(0, tag);
     content.put(1, (byte) (isBeyond ? Math.min(saturated + 1, Byte.MAX_VALUE) : 0));
     return Bytes.of(content.array());
   }

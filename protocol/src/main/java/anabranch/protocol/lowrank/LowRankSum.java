@@ -25,18 +25,32 @@ import java.util.stream.IntStream;
  * @param maxExponent bounds the ranges of the next round
  * @param seed of the plan
  * @param keepsDirections false if the round starts again from random directions
+ * @param layout decides which tensors are sent whole; the state of release 0.4 has 0 for the first
  */
 @Internal
 public record LowRankSum(
-    int rank, int sites, long totalWeight, int maxExponent, long seed, boolean keepsDirections) {
+    int rank,
+    int sites,
+    long totalWeight,
+    int maxExponent,
+    long seed,
+    boolean keepsDirections,
+    int layout) {
 
   /** Names the published directions, so that masks are bound to them. */
   public static final String DIRECTIONS = PlanExtras.PREFIX + "directions";
 
-  /** By which an unmasking server says that it knows these words. */
+  /**
+   * By which an unmasking server says that it knows these words. Its value is the newest layout.
+   */
   public static final String SUPPORT_METRIC = "sharedLowRank";
 
   private static final String TERMS = PlanExtras.PREFIX + "low-rank";
+  private static final String LAYOUT = TERMS + "-layout";
+
+  public LowRankSum {
+    layout = Math.max(layout, SharedLowRank.FIRST_LAYOUT);
+  }
 
   /**
    * @param mean the weighted mean of the segment's changes
@@ -46,8 +60,15 @@ public record LowRankSum(
 
   /** The directions are filled in when the plan is announced. */
   public static TrainingSettings declare(
-      TrainingSettings training, long totalWeight, int maxExponent, boolean keepsDirections) {
+      TrainingSettings training,
+      long totalWeight,
+      int maxExponent,
+      boolean keepsDirections,
+      int layout) {
     TrainingSettings terms = training.withExtra(TERMS, totalWeight + "," + maxExponent);
+    if (layout != SharedLowRank.FIRST_LAYOUT) {
+      terms = terms.withExtra(LAYOUT, Integer.toString(layout));
+    }
     return keepsDirections ? terms.withExtra(DIRECTIONS, "") : terms;
   }
 
@@ -70,6 +91,11 @@ public record LowRankSum(
         || plan.cohort().size() > SharedLowRank.MAX_SITES) {
       throw new IllegalArgumentException("the plan's terms for shared-low-rank are malformed");
     }
+    String layout = plan.training().extra().getOrDefault(LAYOUT, "1");
+    if (!layout.matches("[12]")) {
+      throw new IllegalArgumentException(
+          "the plan's layout of shared-low-rank needs a newer release: upgrade");
+    }
     String[] numbers = terms.split(",");
     return Optional.of(
         new LowRankSum(
@@ -78,7 +104,8 @@ public record LowRankSum(
             Long.parseLong(numbers[0]),
             Integer.parseInt(numbers[1]),
             plan.seed(),
-            plan.training().extra().containsKey(DIRECTIONS)));
+            plan.training().extra().containsKey(DIRECTIONS),
+            Integer.parseInt(layout)));
   }
 
   public int bits() {
@@ -86,7 +113,7 @@ public record LowRankSum(
   }
 
   public int words(ModelManifest manifest, Segment segment) {
-    return new SharedLowRank(rank).words(manifest, segment);
+    return new SharedLowRank(rank).words(manifest, segment, layout);
   }
 
   /**
@@ -122,8 +149,8 @@ public record LowRankSum(
             .anyMatch(i -> sums[i] != 0)) {
       return Optional.empty();
     }
-    List<Grid> grids = new SharedLowRank(rank).grids(manifest, segment);
-    Directions directions = new Directions(rank, grids, keepsDirections ? stored : null);
+    List<Grid> grids = new SharedLowRank(rank).grids(manifest, segment, layout);
+    Directions directions = new Directions(rank, layout, grids, keepsDirections ? stored : null);
     long own = SplitMix64.longAt(seed, segment.index());
     double[] mean = new double[segment.length()];
     double[][] ofRows = null;

@@ -5,8 +5,11 @@ import anabranch.protocol.Internal;
 import anabranch.protocol.codec.BoundedError;
 import anabranch.protocol.codec.EncodingSettings;
 import anabranch.protocol.model.ModelManifest;
+import anabranch.protocol.model.Role;
 import anabranch.protocol.model.Segment;
+import anabranch.protocol.model.Tensor;
 import java.util.ArrayList;
+import java.util.Iterator;
 import java.util.List;
 import java.util.Optional;
 
@@ -22,15 +25,25 @@ public record SharedLowRank(int rank) {
   public static final int DEFAULT_RANK = 14;
   public static final int MAX_RANK = 64;
 
+  /** That of release 0.4, which lowers the rank of narrow matrices. */
+  public static final int FIRST_LAYOUT = 1;
+
+  /** Sends narrow matrices and output layers whole. */
+  public static final int NEWEST_LAYOUT = 2;
+
+  /** By which the members of submitted runs say that they know {@link #NEWEST_LAYOUT}. */
+  public static final String LAYOUT_FEATURE = "low-rank-layout-2";
+
   /** With more, the exact products of a sum would overflow. */
   public static final int MAX_SITES = 1000;
 
   /** Their sum is 0 unless a mask was wrong. */
   static final int CHECK_WORDS = 8;
 
+  static final int FULL_RANK_FROM = 96;
+
   private static final int WHOLE_UP_TO = 4096;
   private static final int PRECISE_UP_TO = 128;
-  private static final int FULL_RANK_FROM = 96;
 
   /**
    * Values that are rounded to one step: a whole tensor, or the coefficients of a matrix's rows or
@@ -66,8 +79,18 @@ public record SharedLowRank(int rank) {
   }
 
   /** The number of words in which a client sends a parameter segment. */
-  public int words(ModelManifest manifest, Segment segment) {
-    return CHECK_WORDS + grids(manifest, segment).stream().mapToInt(Grid::words).sum();
+  public int words(ModelManifest manifest, Segment segment, int layout) {
+    return CHECK_WORDS + grids(manifest, segment, layout).stream().mapToInt(Grid::words).sum();
+  }
+
+  /** Whether it matters to this model which layout a round has. */
+  public boolean layoutsDiffer(ModelManifest manifest) {
+    return manifest.segments().stream()
+        .filter(segment -> segment.role() != Role.BUFFER)
+        .anyMatch(
+            segment ->
+                !grids(manifest, segment, FIRST_LAYOUT)
+                    .equals(grids(manifest, segment, NEWEST_LAYOUT)));
   }
 
   /** The width of a word, which leaves each of so many clients about six bits. */
@@ -75,14 +98,17 @@ public record SharedLowRank(int rank) {
     return Math.max(Byte.SIZE, 6 + Integer.SIZE - Integer.numberOfLeadingZeros(sites - 1));
   }
 
-  List<Grid> grids(ModelManifest manifest, Segment segment) {
+  List<Grid> grids(ModelManifest manifest, Segment segment, int layout) {
     List<Grid> grids = new ArrayList<>();
+    Iterator<Tensor> tensors = manifest.tensorsOf(segment).iterator();
     for (BoundedError.Shape shape : BoundedError.shapes(manifest, segment, null)) {
+      Tensor tensor = tensors.next();
       int size = shape.rows() * shape.columns();
       int sides = shape.rows() + shape.columns();
       // A narrow matrix gets a lower rank, so that it takes no more bits per element than others.
       int own = Math.min(rank, -Math.floorDiv(-rank * size, FULL_RANK_FROM * sides));
-      if (size > Math.max(WHOLE_UP_TO, 2 * own * sides)) {
+      if (size > Math.max(WHOLE_UP_TO, 2 * own * sides)
+          && (layout == FIRST_LAYOUT || !WholeTensors.include(tensor, manifest, rank))) {
         grids.add(new Grid(own, shape.rows(), shape.columns(), 1));
         grids.add(new Grid(own, shape.columns(), shape.rows(), 1));
       } else {

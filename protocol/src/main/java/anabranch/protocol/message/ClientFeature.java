@@ -39,7 +39,11 @@ public enum ClientFeature {
   /** Reports a slow network link in its updates, if the plan says that the job understands that. */
   LINK_RATES,
   /** Only evaluates: it is never selected for training, and counts in no training quorum. */
-  EVALUATOR;
+  EVALUATOR,
+  /**
+   * Follows or refuses a plan with layout 2 of {@code shared-low-rank}. Agents have little room.
+   */
+  LR2;
 
   private static final String MARKER = " features=";
   private static final int MAX_AGENT_LENGTH = 256;

@@ -34,7 +34,7 @@ class LowRankSumTest {
                       new TensorShape("bias", List.of(70), Role.PARAMETER),
                       new TensorShape("row", List.of(1, 4100), Role.PARAMETER)))));
   private static final Segment SEGMENT = MANIFEST.segments().get(0);
-  private static final LowRankSum TERMS = new LowRankSum(14, 3, 30, 64, 5, true);
+  private static final LowRankSum TERMS = new LowRankSum(14, 3, 30, 64, 5, true, 1);
 
   private final SplittableRandom random = new SplittableRandom(1);
 
@@ -88,7 +88,9 @@ class LowRankSumTest {
     assertThat(open(sum, 30)).isEmpty();
   }
 
-  /** Random words keep voting for larger ranges, and the rank and the cohort change in between. */
+  /**
+   * Random words keep voting for larger ranges, and the rank, layout and cohort change in between.
+   */
   @Test
   void noWordsLeadToAMeanThatIsNotFinite() {
     Bytes directions = null;
@@ -100,7 +102,8 @@ class LowRankSumTest {
               random.nextLong(1, 1L << 40),
               64,
               round,
-              true);
+              true,
+              round < 40 ? 1 : random.nextInt(1, 3));
       long[] sum = emptySum(terms);
       terms.add(sum, payload(terms), 1);
       LowRankSum.Result result = terms.open(MANIFEST, SEGMENT, sum, 1, directions).orElseThrow();

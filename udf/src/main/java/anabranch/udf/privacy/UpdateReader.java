@@ -239,12 +239,14 @@ public final class UpdateReader {
     }
   }
 
-  /** The width of the words depends on the plan, and is checked when they are added. */
+  /**
+   * The layout and the width of the words depend on the plan, and are checked when they are added.
+   */
   private void checkLowRank(SegmentUpdate part, Segment segment) throws MalformedUpdateException {
-    int words = lowRank.words(manifest, segment);
+    int words = lowRank.words(manifest, segment, SharedLowRank.NEWEST_LAYOUT);
     boolean fits =
-        IntStream.rangeClosed(SharedLowRank.bits(1), SharedLowRank.bits(SharedLowRank.MAX_SITES))
-            .anyMatch(bits -> part.values().length() == Hidden.packedBytes(words, bits));
+        hasWords(part, words)
+            || hasWords(part, lowRank.words(manifest, segment, SharedLowRank.FIRST_LAYOUT));
     if (!fits
         || !(part.valueCode() instanceof Hidden)
         || !(part.indexCode() instanceof Dense)
@@ -254,6 +256,11 @@ public final class UpdateReader {
           "segment %d does not have the %d words of %s, which needs a Python site of release 0.4 or later: upgrade it"
               .formatted(segment.index(), words, common.preset()));
     }
+  }
+
+  private static boolean hasWords(SegmentUpdate part, int words) {
+    return IntStream.rangeClosed(SharedLowRank.bits(1), SharedLowRank.bits(SharedLowRank.MAX_SITES))
+        .anyMatch(bits -> part.values().length() == Hidden.packedBytes(words, bits));
   }
 
   private boolean isSparseSum(Segment segment) {

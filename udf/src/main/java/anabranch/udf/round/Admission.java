@@ -230,6 +230,11 @@ final class Admission {
       // The site was restarted with an older release after the plan was made.
       refusals.reject(
           update, Rejection.WRONG_REFERENCE, "this round needs the wide buffer encoding");
+    } else if (!LowRankLayouts.knowsLayout(client, round.plan())) {
+      refusals.reject(
+          update,
+          Rejection.WRONG_REFERENCE,
+          "this round's layout of shared-low-rank needs a newer release than 0.4: upgrade the site");
     } else if (weights.isOverweight(update, client, round)) {
       UpdateWeight most = weights.capped(update, client, round);
       refusals.reject(

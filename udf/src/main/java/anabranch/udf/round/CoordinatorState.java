@@ -73,6 +73,7 @@ public final class CoordinatorState {
   final RunControl control;
   final RoundBackoff backoff;
   final RoundGrids grids;
+  final LowRankLayouts layouts;
   final RoundFeatures features;
 
   private final RunIdentity run;
@@ -97,6 +98,7 @@ public final class CoordinatorState {
     sections.add(control.bestScores());
     backoff = sections.add(new RoundBackoff(rounds, model, control));
     grids = sections.add(new RoundGrids());
+    layouts = sections.add(new LowRankLayouts(manifest));
     run = sections.add(new RunIdentity());
     sections.add(StateSection.of("stages", out -> stages.write(out), this::readStages));
     features =
@@ -127,6 +129,7 @@ public final class CoordinatorState {
   public static CoordinatorState fresh(ModelManifest manifest, List<Announcement> heads, long now) {
     CoordinatorState state = loading(manifest, heads, now);
     state.grids.startFresh();
+    state.layouts.startFresh();
     return state;
   }
 

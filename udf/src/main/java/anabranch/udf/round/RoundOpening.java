@@ -103,14 +103,24 @@ final class RoundOpening {
                     policy.round().maxDeadline())),
             policy,
             contributions);
+    String layoutNote = "";
     if (policy.isLowRank()) {
+      LowRankLayouts.Choice choice =
+          state.layouts.choose(
+              SharedLowRank.of(policy.encoding()).orElseThrow(),
+              eligible,
+              state.features.masking().withoutNewestLayout());
+      layoutNote = choice.note();
       training =
           LowRankSum.declare(
               training,
               totalWeight(cohort, maxWeight, cohort.size()),
               policy.bounds().parameters(),
               // A round may have failed because the directions are no longer on their topic.
-              state.backoff.failuresInRow() == 0);
+              state.backoff.failuresInRow() == 0,
+              choice.layout());
+    } else {
+      state.layouts.startFresh();
     }
     if (trained.stream().anyMatch(block -> ExactSum.isSummed(manifest, block))
         && policy.round().quorum() >= cohort.size()) {
@@ -167,6 +177,7 @@ final class RoundOpening {
             fit.note(),
             clamped,
             ranges.note(),
+            layoutNote,
             untrainable(divided),
             policy.privacy().protection().clip() > 0 ? "clipped by clients, unchecked" : ""),
         manifest);

@@ -142,7 +142,9 @@ final class SampleRecords {
     Optional<SharedLowRank> lowRank = SharedLowRank.of(encoding);
     if (lowRank.isPresent()) {
       int bits = SharedLowRank.bits(config.cohort().size());
-      Bytes words = Hidden.pack(new long[lowRank.get().words(manifest, segment)], bits);
+      Bytes words =
+          Hidden.pack(
+              new long[lowRank.get().words(manifest, segment, SharedLowRank.NEWEST_LAYOUT)], bits);
       return new SegmentUpdate(
           segment.index(),
           Reference.DELTA,

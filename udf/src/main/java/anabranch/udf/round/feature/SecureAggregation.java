@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.round.feature;
 
+import anabranch.protocol.Internal;
 import anabranch.protocol.message.ClientFeature;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.Protection;
@@ -15,6 +16,7 @@ import java.io.DataInputStream;
 import java.io.DataOutput;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -34,6 +36,9 @@ public final class SecureAggregation implements DeferringFeature, StateSection {
    * they do not, so that upgrading the job first costs no round.
    */
   private boolean wideBuffers;
+
+  /** Learned from their answers too. */
+  private List<Integer> withoutNewestLayout = List.of();
 
   /** Not stored: a round is reported in the same step in which it closes. */
   private Map<Long, List<Integer>> answeredByPlan = Map.of();
@@ -58,6 +63,12 @@ public final class SecureAggregation implements DeferringFeature, StateSection {
                 .map(context.registry()::get)
                 .allMatch(ClientFeature.BUFFER_RANGE::isDeclaredBy);
     return new ProtectedRanges(context.manifest(), settings, sitesSupportWide, wideBuffers);
+  }
+
+  /** The servers that keep {@code shared-low-rank} from its newest layout. */
+  @Internal
+  public List<Integer> withoutNewestLayout() {
+    return settings.privacy().kind() == Protection.Kind.MASKED ? withoutNewestLayout : List.of();
   }
 
   /** The tickets of the sum that the servers are asked to unmask; otherwise empty. */
@@ -140,6 +151,7 @@ public final class SecureAggregation implements DeferringFeature, StateSection {
     }
     answeredByPlan = Map.of(round.plan().planId(), unmasking.answered());
     wideBuffers = unmasking.showsWideSupport().orElse(wideBuffers);
+    withoutNewestLayout = unmasking.withoutNewestLayout().orElse(withoutNewestLayout);
     Failure failure =
         unmasking.isOpened() ? null : new Failure(RoundOutcome.NOT_OPENED, unmasking.note());
     end();
@@ -170,6 +182,10 @@ public final class SecureAggregation implements DeferringFeature, StateSection {
       unmasking.write(out);
     }
     out.writeBoolean(wideBuffers);
+    out.writeInt(withoutNewestLayout.size());
+    for (int server : withoutNewestLayout) {
+      out.writeInt(server);
+    }
   }
 
   @Override
@@ -177,5 +193,10 @@ public final class SecureAggregation implements DeferringFeature, StateSection {
     unmasking =
         in.readBoolean() ? Unmasking.read(context.openRound().get(), context.manifest(), in) : null;
     wideBuffers = in.readBoolean();
+    withoutNewestLayout = new ArrayList<>();
+    // The section of release 0.4 ends here.
+    for (int left = in.available() == 0 ? 0 : in.readInt(); left > 0; left--) {
+      withoutNewestLayout.add(in.readInt());
+    }
   }
 }

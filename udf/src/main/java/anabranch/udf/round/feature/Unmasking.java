@@ -2,6 +2,7 @@
 package anabranch.udf.round.feature;
 
 import anabranch.protocol.lowrank.LowRankSum;
+import anabranch.protocol.lowrank.SharedLowRank;
 import anabranch.protocol.message.Outcome;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.Ticket;
@@ -122,9 +123,16 @@ final class Unmasking {
             : LowRankSum.of(round.plan()).isPresent()
                 ? LowRankSum.SUPPORT_METRIC
                 : MaskedBuffers.SUPPORT_METRIC;
+    return answered(
+        support, LowRankSum.of(round.plan()).map(LowRankSum::layout).orElse(1), upgraded);
+  }
+
+  private List<Integer> answered(String support, int version, boolean upgraded) {
     return answers.keySet().stream()
         .filter(opener -> isWhole(answers.get(opener)))
-        .filter(opener -> answers.get(opener).metrics().containsKey(support) == upgraded)
+        .filter(
+            opener ->
+                answers.get(opener).metrics().getOrDefault(support, 0.0) >= version == upgraded)
         .toList();
   }
 
@@ -168,11 +176,30 @@ final class Unmasking {
     return outdated().isEmpty() ? Optional.empty() : Optional.of(false);
   }
 
+  /**
+   * The servers that keep {@code shared-low-rank} from its newest layout, which are none if enough
+   * others know it. Empty if the answers do not tell.
+   */
+  Optional<List<Integer>> withoutNewestLayout() {
+    if (LowRankSum.of(round.plan()).isEmpty()) {
+      return Optional.empty();
+    }
+    int newest = SharedLowRank.NEWEST_LAYOUT;
+    return answered(LowRankSum.SUPPORT_METRIC, newest, true).size() >= threshold()
+        ? Optional.of(List.of())
+        : Optional.of(answered(LowRankSum.SUPPORT_METRIC, newest, false))
+            .filter(older -> !older.isEmpty());
+  }
+
   /** Why the sum was not opened. */
   String note() {
     if (!outdated().isEmpty() && LowRankSum.of(round.plan()).isPresent()) {
-      return "unmasking servers %s do not support shared-low-rank: upgrade them"
-          .formatted(outdated());
+      return answered(LowRankSum.SUPPORT_METRIC, SharedLowRank.FIRST_LAYOUT, false).isEmpty()
+          ? ("unmasking servers %s do not support this layout of shared-low-rank: upgrade them. The"
+                  + " next rounds use the layout of release 0.4")
+              .formatted(outdated())
+          : "unmasking servers %s do not support shared-low-rank: upgrade them"
+              .formatted(outdated());
     }
     return outdated().isEmpty()
         ? ("%d unmasking servers are needed, and %d answered within protection.opening-deadline"
