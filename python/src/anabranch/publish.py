@@ -94,10 +94,11 @@ def publish(model: Any, where: str | os.PathLike[str] | Invitation, *, local: Co
 
 def _publish(model: Model, where: Invitation | _Recorder, schedule: str = _WHOLE,
              rounding: float | None = None,
-             **options: Any) -> None:
-    """schedule: the value of schedule.blocks"""
+             **options: Any) -> Fields:
+    """Returns the manifest. schedule: the value of schedule.blocks"""
     manifest = describe(model, schedule=schedule, **options)
     write(model, _first_version.with_rounding(manifest, rounding), where)
+    return manifest
 
 
 def _announced_schedule(where: Invitation) -> str:

@@ -68,7 +68,8 @@ class _Loop:
                  own_key: str, status: StatusFile, provenance: ProvenanceWatch) -> None:
         self._settings, self._folder, self._mailbox, self._supervisor = settings, folder, mailbox, supervisor
         self._backoff, self._provenance = Backoff(), provenance
-        self._identity = {"key": own_key, "features": [LAYOUT_FEATURE, _shared_low_rank.NAME, SUMS_FEATURE],
+        features = [LAYOUT_FEATURE, _shared_low_rank.NAME, _shared_low_rank.LAYOUT_FEATURE, SUMS_FEATURE]
+        self._identity = {"key": own_key, "features": features,
                           "release": installed_version(),
                           "heartbeatSeconds": HEARTBEAT_SECONDS}
         self._offers: list[Offer] | None = None

@@ -13,6 +13,7 @@ from anabranch._wire._session import OwnSession
 from anabranch._transport.block_cache import BlockCache
 from anabranch._memory.errors import TrainAgain
 from anabranch.codec import UpdateEncoder
+from anabranch.codec._low_rank_layout import FIRST_LAYOUT, FIRST_LAYOUT_COST, layouts_differ
 from anabranch.codec._shared_low_rank import LowRankEncoder, Terms
 from anabranch.codec.hooks import SegmentHooks
 from anabranch.errors import AnabranchError, Away, SitOut
@@ -116,6 +117,7 @@ class Client:
         self._manifest_digest = b""
         self._blocks = BlockCache(state.folder)
         self._directions = topics._directions = PublishedDirections(state.folder, PATIENCE)
+        self._has_compared_layouts = False
         self._writer = UpdateWriter(self.me, topics, state, self.uplink.signer, self._protector,
                                     self._method_store)
         self._reusable: _Work | None = None  # kept while the job may reopen its round
@@ -507,6 +509,11 @@ class Client:
             self.listener.say("the model was rolled back: residuals of earlier rounds are dropped, "
                               "local tensors are kept")
         terms = Terms.of(plan)
+        if terms and terms.layout == FIRST_LAYOUT and not self._has_compared_layouts:
+            self._has_compared_layouts = True
+            if layouts_differ(manifest, terms.rank):  # a server of release 0.4 does not say so
+                self._protector._warn_once(f"{FIRST_LAYOUT_COST}: the run began with that release, or the "
+                                           "server or another member still has it")
         low_rank = (LowRankEncoder(terms, manifest, self._directions_of(announcement, manifest))
                     if terms else None)
         encoder = UpdateEncoder(self.me, plan, manifest)

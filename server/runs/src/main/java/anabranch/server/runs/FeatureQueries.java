@@ -2,6 +2,7 @@
 package anabranch.server.runs;
 
 import anabranch.kafka.security.Role;
+import anabranch.protocol.lowrank.SharedLowRank;
 import anabranch.protocol.privacy.ExactSum;
 import java.io.IOException;
 import java.io.InterruptedIOException;
@@ -64,7 +65,7 @@ final class FeatureQueries {
               Map.of(
                   "sites", featuresOf(query.sites(), mailboxes),
                   "openers", featuresOf(query.openers(), mailboxes),
-                  "server", List.of(ExactSum.FEATURE)));
+                  "server", List.of(ExactSum.FEATURE, SharedLowRank.LAYOUT_FEATURE)));
     }
     open.clear();
   }

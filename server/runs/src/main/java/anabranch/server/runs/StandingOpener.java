@@ -8,6 +8,7 @@ import anabranch.client.topic.AccessRefusal;
 import anabranch.client.topic.ConnectionWatch;
 import anabranch.client.topic.KafkaConnection;
 import anabranch.protocol.Internal;
+import anabranch.protocol.lowrank.SharedLowRank;
 import anabranch.protocol.privacy.ExactSum;
 import anabranch.protocol.privacy.KeyGroup;
 import anabranch.protocol.privacy.OpenerIdentity;
@@ -163,7 +164,12 @@ public final class StandingOpener {
         services.remove(uid).interrupt();
       }
     }
-    return new Outbox(identity.publicIdentity(), 0, states, deals, List.of(ExactSum.FEATURE));
+    return new Outbox(
+        identity.publicIdentity(),
+        0,
+        states,
+        deals,
+        List.of(ExactSum.FEATURE, SharedLowRank.LAYOUT_FEATURE));
   }
 
   /** Returns empty until every server has contributed to the group's keys. */
