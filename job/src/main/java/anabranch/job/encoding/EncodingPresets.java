@@ -212,8 +212,8 @@ public final class EncodingPresets {
               List.of(new PresetParameter.SharedRank()),
               "shared-low-rank(14)",
               "Projections onto directions from the previous sum, on a common grid; Python sites only",
-              "About rank/13 at four sites",
-              "**Recommended** for [slow links under secure aggregation](#shared-low-rank)",
+              "At four sites, about rank/13 in wide matrices and 8 in others",
+              "For [slow links under secure aggregation](#shared-low-rank); can cost accuracy",
               "After Vogels et al., arXiv 1905.13727",
               given -> new SharedLowRank(given.whole()).settings()));
 

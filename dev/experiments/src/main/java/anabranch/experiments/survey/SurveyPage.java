@@ -77,6 +77,7 @@ record SurveyPage(Page page, Runs<SurveySettings> runs) {
         - Percentages are of FedAvg's bytes, and exclude the unmasking servers.
         - Seed 1 ran through Kafka and Flink. A shorter run there only shows that the setting works, and is in no figure.
         - Shared low rank and its FedAvg ran with Python sites, and count the bytes of the updates' payloads.
+          They used release 0.4. The preset now [sends this network whole](../presets.md#what-is-sent-whole), which takes a computed 0.29 of FedAvg's upload.
         - The other figures come from Java clients. `SurveyPythonITCase` trains Python clients with each setting, except SCALEFL
           (`test_simulate_stages.py`) and FedOpt (`test_simulate_sparse.py`).""");
     List<Double> counted = runs.differences(Survey.COUNTED_MASK, Survey.FEDAVG, Survey.MAIN);
