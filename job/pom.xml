@@ -179,6 +179,14 @@
                     <exclude>META-INF/versions/*/module-info.class</exclude>
                   </excludes>
                 </filter>
+                <!-- Ours take their place; see the execution "licenses". -->
+                <filter>
+                  <artifact>org.apache.kafka:kafka-clients</artifact>
+                  <excludes>
+                    <exclude>LICENSE</exclude>
+                    <exclude>NOTICE</exclude>
+                  </excludes>
+                </filter>
                 <!-- Its algorithms are called directly; these are three quarters of it. -->
                 <filter>
                   <artifact>org.bouncycastle:*</artifact>
@@ -194,6 +202,7 @@
                 <transformer implementation="org.apache.maven.plugins.shade.resource.ApacheLicenseResourceTransformer"/>
                 <transformer implementation="org.apache.maven.plugins.shade.resource.ApacheNoticeResourceTransformer">
                   <projectName>Anabranch</projectName>
+                  <copyright>Copyright 2026 The Anabranch authors</copyright>
                 </transformer>
                 <transformer implementation="org.apache.maven.plugins.shade.resource.ManifestResourceTransformer">
                   <mainClass>anabranch.job.Main</mainClass>
@@ -206,6 +215,28 @@
       <plugin>
         <artifactId>maven-antrun-plugin</artifactId>
         <executions>
+          <!-- Shading drops these files of the libraries. The texts for libraries whose jars
+               have none are in src/main/resources. -->
+          <execution>
+            <id>licenses</id>
+            <phase>prepare-package</phase>
+            <goals>
+              <goal>run</goal>
+            </goals>
+            <configuration>
+              <target>
+                <copy todir="${project.build.outputDirectory}">
+                  <fileset dir="${project.basedir}/.." includes="LICENSE,NOTICE"/>
+                </copy>
+                <copy tofile="${project.build.outputDirectory}/META-INF/licenses/kafka-clients.NOTICE" overwrite="true">
+                  <zipentry zipfile="${org.apache.kafka:kafka-clients:jar}" name="NOTICE"/>
+                </copy>
+                <copy tofile="${project.build.outputDirectory}/META-INF/licenses/bcprov-jdk18on.txt" overwrite="true">
+                  <zipentry zipfile="${org.bouncycastle:bcprov-jdk18on:jar}" name="META-INF/LICENSE.md"/>
+                </copy>
+              </target>
+            </configuration>
+          </execution>
           <execution>
             <id>job-jar-without-a-version</id>
             <phase>package</phase>
