@@ -6,6 +6,7 @@ import anabranch.protocol.storage.Directories;
 import anabranch.udf.operator.LocalCheckpoint;
 import java.io.File;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import org.apache.flink.api.common.JobID;
 import org.apache.flink.configuration.CheckpointingOptions;
@@ -214,7 +215,7 @@ public final class LocalCheckpoints implements CheckpointStorageFactory<Checkpoi
     private boolean isAborted(File other) {
       return other.getName().matches("chk-\\d{1,18}")
           && Long.parseLong(other.getName().substring("chk-".length())) < id
-          && !new File(other, FsCheckpointStorageAccess.METADATA_FILE_NAME).exists();
+          && Files.notExists(other.toPath().resolve(FsCheckpointStorageAccess.METADATA_FILE_NAME));
     }
   }
 }

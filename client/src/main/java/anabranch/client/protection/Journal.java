@@ -67,7 +67,7 @@ final class Journal {
 
   private List<String> lines() {
     try {
-      return file == null || !Files.exists(file)
+      return file == null || Files.notExists(file)
           ? List.of()
           : HeldFiles.retry(file, path -> Files.readAllLines(path, StandardCharsets.ISO_8859_1));
     } catch (IOException e) {

@@ -48,7 +48,7 @@ final class RunArchive {
   /** Completes a move that has begun, if there is one. */
   static void complete(Path directory) {
     Path marker = directory.resolve(MARKER);
-    if (!Files.exists(marker)) {
+    if (Files.notExists(marker)) {
       return;
     }
     try (DirectoryStream<Path> files = Files.newDirectoryStream(directory, FILES_OF_A_RUN)) {

@@ -131,7 +131,7 @@ final class StateDirectory implements VectorStore, AutoCloseable {
    */
   Optional<StoredState> read() {
     Path file = directory.resolve(STATE);
-    if (!Files.exists(file)) {
+    if (Files.notExists(file)) {
       return Optional.empty();
     }
     try {
@@ -177,7 +177,7 @@ final class StateDirectory implements VectorStore, AutoCloseable {
   /** Reads which run the state belongs to. */
   StoredRun readRun() {
     Path file = directory.resolve(RUN);
-    if (!Files.exists(file)) {
+    if (Files.notExists(file)) {
       return StoredRun.NONE;
     }
     try {

@@ -182,8 +182,9 @@ public final class LocalBroker implements AutoCloseable {
       boolean torn =
           Files.exists(bootstrap)
               && Files.size(bootstrap) == 0
-              && entries.noneMatch(Files::isDirectory);
-      if (Files.exists(identity) && !torn) {
+              && entries.allMatch(Files::isRegularFile);
+      // An identity that cannot be examined is kept, and Kafka reports the error.
+      if (!Files.notExists(identity) && !torn) {
         return;
       }
     }

@@ -7,6 +7,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.ServerSocket;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -46,6 +47,17 @@ class LocalBrokerTest {
           .hasStackTraceContaining("misspelt not present in metadata");
     }
     assertThat(directory).doesNotExist();
+  }
+
+  @Test
+  void unreadableIdentityIsNotReplaced(@TempDir Path directory) throws IOException {
+    // A link to itself stands for a failing disk.
+    Path identity = directory.resolve("meta.properties");
+    Files.createSymbolicLink(identity, identity);
+
+    assertThatThrownBy(() -> LocalBroker.start(LocalBrokerSettings.keptIn(directory)).close())
+        .isInstanceOf(BrokerStartException.class);
+    assertThat(identity).isSymbolicLink();
   }
 
   @Test

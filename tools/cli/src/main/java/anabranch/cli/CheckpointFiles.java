@@ -53,12 +53,12 @@ record CheckpointFiles(Path directory) {
    *     metadata
    */
   void verify() throws IOException {
-    if (!Files.isRegularFile(directory.resolve(METADATA))) {
+    if (Files.notExists(directory.resolve(METADATA))) {
       throw UnreadableStateException.damaged(METADATA + " is missing", null);
     }
     byte[] metadata = Files.readAllBytes(directory.resolve(METADATA));
     // A process that was killed has left no checksums.
-    if (Files.exists(directory.resolve(CHECKSUMS))) {
+    if (!Files.notExists(directory.resolve(CHECKSUMS))) {
       for (String line :
           Files.readAllLines(directory.resolve(CHECKSUMS), StandardCharsets.ISO_8859_1)) {
         verify(line);

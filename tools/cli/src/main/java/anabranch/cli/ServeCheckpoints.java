@@ -77,7 +77,10 @@ final class ServeCheckpoints {
     return newestOf(list(flink.resolve("checkpoints")));
   }
 
-  /** A checkpoint that has checksums was complete, even if it has lost its metadata since. */
+  /**
+   * A checkpoint that has checksums was complete, even if it has lost its metadata since. One that
+   * cannot be examined counts too, so that an older one does not silently take its place.
+   */
   static Optional<Path> newestOf(List<Path> jobs) throws IOException {
     List<Path> directories = new ArrayList<>();
     for (Path job : jobs) {
@@ -87,8 +90,8 @@ final class ServeCheckpoints {
         .filter(directory -> directory.getFileName().toString().matches("chk-\\d{1,18}"))
         .filter(
             directory ->
-                Files.exists(directory.resolve(CheckpointFiles.METADATA))
-                    || Files.exists(directory.resolve(CheckpointFiles.CHECKSUMS)))
+                !Files.notExists(directory.resolve(CheckpointFiles.METADATA))
+                    || !Files.notExists(directory.resolve(CheckpointFiles.CHECKSUMS)))
         .max(
             Comparator.comparingLong(
                 directory ->
@@ -257,7 +260,7 @@ final class ServeCheckpoints {
   }
 
   static List<Path> list(Path directory) throws IOException {
-    if (!Files.isDirectory(directory)) {
+    if (Files.notExists(directory) || Files.isRegularFile(directory)) {
       return List.of();
     }
     try (Stream<Path> entries = Files.list(directory)) {

@@ -65,7 +65,7 @@ record ServeFolder(Path path) {
    * @throws IOException if a newer release wrote the folder or its version cannot be read
    */
   void requireReadable() throws IOException {
-    if (!Files.exists(marker())) {
+    if (Files.notExists(marker())) {
       return;
     }
     JsonNode format;
@@ -90,7 +90,7 @@ record ServeFolder(Path path) {
 
   /** Whether no broker or job has ever stored anything here. */
   private boolean isNew() {
-    return !Files.exists(marker()) && !Files.exists(broker()) && !Files.exists(flink());
+    return Files.notExists(marker()) && Files.notExists(broker()) && Files.notExists(flink());
   }
 
   /**
@@ -99,7 +99,7 @@ record ServeFolder(Path path) {
    * @throws IOException if this release does not know them
    */
   List<HostDefault> defaults() throws IOException {
-    if (!Files.exists(marker())) {
+    if (Files.notExists(marker())) {
       return ServeDefaults.of(isNew() ? ServeDefaults.NEWEST : 0);
     }
     JsonNode edition = new ObjectMapper().readTree(Files.readAllBytes(marker())).path("defaults");
@@ -169,7 +169,7 @@ record ServeFolder(Path path) {
 
   /** Records the version, once a job has stored state in the folder. */
   void mark() throws IOException {
-    if (!Files.exists(marker())) {
+    if (Files.notExists(marker())) {
       replace(marker(), "{\"format\": %d}\n".formatted(FORMAT));
     }
   }

@@ -40,7 +40,7 @@ record ServeSecrets(
 
   /** Returns empty if the file does not exist. */
   static Optional<ServeSecrets> read(Path file) throws IOException {
-    if (!Files.exists(file)) {
+    if (Files.notExists(file)) {
       return Optional.empty();
     }
     try {
