@@ -169,6 +169,9 @@ def test_runs_survive_the_manager_and_the_whole_flink_cluster(study):
     undisturbed = study.ended(study.runs.submit(app, MOMENTUM, sites=SITES[:2]))
     assert study.running_jobs() == [f"anabranch: {run.federation}"]
     assert len(get_json(f"http://localhost:{study.web}/jobs")["jobs"]) == 2
+    uid = json.loads((run.folder / "run.json").read_text())["uid"]
+    assert working_job(study, run).startswith(uid)
+    assert (study.home("checkpoints") / f"{run.federation}-{uid}").is_dir()
 
     restart_flink(study)
     release(study)

@@ -191,9 +191,7 @@ final class ActiveRun {
   }
 
   void start() {
-    status.state = State.RUNNING;
-    status.reason = "";
-    status.startedAt = Objects.requireNonNullElse(status.startedAt, Instant.now().toString());
+    status.start();
   }
 
   /** Gives up the slot if the run cannot use it. It resumes from its checkpoint later. */
@@ -261,20 +259,22 @@ final class ActiveRun {
     awaited = "waiting for the sites";
   }
 
-  private void cancelJob() throws Exception {
-    context.host().jobs().cancel(run.definition().federation(), run.checkpoints());
+  RunJobs.Owner owner() {
+    // As a job shows them in Flink.
+    return run.owner(context.settings().server().publicSettings().get("kafka.bootstrap-servers"));
   }
 
   private void followJob() throws IOException, ConfigException, InterruptedException {
     if (watching == null && status.interruption != null) {
       // A job on another cluster may have outlived the last watch.
       JobWatch.End end = new JobWatch.End(State.QUEUED, status.interruption);
+      RunJobs.Owner owner = owner();
       watching =
           context
               .threads()
               .submit(
                   () -> {
-                    cancelJob();
+                    context.host().jobs().cancel(owner);
                     return end;
                   });
     } else if (watching == null) {
@@ -286,6 +286,7 @@ final class ActiveRun {
       watch =
           new JobWatch(
               run,
+              owner(),
               context.host(),
               settings,
               text -> context.out().printf("warning  run %d: %s%n", run.id(), text));
@@ -378,6 +379,7 @@ final class ActiveRun {
     watching = null;
     if (archiving == null) {
       boolean started = status.startedAt != null;
+      RunJobs.Owner owner = owner();
       boolean wanted = started && !status.deleted;
       archiving =
           context
@@ -385,7 +387,7 @@ final class ActiveRun {
               .submit(
                   () -> {
                     if (started) {
-                      cancelJob();
+                      context.host().jobs().cancel(owner);
                     }
                     return wanted ? new RunArchive(run, context.host().admin()).store() : null;
                   });

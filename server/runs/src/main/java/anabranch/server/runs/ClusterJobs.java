@@ -16,7 +16,6 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -27,7 +26,7 @@ import java.util.regex.Pattern;
 import org.apache.flink.util.FileUtils;
 
 /**
- * Runs jobs on a Flink session cluster through its REST API. A job is found by its name, so a
+ * Runs jobs on a Flink session cluster through its REST API. A job is found by its run's uid, so a
  * restarted manager never submits a second one.
  *
  * @param checkpointRoot below which each run has a directory
@@ -45,22 +44,21 @@ public record ClusterJobs(FlinkRest flink, Path jar, String checkpointRoot, List
           "\\b(Timeout|SocketTimeout|Connect|Disconnect|UnknownHost|NoRouteToHost|NoResourceAvailable)Exception\\b");
 
   @Override
-  public Job start(Map<String, String> settings, Path checkpoints, boolean hasBegun)
+  public Job start(Map<String, String> settings, Owner run, boolean hasBegun)
       throws IOException, InterruptedException {
-    String federation = settings.get("federation");
     Map<String, String> login = login(settings);
     Secrets secrets = new Secrets(login);
-    Optional<String> job = newestJob(federation);
+    Optional<String> job = newestJob(run);
     String id =
         job.isPresent() && !hasEnded(job.get())
             ? job.get()
-            : submit(settings, login, newestCheckpoint(federation, checkpoints), hasBegun);
+            : submit(run, settings, login, newestCheckpoint(run), hasBegun);
     return new Job() {
       private FlinkStatus last = FlinkStatus.of("INITIALIZING");
 
       @Override
       public FlinkStatus status() throws IOException, InterruptedException {
-        last = statusOf(id, new ClusterCheckpoints(checkpoints), secrets);
+        last = statusOf(id, new ClusterCheckpoints(run.checkpoints()), secrets);
         return last;
       }
 
@@ -136,6 +134,7 @@ public record ClusterJobs(FlinkRest flink, Path jar, String checkpointRoot, List
   }
 
   private String submit(
+      Owner run,
       Map<String, String> settings,
       Map<String, String> login,
       Optional<String> checkpoint,
@@ -147,8 +146,9 @@ public record ClusterJobs(FlinkRest flink, Path jar, String checkpointRoot, List
     login.forEach(
         (name, value) -> resolved.put("kafka.properties." + name, References.quote(value)));
     RunSettings.lines(resolved).forEach(line -> all.add("--set=" + line));
-    all.add("--set=checkpoint.dir=" + directory(settings.get("federation")) + "/checkpoints");
+    all.add("--set=checkpoint.dir=" + directory(run) + "/checkpoints");
     Map<String, Object> body = new HashMap<>();
+    body.put("jobId", new OwnJobs(flink, run).newId());
     checkpoint.ifPresent(path -> body.put("savepointPath", path));
     String uploaded;
     try (JobBundle bundle = JobBundle.of(jar, plugins)) {
@@ -166,13 +166,8 @@ public record ClusterJobs(FlinkRest flink, Path jar, String checkpointRoot, List
     }
   }
 
-  private Optional<String> newestJob(String federation) throws IOException {
-    List<JsonNode> jobs = new ArrayList<>();
-    flink.get("/jobs/overview").path("jobs").forEach(jobs::add);
-    return jobs.stream()
-        .filter(job -> job.path("name").asText().equals("anabranch: " + federation))
-        .max(Comparator.comparingLong(job -> job.path("start-time").asLong()))
-        .map(job -> job.path("jid").asText());
+  private Optional<String> newestJob(Owner run) throws IOException {
+    return new OwnJobs(flink, run).newest(mounted(run));
   }
 
   private String stateOf(String job) throws IOException {
@@ -183,12 +178,11 @@ public record ClusterJobs(FlinkRest flink, Path jar, String checkpointRoot, List
     return FlinkStatus.ENDED.contains(stateOf(job));
   }
 
-  /** Call this while the federation has no running job. */
-  private Optional<String> newestCheckpoint(String federation, Path folder)
-      throws IOException, InterruptedException {
-    ClusterCheckpoints notes = new ClusterCheckpoints(folder);
-    Optional<Path> mounted = mounted(federation);
-    Optional<String> job = newestJob(federation);
+  /** Call this while the run has no running job. */
+  private Optional<String> newestCheckpoint(Owner run) throws IOException, InterruptedException {
+    ClusterCheckpoints notes = new ClusterCheckpoints(run.checkpoints());
+    Optional<Path> mounted = mounted(run);
+    Optional<String> job = newestJob(run);
     if (job.isPresent() && (mounted.isEmpty() || stateOf(job.get()).equals("FINISHED"))) {
       awaitFinalDetails(job.get());
       notes.take(job.get(), statisticsOf(job.get(), flink.get("/jobs/" + job.get())));
@@ -214,26 +208,26 @@ public record ClusterJobs(FlinkRest flink, Path jar, String checkpointRoot, List
   }
 
   @Override
-  public void startNextFrom(String savepoint, String federation, Path checkpoints)
-      throws IOException {
-    new ClusterCheckpoints(checkpoints).prefer(savepoint, newestJob(federation).orElse(""));
+  public void startNextFrom(String savepoint, Owner run) throws IOException {
+    new ClusterCheckpoints(run.checkpoints()).prefer(savepoint, newestJob(run).orElse(""));
   }
 
-  private String directory(String federation) {
-    return checkpointRoot.replaceFirst("/+$", "") + "/" + federation;
+  private String directory(Owner run) {
+    String name = run.legacy() == null ? run.federation() + "-" + run.uid() : run.federation();
+    return checkpointRoot.replaceFirst("/+$", "") + "/" + name;
   }
 
   /** The run's directory, if it is on a file system that this machine shares with the cluster. */
-  private Optional<Path> mounted(String federation) {
-    return Optional.of(directory(federation))
+  private Optional<Path> mounted(Owner run) {
+    return Optional.of(directory(run))
         .filter(path -> path.startsWith("file:") || path.startsWith("/"))
         .map(FlinkPaths::toLocal)
         .filter(Files::isDirectory);
   }
 
   @Override
-  public void cancel(String federation, Path checkpoints) throws IOException, InterruptedException {
-    Optional<String> job = newestJob(federation);
+  public void cancel(Owner run) throws IOException, InterruptedException {
+    Optional<String> job = newestJob(run);
     if (job.isPresent() && !hasEnded(job.get())) {
       flink.cancel(job.get());
       long began = System.nanoTime();
@@ -244,12 +238,12 @@ public record ClusterJobs(FlinkRest flink, Path jar, String checkpointRoot, List
         Thread.sleep(200);
       }
     }
-    newestCheckpoint(federation, checkpoints);
+    newestCheckpoint(run);
   }
 
   /** The files may belong to Flink's user, and then remain. */
   @Override
-  public void deleteCheckpoints(String federation) {
-    mounted(federation).map(Path::toFile).ifPresent(FileUtils::deleteDirectoryQuietly);
+  public void deleteCheckpoints(Owner run) {
+    mounted(run).map(Path::toFile).ifPresent(FileUtils::deleteDirectoryQuietly);
   }
 }

@@ -29,8 +29,8 @@ public final class EmbeddedJobs implements RunJobs {
   }
 
   @Override
-  public Job start(Map<String, String> settings, Path checkpoints, boolean hasBegun)
-      throws Exception {
+  public Job start(Map<String, String> settings, Owner owner, boolean hasBegun) throws Exception {
+    Path checkpoints = owner.checkpoints();
     DiskSpace disk = new DiskSpace(checkpoints, "Free some space, and the run continues");
     requireSpace(disk);
     Optional<String> checkpoint = LocalFlink.newestCheckpoint(checkpoints.getParent());
@@ -100,5 +100,5 @@ public final class EmbeddedJobs implements RunJobs {
 
   /** Closing a job has cancelled it, and none outlives this process. */
   @Override
-  public void cancel(String federation, Path checkpoints) {}
+  public void cancel(Owner run) {}
 }

@@ -24,6 +24,7 @@ final class JobWatch implements Callable<JobWatch.End> {
   record End(RunStatus.State state, String reason) {}
 
   private final Run run;
+  private final RunJobs.Owner owner;
   private final RunHost host;
   private final Map<String, String> settings;
   private final FederationConfig config;
@@ -36,9 +37,15 @@ final class JobWatch implements Callable<JobWatch.End> {
   private volatile long activeAt = System.nanoTime();
   private int refusedInRow;
 
-  JobWatch(Run run, RunHost host, Map<String, String> settings, Consumer<String> warnings)
+  JobWatch(
+      Run run,
+      RunJobs.Owner owner,
+      RunHost host,
+      Map<String, String> settings,
+      Consumer<String> warnings)
       throws ConfigException {
     this.run = run;
+    this.owner = owner;
     this.host = host;
     this.settings = settings;
     this.config = RunSettings.load(settings);
@@ -81,7 +88,7 @@ final class JobWatch implements Callable<JobWatch.End> {
           plans.poll(Duration.ZERO).stream()
               .reduce((older, newer) -> newer)
               .orElseThrow(() -> new IllegalStateException("the run has no initial model"));
-      try (RunJobs.Job job = host.jobs().start(settings, run.checkpoints(), first.sequence() > 0);
+      try (RunJobs.Job job = host.jobs().start(settings, owner, first.sequence() > 0);
           VersionKeeper keeper = VersionKeeper.startForBest(host.admin(), config, warnings)) {
         activeAt = System.nanoTime();
         head = first;
@@ -103,7 +110,7 @@ final class JobWatch implements Callable<JobWatch.End> {
       }
     }
     if (end.state() == RunStatus.State.QUEUED) {
-      host.jobs().cancel(config.federation(), run.checkpoints());
+      host.jobs().cancel(owner);
     }
     return end;
   }

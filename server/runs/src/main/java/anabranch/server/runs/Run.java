@@ -5,6 +5,7 @@ import anabranch.protocol.Topics;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Instant;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -84,6 +85,18 @@ record Run(Path folder, RunDefinition definition, RunStatus status) {
 
   Path checkpoints() {
     return folder.resolve("checkpoints");
+  }
+
+  /**
+   * @param brokers the server's {@code kafka.bootstrap-servers}
+   */
+  RunJobs.Owner owner(String brokers) {
+    boolean isLegacy = status.startedAt != null && !status.jobsHaveUid;
+    return new RunJobs.Owner(
+        definition.federation(),
+        definition.uid(),
+        checkpoints(),
+        isLegacy ? new RunJobs.Legacy(brokers, Instant.parse(definition.submittedAt())) : null);
   }
 
   /** The sites that are in one of these states. */

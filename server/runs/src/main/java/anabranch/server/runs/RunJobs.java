@@ -4,6 +4,7 @@ package anabranch.server.runs;
 import anabranch.protocol.Internal;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.time.Instant;
 import java.util.Map;
 import java.util.Optional;
 
@@ -13,6 +14,17 @@ import java.util.Optional;
  */
 @Internal
 public interface RunJobs {
+  /**
+   * The run to which jobs and checkpoints belong.
+   *
+   * @param checkpoints a local folder for the run's checkpoints, or for notes about them
+   * @param legacy null unless release 0.3 or 0.4 has started the run
+   */
+  record Owner(String federation, String uid, Path checkpoints, Legacy legacy) {}
+
+  /** What identifies a job that does not have its run's uid. */
+  record Legacy(String brokers, Instant submittedAt) {}
+
   /** A job that is being watched. */
   interface Job extends AutoCloseable {
     FlinkStatus status() throws Exception;
@@ -28,19 +40,17 @@ public interface RunJobs {
   /**
    * Starts a job, from its newest checkpoint if it has one, or finds it running.
    *
-   * @param checkpoints a local folder for the run's checkpoints, or for notes about them
    * @param hasBegun whether a job of this run has published anything, so that it needs its state
    */
-  Job start(Map<String, String> settings, Path checkpoints, boolean hasBegun) throws Exception;
+  Job start(Map<String, String> settings, Owner run, boolean hasBegun) throws Exception;
 
-  /** Returns once the federation has no job. Its checkpoints are kept. */
-  void cancel(String federation, Path checkpoints) throws Exception;
+  /** Returns once the run has no job. Its checkpoints are kept. */
+  void cancel(Owner run) throws Exception;
 
-  /** Has the federation's next job start from a savepoint or checkpoint that the operator names. */
-  default void startNextFrom(String savepoint, String federation, Path checkpoints)
-      throws IOException {
+  /** Has the run's next job start from a savepoint or checkpoint that the operator names. */
+  default void startNextFrom(String savepoint, Owner run) throws IOException {
     throw new IllegalArgumentException(
-        "--savepoint is for run-manager: serve keeps a run's checkpoint in " + checkpoints);
+        "--savepoint is for run-manager: serve keeps a run's checkpoint in " + run.checkpoints());
   }
 
   /**
@@ -53,7 +63,7 @@ public interface RunJobs {
   default void warmUp(Map<String, String> settings, Path folder) throws Exception {}
 
   /** Deletes the checkpoints that are not in the run's own folder. */
-  default void deleteCheckpoints(String federation) throws IOException {}
+  default void deleteCheckpoints(Owner run) throws IOException {}
 
   /** A start without state would silently change the result. */
   static void requireState(Optional<String> checkpoint, boolean hasBegun) {

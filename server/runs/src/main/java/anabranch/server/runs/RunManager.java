@@ -253,15 +253,17 @@ public final class RunManager implements AutoCloseable {
     synchronized (resuming) {
       Run run;
       RunDefinition current;
+      RunJobs.Owner owner;
       synchronized (this) {
         run = resumable(id, without, savepoint).run();
         current = run.current();
+        owner = active.get(id).owner();
       }
       if (!without.isEmpty()) {
         RunAdmission.requireViableWithout(run, current, without, context.settings());
       }
       if (savepoint != null) {
-        host.jobs().startNextFrom(savepoint, current.federation(), run.checkpoints());
+        host.jobs().startNextFrom(savepoint, owner);
       }
       synchronized (this) {
         resumable(id, without, savepoint).resume(without, who);
@@ -532,7 +534,7 @@ public final class RunManager implements AutoCloseable {
 
   private void release(Run run) throws IOException {
     topics.delete(run);
-    host.jobs().deleteCheckpoints(run.definition().federation());
+    host.jobs().deleteCheckpoints(active.get(run.id()).owner());
     FileUtils.deleteDirectory(run.checkpoints().toFile());
     if (run.status().deleted) {
       store.delete(run);

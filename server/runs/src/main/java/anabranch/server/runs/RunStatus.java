@@ -117,6 +117,22 @@ final class RunStatus {
   @JsonInclude(JsonInclude.Include.NON_NULL)
   OpenRound round;
 
+  /**
+   * Whether all its jobs, and its directory on a cluster, have its uid. That is not so if release
+   * 0.3 or 0.4 has started it.
+   */
+  @JsonInclude(JsonInclude.Include.NON_DEFAULT)
+  boolean jobsHaveUid;
+
+  void start() {
+    state = State.RUNNING;
+    reason = "";
+    if (startedAt == null) {
+      startedAt = Instant.now().toString();
+      jobsHaveUid = true;
+    }
+  }
+
   /** Call this once the job has been cancelled. */
   void leaveJob() {
     flink = flink == null || flink.exception() == null ? null : flink.leftAs("CANCELED");

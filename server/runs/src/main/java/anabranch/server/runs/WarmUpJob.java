@@ -51,7 +51,9 @@ final class WarmUpJob {
   /** A job without sites announces nothing, but a checkpoint passes through every operator. */
   private static void runUntilCheckpoint(RunJobs jobs, Map<String, String> settings, Path folder)
       throws Exception {
-    try (RunJobs.Job job = jobs.start(settings, folder.resolve("checkpoints"), false)) {
+    var owner =
+        new RunJobs.Owner(settings.get("federation"), "", folder.resolve("checkpoints"), null);
+    try (RunJobs.Job job = jobs.start(settings, owner, false)) {
       long deadline = System.nanoTime() + PATIENCE.toNanos();
       while (LocalFlink.newestCheckpoint(folder).isEmpty() && System.nanoTime() - deadline < 0) {
         Thread.sleep(POLL.toMillis());

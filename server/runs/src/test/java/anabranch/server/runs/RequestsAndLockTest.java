@@ -57,15 +57,15 @@ class RequestsAndLockTest {
     RunJobs jobs =
         new RunJobs() {
           @Override
-          public Job start(Map<String, String> settings, Path checkpoints, boolean hasBegun) {
+          public Job start(Map<String, String> settings, Owner run, boolean hasBegun) {
             throw new AssertionError("the manager's thread is not running");
           }
 
           @Override
-          public void cancel(String federation, Path checkpoints) {}
+          public void cancel(Owner run) {}
 
           @Override
-          public void startNextFrom(String savepoint, String federation, Path checkpoints) {
+          public void startNextFrom(String savepoint, Owner run) {
             locksWhileAskingFlink.addAll(locksOf(Thread.currentThread()));
           }
         };
