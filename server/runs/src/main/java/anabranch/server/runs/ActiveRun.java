@@ -10,6 +10,8 @@ import java.io.PrintWriter;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.Collection;
+import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
@@ -30,7 +32,6 @@ import org.apache.kafka.common.errors.RetriableException;
  */
 final class ActiveRun {
   private static final Duration RETRY = Duration.ofSeconds(5);
-  private static final Duration STALLED = Duration.ofMinutes(1);
 
   /** For a site to report a decision that it has changed just before a run was resumed. */
   private static final Duration REPORTING = Duration.ofSeconds(10);
@@ -55,6 +56,7 @@ final class ActiveRun {
   private final Run run;
   private final RunStatus status;
   private final Context context;
+  private final RunProgress progress = new RunProgress();
 
   private JobWatch watch;
   private Future<JobWatch.End> watching;
@@ -62,6 +64,8 @@ final class ActiveRun {
   private String stored;
   private String printed = "";
   private String awaited = "";
+  private String gaveWay = "";
+  private long observedAt;
   private long retryAt = System.nanoTime();
   private long completeAt = System.nanoTime();
   private long settledAt = System.nanoTime();
@@ -148,7 +152,7 @@ final class ActiveRun {
       boolean isRefused = lost.equals(run.sitesIn(Outbox.Entry.REFUSED));
       status.suspend(
           (isRefused ? "too many sites have refused: " : "too few sites are left: ")
-              + describe(lost));
+              + describe(lost, status.sites));
       return;
     }
     absent.removeAll(run.sitesIn(Outbox.Entry.READY, Outbox.Entry.RUNNING, Outbox.Entry.FINISHED));
@@ -156,7 +160,7 @@ final class ActiveRun {
         context
             .keys()
             .advance(run, topics)
-            .orElse(absent.size() > spare ? "waiting for " + describe(absent) : "");
+            .orElse(absent.size() > spare ? "waiting for " + describe(absent, status.sites) : "");
     if (awaited.isEmpty()) {
       completeAt = System.nanoTime();
     } else if (status.state == State.QUEUED) {
@@ -169,12 +173,11 @@ final class ActiveRun {
     }
   }
 
-  private String describe(List<String> sites) {
+  private static String describe(Collection<String> sites, Map<String, Outbox.Entry> states) {
     Map<Outbox.Entry, List<String>> alike =
         sites.stream()
             .limit(MAX_NAMES)
-            .collect(
-                Collectors.groupingBy(status.sites::get, LinkedHashMap::new, Collectors.toList()));
+            .collect(Collectors.groupingBy(states::get, LinkedHashMap::new, Collectors.toList()));
     return alike.entrySet().stream()
             .map(each -> "%s (%s)".formatted(String.join(", ", each.getValue()), each.getKey()))
             .collect(Collectors.joining(", "))
@@ -192,15 +195,27 @@ final class ActiveRun {
 
   void start() {
     status.start();
+    progress.beginTurn(run.sitesIn(Outbox.Entry.RUNNING));
+    gaveWay = "";
+  }
+
+  /** Says why a ready run has not started. */
+  void awaitSlot(String why) {
+    status.reason = gaveWay.isEmpty() ? why : why + "; " + gaveWay;
+  }
+
+  /** Whether it has waited too long for slots that other runs have at its sites. */
+  boolean isCrowdedOut() {
+    return watch != null && status.state == State.RUNNING && progress.isCrowdedOut();
   }
 
   /** Gives up the slot if the run cannot use it. It resumes from its checkpoint later. */
   void yieldIfStalled() {
-    if (watch != null
-        && status.state == State.RUNNING
-        && (watch.idle().compareTo(STALLED) > 0
-            || System.nanoTime() - completeAt > STALLED.toNanos())) {
-      watch.request(State.QUEUED, "it gives way while it makes no progress");
+    if (watch != null && status.state == State.RUNNING && progress.isStalled()) {
+      gaveWay =
+          "it gave way while it made no progress"
+              + (status.reason.isEmpty() ? "" : " (%s)".formatted(status.reason));
+      watch.request(State.QUEUED, gaveWay);
     }
   }
 
@@ -291,11 +306,13 @@ final class ActiveRun {
               settings,
               text -> context.out().printf("warning  run %d: %s%n", run.id(), text));
       watching = context.threads().submit(watch);
+      observedAt = System.nanoTime();
     }
     // Read first, so that the watch's last status is taken before its end.
     boolean isDone = watching.isDone();
     if (watch != null) {
       watch.flink().ifPresent(newest -> status.flink = newest.after(status.flink));
+      observe();
       watch.head().ifPresent(this::take);
       if (status.interruption != null) {
         watch.request(State.QUEUED, status.interruption);
@@ -348,8 +365,23 @@ final class ActiveRun {
     }
   }
 
+  private void observe() {
+    RunDefinition current = run.current();
+    Map<String, Outbox.Entry> sites = new HashMap<>(status.sites);
+    sites.keySet().removeAll(status.leftOut);
+    long now = System.nanoTime();
+    progress.observe(
+        new RunProgress.Observation(
+            watch.activity(), !awaited.isEmpty(), sites, current.neededSites(), watch.checkIns()),
+        Duration.ofNanos(now - observedAt));
+    observedAt = now;
+  }
+
   private void take(Announcement head) {
-    failures = head.modelVersion() > version ? 0 : failures;
+    if (head.modelVersion() > version) {
+      failures = 0;
+      progress.completeRound();
+    }
     version = head.modelVersion();
     status.problem = "";
     // The job waits briefly before most rounds, which is not worth a line.
@@ -357,6 +389,12 @@ final class ActiveRun {
     // The job does not know that it belongs to a submitted run.
     status.reason =
         isIdle ? head.displayedReason().replace("'./anabranch resume'", resumeCommand()) : awaited;
+    Map<String, Outbox.Entry> starting = progress.awaited();
+    if (!starting.isEmpty() && watch.checkIns() != null) {
+      String note = "waiting for " + describe(starting.keySet(), starting);
+      boolean isPaused = head.state() == Announcement.State.PAUSED && !status.reason.isEmpty();
+      status.reason = isPaused ? status.reason + "; " + note : note;
+    }
     watch
         .flink()
         .map(FlinkStatus::trouble)

@@ -20,6 +20,9 @@ final class JobWatch implements Callable<JobWatch.End> {
   private static final Duration POLL = Duration.ofMillis(250);
   private static final Duration HEALTH_PERIOD = Duration.ofSeconds(1);
 
+  /** Shorter jobs are not worth another connection. */
+  private static final Duration CHECK_INS_AFTER = Duration.ofSeconds(3);
+
   /** Why watching has ended, and the state that the run takes. */
   record End(RunStatus.State state, String reason) {}
 
@@ -34,6 +37,7 @@ final class JobWatch implements Callable<JobWatch.End> {
   private volatile End requested;
   private volatile Announcement head;
   private volatile FlinkStatus flink;
+  private volatile Map<String, Long> checkIns;
   private volatile long activeAt = System.nanoTime();
   private int refusedInRow;
 
@@ -67,6 +71,24 @@ final class JobWatch implements Callable<JobWatch.End> {
     return Optional.ofNullable(flink);
   }
 
+  /** The offset of each site's newest check-in, or null until those have been read. */
+  Map<String, Long> checkIns() {
+    return checkIns;
+  }
+
+  RunProgress.Job activity() {
+    Announcement newest = head;
+    if (flink().filter(status -> !status.trouble().isEmpty()).isPresent()) {
+      return RunProgress.Job.FAILING;
+    }
+    if (newest == null || newest.plan() != null) {
+      return RunProgress.Job.BUSY;
+    }
+    return newest.state() == Announcement.State.PAUSED
+        ? RunProgress.Job.PAUSED
+        : RunProgress.Job.WITHOUT_ROUND;
+  }
+
   /** For how long no round has been open in a job that works. */
   Duration idle() {
     return head == null ? Duration.ZERO : Duration.ofNanos(System.nanoTime() - activeAt);
@@ -83,7 +105,8 @@ final class JobWatch implements Callable<JobWatch.End> {
     RunArchive archive = new RunArchive(run, host.admin());
     End end;
     try (AnnouncementReader plans = new AnnouncementReader(host.admin(), run.topics());
-        RoundReportReader reports = new RoundReportReader(host.admin(), run.topics())) {
+        RoundReportReader reports = new RoundReportReader(host.admin(), run.topics());
+        CheckIns clients = new CheckIns(host.admin(), run)) {
       Announcement first =
           plans.poll(Duration.ZERO).stream()
               .reduce((older, newer) -> newer)
@@ -93,7 +116,8 @@ final class JobWatch implements Callable<JobWatch.End> {
         activeAt = System.nanoTime();
         head = first;
         archive.copyReports(reports);
-        long checkedAt = System.nanoTime();
+        long startedAt = System.nanoTime();
+        long checkedAt = startedAt;
         do {
           follow(plans.poll(POLL));
           List<RoundReport> news = reports.poll(Duration.ZERO);
@@ -102,6 +126,9 @@ final class JobWatch implements Callable<JobWatch.End> {
           if (System.nanoTime() - checkedAt > HEALTH_PERIOD.toNanos()) {
             flink = job.status();
             job.requireHealth();
+            if (checkedAt - startedAt > CHECK_INS_AFTER.toNanos()) {
+              clients.poll().ifPresent(newest -> checkIns = newest);
+            }
             checkedAt = System.nanoTime();
           }
           boolean isDone = head.state() == Announcement.State.FINISHED && keeper.hasJudged(head);

@@ -13,15 +13,13 @@ import java.util.function.ToIntFunction;
  * @param slotsOf each site
  */
 record RunQueue(int maxRuns, ToIntFunction<String> slotsOf) {
+  private static final Comparator<ActiveRun> ORDER =
+      Comparator.comparingLong(each -> each.run().status().queuedAt);
 
   /** Starts the runs that can start, in the order of the queue. Returns whether there was one. */
   boolean schedule(Collection<ActiveRun> active) {
     boolean hasStarted = false;
-    List<ActiveRun> ready =
-        active.stream()
-            .filter(ActiveRun::isReady)
-            .sorted(Comparator.comparingLong(each -> each.run().status().queuedAt))
-            .toList();
+    List<ActiveRun> ready = active.stream().filter(ActiveRun::isReady).sorted(ORDER).toList();
     for (ActiveRun next : ready) {
       List<ActiveRun> running = active.stream().filter(ActiveRun::hasSlot).toList();
       List<String> willing =
@@ -36,13 +34,19 @@ record RunQueue(int maxRuns, ToIntFunction<String> slotsOf) {
         hasStarted = true;
         continue;
       }
-      next.run().status().reason =
+      next.awaitSlot(
           busy.isEmpty()
               ? "waiting for another run to end (--max-runs %d)".formatted(maxRuns)
               : "waiting for another run to end at %s (max_runs in site.yaml)"
-                  .formatted(String.join(", ", busy));
+                  .formatted(String.join(", ", busy)));
       running.forEach(ActiveRun::yieldIfStalled);
     }
+    // Each may have a slot that another needs, so all but the first give way, even to no new run.
+    active.stream()
+        .filter(ActiveRun::isCrowdedOut)
+        .sorted(ORDER)
+        .skip(1)
+        .forEach(ActiveRun::yieldIfStalled);
     return hasStarted;
   }
 
