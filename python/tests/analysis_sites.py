@@ -51,22 +51,26 @@ def added(requests):
     return [sum(words) % masks.prime(31, run) for run, words in enumerate(runs, 1)]
 
 
+def defined(given):
+    return Analysis.read(given) if "version" in given else Analysis.of(given)
+
+
 def sums_of(sites, given, limits=None, analyze=None):
     """Returns the outcome, on which the sites and a replay without data must agree, and the sums."""
-    analysis, sums = Analysis.of(given), []
+    analysis, sums = defined(given), []
     steps = [kinds.start(analysis, kinds.rows_of(each, analysis), limits or Limits(), analyze)
              for each in sites.values()]
     while steps[0].request:
         sums.append(added([each.request for each in steps]))
         for each in steps:
             each.take(sums[-1])
-    outcome = kinds.replay(Analysis.of(analysis.fields()), sums, analyze)
+    outcome = kinds.replay(Analysis.read(analysis.run_input()), sums, analyze)
     assert all(each.outcome == outcome for each in steps)
     return outcome, sums
 
 
 def fitted(sites, given, limits=None, analyze=None):
     outcome, sums = sums_of(sites, given, limits, analyze)
-    result = result_from(report(Analysis.of(given), outcome, list(sites)))
+    result = result_from(report(defined(given), outcome, list(sites)))
     result.sums = sums
     return result

@@ -26,16 +26,18 @@ MAX_COLUMNS, MAX_TIMES, MAX_CLASSES = 1_000, 20_000, 100
 ALIASES = {"features": "terms", "n_estimators": "num_boost_round", "learning_rate": "eta",
            "reg_lambda": "lambda", "reg_alpha": "alpha", "min_split_loss": "gamma"}
 REQUIRED = object()
+VERSION = 2  # of the algorithms; see "Versions of analyses" in docs/protocol.md
 
 
 @dataclasses.dataclass(frozen=True)
 class Analysis:
-    """options: the keys of its kind, with their defaults"""
+    """options: the keys of its kind, with their defaults. version: of the algorithms that all parties use"""
 
     kind: str
     dataset: str
     categories: dict[str, list[str]]
     options: dict[str, Any]
+    version: int = VERSION
 
     def __getitem__(self, key: str) -> Any:
         return self.options[key]
@@ -55,6 +57,19 @@ class Analysis:
 
     def fields(self) -> Document:
         return {"kind": self.kind, "dataset": self.dataset, "categories": self.categories, **self.options}
+
+    def run_input(self) -> Document:
+        """Release 0.4 knows only version 1, and refuses an input with the key "version"."""
+        return self.fields() | ({"version": self.version} if self.version > 1 else {})
+
+    @staticmethod
+    def read(stored: Any) -> Analysis:
+        """Takes what `run_input` has returned."""
+        fields = dict(stored) if isinstance(stored, Mapping) else {}
+        if (version := fields.pop("version", 1)) not in range(1, VERSION + 1):
+            raise AnabranchError(f"the analysis has version {str(version)[:20]}, and this release knows "
+                                 f"versions up to {VERSION}: upgrade it")
+        return dataclasses.replace(Analysis.of(fields), version=version)
 
     @property
     def terms(self) -> list[tuple[str, ...]]:

@@ -41,12 +41,12 @@ class FittedModel:
         return FittedModel(analysis, {"base_score": fit["base_score"], "trees": trees})
 
     def fields(self) -> Document:
-        return {"analysis": self.analysis.fields(), "fit": self.fit}
+        return {"analysis": self.analysis.run_input(), "fit": self.fit}
 
     @staticmethod
     def read(fields: Any) -> FittedModel:
         try:
-            return FittedModel.of(Analysis.of(fields["analysis"]), fields["fit"])
+            return FittedModel.of(Analysis.read(fields["analysis"]), fields["fit"])
         except (KeyError, TypeError):
             raise AnabranchError("the run's model is invalid, or from a newer release") from None
 

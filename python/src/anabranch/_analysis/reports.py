@@ -10,6 +10,7 @@ from typing import Any
 
 import numpy as np
 
+from anabranch._analysis import versions
 from anabranch._analysis.bins import feature_names
 from anabranch._analysis.boosting import METRICS
 from anabranch._analysis.definition import APP, BOOSTING, COX, GLM, KAPLAN_MEIER, Analysis
@@ -22,14 +23,27 @@ RATIOS = {"binomial": "odds ratio", "poisson": "rate ratio", "gamma": "ratio of 
 
 def report(analysis: Analysis, outcome: Document, sites: Sequence[str]) -> Document:
     """Its "table" is the whole result. If it has an "overview", that is printed instead."""
-    known: Document = {"analysis": analysis.fields(), "sites": sorted(sites), "notes": []}
+    known: Document = {"analysis": analysis.fields(), "version": analysis.version, "sites": sorted(sites),
+                       "notes": []}
     if "error" in outcome:
         return known | {"error": outcome["error"]}
-    fit = outcome["result"]
+    fit, known["notes"] = outcome["result"], versions.notes(analysis)
     if raised := fit.get("dropped", [0, 0])[1]:
         known["notes"].append(f"{raised} of the sites dropped only a few incomplete rows and reported their "
                               "privacy.min_cell instead, so the number of dropped rows is too high")
     return known | {"fit": fit} | _REPORTS[analysis.kind](analysis, fit)
+
+
+def analysis_of(document: Document) -> Analysis:
+    return Analysis.read({**document["analysis"], "version": document.get("version", 1)})
+
+
+def with_current_notes(document: Document) -> Document:
+    """A result that release 0.4 has stored keeps its numbers, and gets the warnings that it lacks."""
+    if "version" in document or "error" in document:
+        return document
+    current = report(analysis_of(document), {"result": document["fit"]}, document["sites"])
+    return document | {"version": 1, "notes": current["notes"]}
 
 
 def require_result(document: Document) -> Document:

@@ -6,6 +6,7 @@ from __future__ import annotations
 import json
 import os
 import pathlib
+import warnings
 from typing import Any
 
 import numpy as np
@@ -13,13 +14,14 @@ import numpy as np
 from anabranch._analysis.bins import feature_names
 from anabranch._analysis.definition import APP, BOOSTING, KAPLAN_MEIER, MULTICLASS, Analysis
 from anabranch._analysis.prediction import FittedModel
-from anabranch._analysis.reports import normal_quantile, require_result
+from anabranch._analysis.reports import analysis_of, normal_quantile, require_result, with_current_notes
 from anabranch._base.documents import Document
 from anabranch._base.optional import optional
 from anabranch._base.printable import printable
 from anabranch._base.tabulation import aligned, lines_of, write_csv
 from anabranch._base.vectors import Array
 from anabranch._totals.scored_table import Predictions
+from anabranch.errors import AnabranchWarning
 
 _BRACKETS = str.maketrans("[]<", "()_")  # which XGBoost does not allow in names
 
@@ -40,6 +42,7 @@ class AnalysisResult:
         value: What the generator of an app has returned. It is None for a built-in analysis.
         nobs: The number of rows that were used. It is None for an app.
         dropped: The number of incomplete rows that were left out. It is None for an app.
+        notes: The warnings about the result, as a list of texts.
     """
 
     def __init__(self, document: Document) -> None:
@@ -49,6 +52,7 @@ class AnalysisResult:
         self.value: Any = self._fit.get("value")
         self.nobs: int | None = self._fit.get("nobs")
         self.dropped: int | None = self._fit.get("dropped", [None])[0]
+        self.notes: list[str] = document["notes"]
 
     @property
     def table(self) -> Any:
@@ -60,7 +64,8 @@ class AnalysisResult:
         document = self._document
         return _Text("\n".join([
             printable(document["title"]), *aligned([["sites", ", ".join(self.sites)], *document["facts"]]),
-            "", *aligned(lines_of(document.get("overview") or document["table"]))]))
+            "", *aligned(lines_of(document.get("overview") or document["table"])),
+            *(f"\nWarning: {printable(note)}" for note in self.notes)]))
 
     def __repr__(self) -> str:
         return self.summary()
@@ -86,7 +91,7 @@ class AnalysisResult:
         return np.asarray(self._predict(table).reported())
 
     def _predict(self, table: Any) -> Predictions:
-        return FittedModel.of(Analysis.of(self.analysis), self._fit).predict(table)
+        return FittedModel.of(analysis_of(self._document), self._fit).predict(table)
 
 
 class RegressionResult(AnalysisResult):
@@ -197,4 +202,13 @@ class BoostingResult(AnalysisResult):
 def result_from(document: Document) -> AnalysisResult:
     """Raises the analysis' error if it has no result."""
     classes = {KAPLAN_MEIER: SurvivalResult, BOOSTING: BoostingResult, APP: AnalysisResult}
-    return classes.get(require_result(document)["analysis"]["kind"], RegressionResult)(document)
+    return classes.get(require_result(document)["analysis"]["kind"], RegressionResult)(
+        with_current_notes(document))
+
+
+def announced(document: Document) -> AnalysisResult:
+    """Like `result_from`, but also raises the notes as warnings, at the caller of a public function."""
+    result = result_from(document)
+    for note in result.notes:
+        warnings.warn(note, AnabranchWarning, stacklevel=3)
+    return result

@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 def asked_by(task: str, given: Document | None) -> tuple[Analysis, str, str]:
     """Returns the analysis that is run or scored, the dataset, and the kind that the site must permit."""
     if task == "analysis":
-        analysis = Analysis.of(given)
+        analysis = Analysis.read(given)
         return analysis, analysis.dataset, analysis.permission
     return FittedModel.read(given).analysis, str((given or {}).get("dataset")), EVALUATION
 
@@ -73,7 +73,7 @@ def meter_of(limit: int) -> Meter:
 def analyze(invitation: Invitation, folder: pathlib.Path, task: Document, paths: Mapping[str, pathlib.Path],
             floor: PrivacyFloor, generator: Analyze | None) -> str:
     """Leaves the result in the run's folder."""
-    analysis, limit = Analysis.of(task["input"]), task["max_memory"]
+    analysis, limit = Analysis.read(task["input"]), task["max_memory"]
     if analysis.dataset not in paths:
         raise ShareableError(f"the analysis needs data.{analysis.dataset} in site.yaml")
     meter = meter_of(limit) if limit and analysis.kind == APP else None
@@ -94,7 +94,7 @@ def analyze(invitation: Invitation, folder: pathlib.Path, task: Document, paths:
     if "error" in document:
         return f"the analysis has no result: {document['error']}"
     result_from(document).to_csv(folder / "result.csv")
-    return "the analysis is complete"
+    return "; ".join(["the analysis is complete", *document["notes"]])
 
 
 def evaluate(invitation: Invitation, folder: pathlib.Path, task: Document, paths: Mapping[str, pathlib.Path],

@@ -10,6 +10,7 @@ import time
 from collections.abc import Iterator
 from typing import NoReturn
 
+from anabranch._analysis.versions import FEATURE as ANALYSES_FEATURE
 from anabranch._apps import signatures
 from anabranch._apps.site_config import SiteConfig
 from anabranch._base import held_files
@@ -68,7 +69,8 @@ class _Loop:
                  own_key: str, status: StatusFile, provenance: ProvenanceWatch) -> None:
         self._settings, self._folder, self._mailbox, self._supervisor = settings, folder, mailbox, supervisor
         self._backoff, self._provenance = Backoff(), provenance
-        features = [LAYOUT_FEATURE, _shared_low_rank.NAME, _shared_low_rank.LAYOUT_FEATURE, SUMS_FEATURE]
+        features = [LAYOUT_FEATURE, _shared_low_rank.NAME, _shared_low_rank.LAYOUT_FEATURE, SUMS_FEATURE,
+                    ANALYSES_FEATURE]
         self._identity = {"key": own_key, "features": features,
                           "release": installed_version(),
                           "heartbeatSeconds": HEARTBEAT_SECONDS}

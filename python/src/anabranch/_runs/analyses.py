@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from anabranch._analysis import kinds
 from anabranch._analysis.definition import APP, Analysis
 from anabranch._analysis.reports import report
-from anabranch._analysis.results import AnalysisResult, BoostingResult, result_from
+from anabranch._analysis.results import AnalysisResult, BoostingResult, announced, result_from
 from anabranch._apps.analyses import generator_of
 from anabranch._apps.archive import Archive
 from anabranch._apps.folder import extra_of
@@ -37,7 +37,7 @@ def stored_sums(run: Run) -> Iterator[Runs]:
 
 def decode(run: Run) -> Document:
     """This runs the code of an app's own analysis."""
-    analysis = Analysis.of(documents.read(run._file("input.json")))
+    analysis = Analysis.read(documents.read(run._file("input.json")))
     archive = Archive.read(run._file("app.tar").read_bytes(), run.code) if analysis.kind == APP else None
     with generator_of(archive, extra_of(run.settings)) as analyze:
         outcome = kinds.replay(analysis, stored_sums(run), analyze)
@@ -57,7 +57,7 @@ def replay_analysis(folder: str | os.PathLike[str]) -> AnalysisResult:
     if not (path / FILE).exists() or (run := read_run(path)).task != "analysis":
         raise AnabranchError(f"{path} is not the folder of an analysis that has ended: write one with "
                              "'anabranch run export RUN --output FOLDER'")
-    return result_from(decode(run))
+    return announced(decode(run))
 
 
 def export_file(document: Document, target: pathlib.Path) -> None:

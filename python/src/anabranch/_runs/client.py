@@ -17,8 +17,9 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from anabranch._analysis.prediction import FittedModel
-from anabranch._analysis.reports import require_result
-from anabranch._analysis.results import AnalysisResult, result_from
+from anabranch._analysis.reports import analysis_of, require_result
+from anabranch._analysis.results import AnalysisResult, announced, result_from
+from anabranch._analysis.versions import oldest_for_predictions
 from anabranch._apps.analyses import Given, read_analysis
 from anabranch._apps.archive import is_app
 from anabranch._apps.folder import EXTRA, AppFolder
@@ -251,7 +252,8 @@ class Runs:
                                          "app or statistics")
                 found = require_result(self._decoded(run, "analysis"))
                 return self.show(self._submission(sites, name, tags).evaluation_of_fit(
-                    FittedModel.read(found), str(run.id), dataset or "test", given))
+                    FittedModel.of(oldest_for_predictions(analysis_of(found)), found["fit"]), str(run.id),
+                    dataset or "test", given))
             if app is None:
                 self._require_trust(run)
             weights, code = self._model(model)[1], App.of_run(run)
@@ -456,7 +458,8 @@ class Runs:
         if not (target or mlflow or tensorboard):
             raise AnabranchError("say where to export the run: an output, mlflow or tensorboard")
         if target and target.suffix[1:].isalpha() and found.task == "analysis":
-            analyses.export_file(self._decoded(found, found.task), target)
+            analyses.export_file(document := self._decoded(found, found.task), target)
+            announced(document)  # the file has no place for notes
         elif target and target.suffix.lower() == ".safetensors":
             shutil.copyfile(found.model_file(version or "final"), target)
         elif version or target and target.suffix[1:].isalpha():

@@ -44,6 +44,10 @@ class Features(NamedTuple):
         """Returns the sites that lack a feature. One that has never been online is assumed to have it."""
         return [site for site, own in self.sites.items() if own is not None and feature not in own]
 
+    def lacking(self, feature: str) -> list[str]:
+        """Like `without`, but with the server, which decodes results."""
+        return Features(self.sites | {SERVER: self.others.get(SERVER)}, {}).without(feature)
+
     @property
     def has_sums(self) -> bool:
         """Whether all are known to support exact sums."""

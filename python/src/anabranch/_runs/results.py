@@ -6,6 +6,7 @@ from __future__ import annotations
 import contextlib
 import statistics
 
+from anabranch._analysis.reports import with_current_notes
 from anabranch._base import documents
 from anabranch._base.documents import Document
 from anabranch._base.presence import exists
@@ -36,7 +37,8 @@ def result_of(run: Run, task: str) -> Document:
         raise AnabranchError(f"run {run.id} has no result ({run.state}): {reason}{hint}")
     file = run._file("result.json")
     if exists(file):
-        return documents.read(file)
+        stored = documents.read(file)
+        return with_current_notes(stored) if task == "analysis" else stored
     result = analyses.decode(run) if task == "analysis" else _of_totals(run, task)
     with contextlib.suppress(AnabranchError):  # the folder may be a read-only backup
         documents.write(file, result)

@@ -12,7 +12,7 @@ import warnings
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from anabranch._analysis import kinds
+from anabranch._analysis import kinds, versions
 from anabranch._analysis.definition import Analysis
 from anabranch._analysis.limits import NO_LIMITS
 from anabranch._analysis.prediction import FittedModel
@@ -142,11 +142,13 @@ class Submission:
     def analysis(self, analysis: Analysis, settings: Mapping[str, object], app: App | None) -> int:
         own = {key: value for key, value in (app.settings if app else {}).items() if key.startswith(EXTRA)}
         own |= settings_of_analysis(settings)
-        self._features("analysis", own).require_sums("an analysis")
+        features = self._features("analysis", own)
+        features.require_sums("an analysis")
+        analysis = versions.agreed(analysis, features.lacking(versions.FEATURE))
         if app:  # the operator needs it to run on an empty table
             with generator_of(app.archive, extra_of(own)) as analyze:
                 kinds.start(analysis, Rows.empty(analysis), NO_LIMITS, analyze)
-        with self._created("analysis", app.name if app else analysis.permission, own, analysis.fields(),
+        with self._created("analysis", app.name if app else analysis.permission, own, analysis.run_input(),
                            app) as (run, where):
             publish_totals(None, where)
         return run.id
@@ -157,7 +159,11 @@ class Submission:
         if len(documents.encode(given)) > MAX_INPUT_BYTES:
             raise AnabranchError(f"the trees of run {label} take more than {MAX_INPUT_BYTES >> 10} KiB, "
                                  "the most that a run sends to sites: train fewer or shallower ones")
-        self._features("evaluation", own).require_sums("the evaluation of an analysis")
+        features = self._features("evaluation", own)
+        features.require_sums("the evaluation of an analysis")
+        if model.analysis.version > 1 and (older := features.without(versions.FEATURE)):
+            raise AnabranchError(f"release 0.4 runs at {', '.join(older)}, and codes the products of run "
+                                 f"{label} differently: upgrade there, or choose other sites")
         with self._created("evaluation", model.analysis.kind, own, given, origin=label) as (run, where):
             publish_totals(None, where)
         return run.id

@@ -18,6 +18,9 @@ import java.util.concurrent.ExecutionException;
  * because it owns the mailboxes. The manager's lock guards this.
  */
 final class FeatureQueries {
+  private static final List<String> OF_SERVER =
+      List.of(ExactSum.FEATURE, SharedLowRank.LAYOUT_FEATURE, ResultDecoder.FEATURE);
+
   /** One question. Await its answer without the manager's lock. */
   record Query(
       List<String> sites, List<String> openers, CompletableFuture<Map<String, Object>> answer) {
@@ -65,7 +68,7 @@ final class FeatureQueries {
               Map.of(
                   "sites", featuresOf(query.sites(), mailboxes),
                   "openers", featuresOf(query.openers(), mailboxes),
-                  "server", List.of(ExactSum.FEATURE, SharedLowRank.LAYOUT_FEATURE)));
+                  "server", OF_SERVER));
     }
     open.clear();
   }

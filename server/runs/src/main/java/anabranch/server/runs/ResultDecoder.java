@@ -17,6 +17,9 @@ import java.util.concurrent.TimeUnit;
  * Only that package knows their layouts.
  */
 final class ResultDecoder {
+  /** Tells a submitter that this release's Python package replays version 2 of analyses. */
+  static final String FEATURE = "analyses-2";
+
   /** The system property with the interpreter, which the package's launcher sets. */
   private static final String PYTHON = "anabranch.python";
 

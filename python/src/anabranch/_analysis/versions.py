@@ -1,0 +1,52 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Which version of the algorithms a run uses, and what users must know about results of the first one."""
+
+from __future__ import annotations
+
+import dataclasses
+import warnings
+from collections.abc import Sequence
+
+from anabranch._analysis.definition import BOOSTING, SHARED_COX, Analysis
+from anabranch._analysis.design import regressors
+from anabranch.errors import AnabranchError, AnabranchWarning
+
+FEATURE = "analyses-2"  # in a site's report
+_MERGED = "can merge many events into one time, which biases the hazard ratios"
+_BINNED = "can put rare values of a column into one bin, so that the trees cannot tell them apart"
+_CODED = "codes these products differently from statsmodels"
+
+
+def agreed(analysis: Analysis, older: Sequence[str]) -> Analysis:
+    """Returns the analysis in the newest version that all parties know. older: those with release 0.4"""
+    if not older:
+        return analysis
+    first, where = dataclasses.replace(analysis, version=1), f"release 0.4 runs at {', '.join(older)}"
+    if (fault := _fault(first)) in (_MERGED, _CODED):
+        raise AnabranchError(f"{where}, and {fault}: upgrade there, or choose other sites")
+    warnings.warn(f"{where}, so the analysis uses that release's algorithm, which "
+                  f"{fault or 'fails if a site has no complete row'}", AnabranchWarning, stacklevel=4)
+    return first
+
+
+def oldest_for_predictions(analysis: Analysis) -> Analysis:
+    """Lets sites of release 0.4 score every model that they would code alike."""
+    first = dataclasses.replace(analysis, version=1)
+    return analysis if _fault(first) == _CODED else first
+
+
+def notes(analysis: Analysis) -> list[str]:
+    fault = _fault(analysis) if analysis.version == 1 else None
+    return [f"this result is from the algorithm of release 0.4, which {fault}: upgrade the server and the "
+            "sites, and submit the analysis again"] if fault else []
+
+
+def _fault(first: Analysis) -> str | None:
+    if first.kind == BOOSTING:
+        return _BINNED
+    if first.permission == SHARED_COX and first["min_events"] > 1:
+        return _MERGED
+    try:
+        return None if regressors(first) == regressors(dataclasses.replace(first, version=2)) else _CODED
+    except AnabranchError:  # the redundant columns of version 1 exceed the limit
+        return _CODED
