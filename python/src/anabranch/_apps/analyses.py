@@ -15,7 +15,7 @@ from anabranch._analysis.definition import APP, Analysis
 from anabranch._analysis.limits import Limits
 from anabranch._analysis.own_analysis import Analyze
 from anabranch._analysis.reports import report
-from anabranch._analysis.results import AnalysisResult, result_from
+from anabranch._analysis.results import AnalysisResult, announced
 from anabranch._analysis.site import AnalysisSite, settings_of_analysis
 from anabranch._apps.archive import MAIN, Archive
 from anabranch._apps.code import imported
@@ -108,4 +108,4 @@ def simulate_analysis(tables: Mapping[str, Any] | Iterable[Any], analysis: Given
             return sites[str(where.client)].take_part(where, state, floor, console)
 
         settings = settings_of_analysis({"protection.kind": "masked" if masked else "plain"})
-        return result_from(report(asked, run_sites(list(sites), settings, take_part), list(sites)))
+        return announced(report(asked, run_sites(list(sites), settings, take_part), list(sites)))

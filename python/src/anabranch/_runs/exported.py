@@ -14,7 +14,7 @@ import sys
 from typing import Any
 
 from anabranch._analysis.reports import require_result
-from anabranch._analysis.results import AnalysisResult, result_from
+from anabranch._analysis.results import AnalysisResult, announced
 from anabranch._apps.archive import Archive
 from anabranch._apps.code import AppCode, ImportedApp
 from anabranch._apps.folder import extra_of
@@ -52,7 +52,7 @@ class ExportedRun:
         self._code: AppCode | None = None
         self._statistics = _statistics_of(run)
         if run.task == "analysis":
-            self.model = result_from(require_result(_result_of(run)))
+            self.model = announced(require_result(_result_of(run)))
             return
         has_adapter = version == "final" and (run.folder / ADAPTER).is_dir()
         weights = None if has_adapter else run.model_file(version)

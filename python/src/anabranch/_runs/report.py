@@ -9,6 +9,7 @@ import pathlib
 from collections.abc import Iterable, Sequence
 
 from anabranch._apps.archive import is_app
+from anabranch._analysis.reports import with_current_notes
 from anabranch._base import documents
 from anabranch._base.documents import Document
 from anabranch._base.presence import exists
@@ -142,6 +143,7 @@ def _result(run: Run, result: Document) -> list[str]:
     if not result or "error" in result:
         return [_note(result.get("error", "The folder has no decoded result."))]
     if run.task == "analysis":
+        result = with_current_notes(result)
         parts = [_note(result["title"]), _pairs(result["facts"]),
                  _table(lines_of(result.get("overview") or result["table"]))]
     elif run.task == "evaluation":

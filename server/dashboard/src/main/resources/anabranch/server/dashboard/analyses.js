@@ -52,10 +52,17 @@ function addLosses(plots, losses) {
     .style("fill", "none").style("stroke", "var(--river)").attr("stroke-width", 2);
 }
 
+// Only the Python package can tell which warnings a result that release 0.4 has stored is missing.
+function notesOf({ version, notes }, id) {
+  const older = `Release 0.4 stored this result. 'anabranch run show ${id}' warns of any known fault that affects it.`;
+  return [...notes.map(note => `Warning: ${note}`), ...(version ? [] : [older])];
+}
+
 function addAnalysis(section, run) {
   const result = results.get(run.id), { analysis, sites, error } = result;
   section.append("h2").text(`Run ${run.id}: ${result.title ?? analysis.kind} at ${sites.join(", ")}`);
   if (error) return void section.append("p").text(`There is no result: ${error}`);
+  section.selectAll(".note").data(notesOf(result, run.id)).join("p").attr("class", "note").text(note => note);
   const rows = result.overview ?? result.table;
   addTable(section, rows, Object.keys(rows[0] ?? {}));
   section.append("p").text(result.facts.map(([name, value]) => `${name}: ${cellText(value)}`).join(" · "));
