@@ -192,7 +192,8 @@ class BoostingResult(AnalysisResult):
             "attributes": {}, "feature_names": self.feature_names, "feature_types": [],
             "gradient_booster": {"name": "gbtree", "model": forest}, "objective": {"name": objective, **loss},
             "learner_model_param": {
-                "base_score": f"{self._fit['base_score']:.9E}", "boost_from_average": "0", "num_target": "1",
+                # Nine digits identify a float32. With more, XGBoost before 3.1 silently takes 0.5 instead.
+                "base_score": f"{self._fit['base_score']:.8E}", "boost_from_average": "0", "num_target": "1",
                 "num_class": str(classes * (classes > 1)), "num_feature": str(len(self.feature_names))}}
         # XGBoost does not decode escaped characters.
         pathlib.Path(path).write_text(
