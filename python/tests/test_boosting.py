@@ -99,6 +99,46 @@ def test_bins_are_pooled_quantiles_and_keep_codes_apart():
     assert code.tolist() == rows["code"].value_counts().sort_index().tolist()
 
 
+DOSES = {
+    "whole numbers": lambda random, rows: random.integers(1, 41, rows),
+    "skewed": lambda random, rows: random.lognormal(0, 3, rows),
+    "both signs": lambda random, rows: random.normal(0, 1e-6, rows),
+    "far from zero": lambda random, rows: random.uniform(1e6, 1.001e6, rows),
+    "beside common doses": lambda random, rows: np.where(
+        random.random(rows) < 0.5, random.uniform(1, 9, rows), random.choice([2.5, 5, 7.5], rows))}
+
+
+@pytest.mark.parametrize("common", [0, -999, 5])
+@pytest.mark.parametrize("share", [0.01, 0.1])
+@pytest.mark.parametrize("doses", DOSES)
+def test_a_column_that_is_mostly_one_value_keeps_its_resolution(doses, share, common):
+    random, count = np.random.default_rng(4), 20_000
+    given = DOSES[doses](random, count)
+    rows = pd.DataFrame({"dose": np.where(is_given := random.random(count) < share, given, common)})
+    is_toxic = is_given & (given > np.quantile(given, 0.6))
+    rows["harm"] = (random.random(count) < np.where(is_toxic, 0.9, 0.05)) * 1
+    options = {"objective": "binary:logistic", "max_depth": 2, "max_bin": 64}
+    found = fitted({"a": rows[:300], "b": rows[300:]}, {
+        "kind": "boosting", "outcome": "harm", "terms": ["dose"], "num_boost_round": 10, **options})
+
+    edges, rare = found.bin_edges[0], rows[rows["dose"] != common]
+    values = rare["dose"].astype(np.float32)
+    bins = values.groupby(np.searchsorted(edges, values, "right")).agg(["size", "nunique"])
+    assert len(edges) < 64 and (bins.query("nunique > 1")["size"] <= max(8, 2 * len(rare) / 60)).all()
+    booster = xgboost.train(options | {"nthread": 1}, xgboost.DMatrix(rows[["dose"]], rows["harm"]), 10)
+    ours, theirs = (np.square(risk - rare["harm"]).mean()
+                    for risk in (found.predict(rare), booster.predict(xgboost.DMatrix(rare[["dose"]]))))
+    assert ours < theirs + 0.02
+
+
+def test_the_search_for_bins_follows_no_few_rows():
+    values = np.float32([0] * 5000 + [3.14159, 3.14160, 3.14161, 3.14162] + [700.26] * 3 + [700.51] * 3)
+    found = fitted({"a": pd.DataFrame({"x": values, "y": np.arange(len(values)) % 2})}, {
+        "kind": "boosting", "objective": "binary:logistic", "outcome": "y", "terms": ["x"], "max_depth": 1,
+        "num_boost_round": 1})
+    assert found.bin_edges[0].tolist() == [2, 700.25, 700.5]
+
+
 def test_any_column_name_can_be_loaded(tmp_path):
     name = 'größe [cm] <"x">'
     sites = {site: rows.rename(columns={"age": name}) for site, rows in tables(10).items()}

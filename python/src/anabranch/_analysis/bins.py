@@ -48,7 +48,7 @@ def _values(keys: Array) -> Array:
     return np.where(keys & SIGN, keys ^ SIGN, ~keys).view(np.float32)
 
 
-def find_edges(columns: Iterable[Array], max_bin: int, rows: int) -> Program[list[Array]]:
+def find_edges(columns: Iterable[Array], max_bin: int, rows: int, version: int) -> Program[list[Array]]:
     """Returns the lowest value of each bin but the first. rows: of all sites
 
     Each sum divides the crowded intervals of float32 values into 16, so eight sums reach single values.
@@ -67,16 +67,36 @@ def find_edges(columns: Iterable[Array], max_bin: int, rows: int) -> Program[lis
             for keys, low in zip(own, starts, strict=True)], crowded)
         present = present or [int(total.sum()) for total in totals]
         for index, (low, total) in enumerate(zip(starts, totals, strict=True)):
+            capacity = present[index] if version == 1 else max_bin * _bin_size(
+                np.append(settled[index][1], total), max_bin)
             # Following a few rows would give their exact values away.
-            divides = (2 * max_bin * total > present[index]) & (total >= DEFAULT_MIN_CELL) & (shift > 0)
+            divides = (2 * max_bin * total > capacity) & (total >= DEFAULT_MIN_CELL) & (shift > 0)
             crowded[index] = low[divides]
             settled[index] = np.hstack([settled[index], np.stack([low, total])[:, ~divides & (total > 0)]])
-    return [_edges(each, max_bin) for each in settled]
+    return [_edges(each, max_bin, version) for each in settled]
 
 
-def _edges(intervals: Array, max_bin: int) -> Array:
+def _bin_size(rows: Array, max_bin: int) -> float:
+    """The rows in each bin, if every interval that has more takes only one. It is 0 while bins are unused."""
+    largest = np.sort(rows[rows > 0])[::-1]
+    if len(largest) <= max_bin:
+        return 0
+    sizes = np.cumsum(largest[::-1])[::-1][:max_bin] / np.arange(max_bin, 0, -1)
+    return float(sizes[np.argmax(largest[:max_bin] <= sizes)])
+
+
+def _edges(intervals: Array, max_bin: int, version: int) -> Array:
+    """A common value gets a bin of its own, and each range between such values is cut at its quantiles."""
     starts, rows = intervals[:, np.argsort(intervals[0])]
     if len(starts) <= max_bin:
         return _values(starts[1:])
-    quantile = (np.cumsum(rows) - rows) * max_bin // rows.sum()
-    return _values(starts[1:][np.diff(quantile) > 0])
+    is_common = (rows > _bin_size(rows, max_bin)) & (version > 1)
+    while len(firsts := np.flatnonzero(is_common | np.append(True, is_common[:-1]))) > max_bin:
+        is_common[np.argmin(np.where(is_common, rows, np.inf))] = False
+    sizes, lengths = np.add.reduceat(rows, firsts), np.diff(firsts, append=len(rows))
+    bins = np.ones(len(firsts), np.int64)
+    for _ in range(max_bin - len(firsts)):
+        bins[np.argmax(np.where(bins < lengths, sizes / bins, 0))] += 1
+    ranges, before = np.repeat(np.arange(len(firsts)), lengths), np.cumsum(rows) - rows
+    quantile = (before - before[firsts][ranges]) * bins[ranges] // sizes[ranges]
+    return _values(starts[1:][(np.diff(ranges) > 0) | (np.diff(quantile) > 0)])

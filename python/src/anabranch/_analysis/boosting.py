@@ -86,7 +86,7 @@ class _Boosting:
         analysis = self._analysis
         base, units = yield from self._start()
         edges = yield from find_edges(features(analysis, self._rows, self._order[:self._training]),
-                                      analysis["max_bin"], self._pooled_training)
+                                      analysis["max_bin"], self._pooled_training, analysis.version)
         bins = np.empty((len(edges), len(self._y)), np.uint16)
         for index, values in enumerate(features(analysis, self._rows, self._order)):
             bins[index] = binned(values, edges[index])
