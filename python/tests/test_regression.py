@@ -77,6 +77,36 @@ def test_products_are_coded_as_in_a_formula(terms):
     assert_same_fit(fitted(sites, glm(terms=terms)), expected.params, expected.bse, units)
 
 
+def random_terms(random):
+    factors = ["a", "b", "c", "x", "x", "z"]
+    terms = {tuple(sorted(random.choice(factors, random.integers(1, 4), replace=False)))
+             for _ in range(random.integers(1, 5))}
+    return random.permutation([":".join(random.permutation(term)) for term in sorted(terms)]).tolist()
+
+
+@pytest.mark.parametrize("terms", [
+    ["x", "a:b"], ["x:a", "x:b"], ["a", "b", "a:b:c"], ["a:b", "b:c"], ["x:x", "x:a"], ["x", "x:x:a"],
+    ["a", "b", "a:b", "b:a"],
+    *(random_terms(np.random.default_rng(seed)) for seed in range(size(15, full=300)))])
+def test_any_products_are_coded_and_named_as_in_statsmodels(terms):
+    random, levels = np.random.default_rng(24), {"a": ["p", "q"], "b": ["r", "s", "t"], "c": ["u", "v"]}
+    rows = pd.DataFrame({**{name: random.choice(values, 600) for name, values in levels.items()},
+                         **dict(zip("xzy", random.normal(1, 1, (3, 600)), strict=True))})
+    used = set(":".join(terms).split(":"))
+    found = fitted({"one": rows[:50], "two": rows[50:]}, {
+        "kind": "glm", "family": "gaussian", "outcome": "y", "terms": terms,
+        "categories": {name: levels[name] for name in levels.keys() & used}})
+
+    def without_powers(name):  # x:x is a square here, and just x in a formula
+        factors = ["xx" if each == "x" else each for each in name.split(":")]
+        return ":".join(dict.fromkeys(factors)) if factors.count("xx") == 2 else name
+
+    expected = sm.OLS.from_formula(f"y ~ {' + '.join(map(without_powers, terms))}",
+                                   rows.assign(xx=rows["x"] ** 2)).fit()
+    assert found.params.rename(without_powers).to_dict() == pytest.approx(expected.params.to_dict(), abs=1e-8)
+    np.testing.assert_allclose(found.predict(rows), expected.fittedvalues, atol=1e-8)
+
+
 def test_a_large_mean_costs_no_digits():
     sites = tables(21)
     shifted = {site: rows.assign(age=rows["age"] + 1e12) for site, rows in sites.items()}

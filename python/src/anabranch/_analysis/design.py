@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 import numpy as np
 
+from anabranch._analysis.coding import codings, require_few
 from anabranch._analysis.definition import Analysis
 from anabranch._analysis.limits import Limits
 from anabranch._analysis.program import FitError, Program, Request, counts
@@ -20,10 +21,8 @@ from anabranch._totals.query import MAX_MAGNITUDE
 from anabranch._totals.statistics_rounds import VALUE_BITS
 from anabranch._totals.table_scan import UNIT_BITS, Moments
 from anabranch._totals.tables import TableError
-from anabranch.errors import AnabranchError
 from anabranch.privacy.exact_sums import Part
 
-MAX_COEFFICIENTS = 200
 CHUNK_VALUES = 1 << 18
 ROW_BITS = 40
 
@@ -42,16 +41,14 @@ class Regressor(NamedTuple):
 
 
 def regressors(analysis: Analysis) -> list[Regressor]:
-    """As in R, a product drops a column's first category only if the rest of the product is a term too."""
-    present, found = {frozenset(term) for term in [(), *analysis.terms]}, []
-    for term in analysis.terms:
-        choices = [list(_factors(analysis, column, frozenset(term) - {column} in present)) for column in term]
+    found = []
+    for term, references in codings(analysis):
+        choices = [list(_factors(analysis, column, references[column])) for column in term
+                   if column in references]
         for backwards in itertools.product(*reversed(choices)):  # the first factor varies fastest
             names, factors = zip(*reversed(backwards), strict=True)
             found.append(Regressor(":".join(names), factors))
-            if len(found) > MAX_COEFFICIENTS:
-                raise AnabranchError(f"a regression has at most {MAX_COEFFICIENTS} coefficients: use fewer "
-                                     "terms or categories")
+            require_few(len(found))
     return found
 
 
