@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Regression from sums, against statsmodels and lifelines on the pooled rows."""
 
+import re
 import warnings
 
 import numpy as np
@@ -9,12 +10,13 @@ from analysis_sites import CATEGORIES, categories_of, fitted, pd, tables
 from tiers import size
 
 from anabranch import AnabranchError
-from anabranch._analysis import design
+from anabranch._analysis import design, distributions
 from anabranch._analysis.limits import NO_LIMITS
 
 sm = pytest.importorskip("statsmodels.api")
 lifelines = pytest.importorskip("lifelines")
 patsy = pytest.importorskip("patsy")
+scipy_stats = pytest.importorskip("scipy.stats")
 SEEDS = range(size(1, full=8))
 TERMS = ["age", "sex", "age:sex", "ward", "tiny", "huge"]
 UNITS = {"tiny": 1e-11, "huge": 1e13}  # the references lose digits unless their columns are scaled
@@ -56,7 +58,8 @@ def test_a_glm_equals_statsmodels(family, errors, seed, monkeypatch):
     covariance = {"classical": {}, "robust": {"cov_type": "HC0"}, "clustered": {
         "cov_type": "cluster", "cov_kwds": {"groups": pd.factorize(rows["family"])[0]}}}[errors]
     expected = sm.GLM(rows[OUTCOMES[family]], x, FAMILIES[family], rows["exposure"] if has_offset else None
-                      ).fit(tol=1e-11, tol_criterion="params", maxiter=60, **covariance)
+                      ).fit(tol=1e-11, tol_criterion="params", maxiter=60, use_t=family == "gaussian",
+                            **covariance)
     assert_same_fit(found, expected.params, expected.bse, units)
     for name in "deviance", "pearson_chi2", "scale", "llf", "aic":
         assert getattr(found, name) == pytest.approx(getattr(expected, name), rel=1e-6), name
@@ -105,6 +108,37 @@ def test_any_products_are_coded_and_named_as_in_statsmodels(terms):
                                    rows.assign(xx=rows["x"] ** 2)).fit()
     assert found.params.rename(without_powers).to_dict() == pytest.approx(expected.params.to_dict(), abs=1e-8)
     np.testing.assert_allclose(found.predict(rows), expected.fittedvalues, atol=1e-8)
+
+
+@pytest.mark.parametrize("count", [12, 24, 3000])
+@pytest.mark.parametrize("errors", ["classical", "robust", "clustered"])
+def test_gaussian_tests_and_intervals_equal_those_of_ols(errors, count):
+    rows = tables(25, {"none": 0, "a": 0, "b": 4000})["b"].dropna()[:count]
+    rows = rows.assign(family=np.arange(count) % 6)
+    found = fitted({"a": rows}, glm("gaussian", ["age", "exposure"], errors=errors,
+                                    cluster="family" if errors == "clustered" else None))
+    covariance = {"classical": {}, "robust": {"cov_type": "HC0"},
+                  "clustered": {"cov_type": "cluster", "cov_kwds": {"groups": rows["family"]}}}[errors]
+    expected = sm.OLS.from_formula("pressure ~ age + exposure", rows).fit(use_t=True, **covariance)
+
+    np.testing.assert_allclose(found.pvalues, expected.pvalues, rtol=1e-5)
+    np.testing.assert_allclose(found.conf_int(0.001), expected.conf_int(0.001), 1e-7)
+    table = found.table.set_index("term")
+    np.testing.assert_allclose(table[["[0.025", "0.975]"]], expected.conf_int(), 1e-7)
+    assert table["P>|t|"].tolist() == found.pvalues.tolist() and table["t"].tolist() == found.tvalues.tolist()
+    assert f"t with {5 if errors == 'clustered' else count - 3:,} degrees of freedom" in found.summary()
+    # Programs for release 0.4 read these columns.
+    np.testing.assert_allclose(table["P>|z|"], 2 * scipy_stats.norm.sf(table["z"].abs()), 1e-9)
+    assert "P>|z|" not in found.summary()
+
+
+@pytest.mark.parametrize("df", [1, 2, 5, 30, 10_000, 10**8])
+def test_the_t_distribution_equals_scipy(df):
+    for t in 0, 1e-9, 0.3, 1, 1.7, 2.5, 8, 30, 1e6, np.inf:
+        assert distributions.two_sided(-t, df) == pytest.approx(2 * scipy_stats.t.sf(t, df), 1e-6, 1e-300)
+    for alpha in 1e-9, 0.05, 0.5, 0.999:
+        expected = scipy_stats.t.isf(alpha / 2, df)
+        assert distributions.critical_value(alpha, df) == pytest.approx(expected, 1e-6)
 
 
 def test_a_large_mean_costs_no_digits():
@@ -176,9 +210,43 @@ def test_curves_and_the_log_rank_test_equal_lifelines(group, seed):
         both = pd.concat([expected.survival_function_, expected.confidence_interval_], axis=1)
         np.testing.assert_allclose(curve[["survival", "low", "high"]], both.loc[curve["time"]], atol=1e-12)
         assert found.medians[name] == expected.median_survival_time_
+        limits = lifelines.utils.median_survival_times(expected.confidence_interval_).iloc[0]
+        assert found.median_intervals[name] == tuple(None if np.isinf(each) else each for each in limits)
     test = lifelines.statistics.multivariate_logrank_test(rows["days"], rows[group], rows["relapse"])
     assert found.logrank == pytest.approx(
         {"statistic": test.test_statistic, "df": test.degrees_of_freedom, "pvalue": test.p_value}, rel=1e-9)
+
+
+def curve_of(rows, every):
+    return fitted({"a": rows[:40], "b": rows[40:]}, {
+        "kind": "kaplan-meier", "time": "days", "event": "relapse", "times": {"every": every, "until": 728}})
+
+
+@pytest.mark.parametrize("seed", range(size(4, full=40)))
+@pytest.mark.parametrize("every", [7, 28, 91, 182, 364])
+def test_a_grid_that_raises_a_curve_is_noted_with_a_bound(every, seed):
+    random = np.random.default_rng(seed)
+    count = int(10 ** random.uniform(2, 4))
+    lifetime, observed = random.uniform(300, 2000) * random.weibull(1.3, count), random.uniform(0, 900, count)
+    rows = pd.DataFrame({"days": np.minimum(lifetime, observed), "relapse": (lifetime < observed) * 1})
+    found = curve_of(rows, every)
+
+    curve = found.table.set_index("time")[:-1]
+    exact = lifelines.KaplanMeierFitter().fit(rows["days"], rows["relapse"]).predict(curve.index)
+    error, notes = curve["survival"] - exact, found.notes
+    assert f"up to {every} later" in found.summary()
+    if notes:
+        bound = float(re.search(r"last time by up to ([\d.]+):", notes[0])[1])
+        assert -1e-12 <= error.min() and error.max() <= bound
+    else:
+        assert (error <= np.maximum(0.01, (curve["high"] - curve["low"]) / 3)).all()
+    assert every not in (7, 364) or bool(notes) == (every == 364)
+
+
+def test_times_that_were_recorded_on_the_grid_need_no_note():
+    rows = tables(26)["university"]
+    found = curve_of(rows.assign(days=np.ceil(rows["days"] / 182) * 182), 182)
+    assert not found.notes and "later" not in found.summary()
 
 
 def test_follow_up_ends_at_the_last_time():

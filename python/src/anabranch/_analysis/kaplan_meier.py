@@ -39,16 +39,18 @@ def on_grid(times: Array, events: Array, grid: Array) -> tuple[Array, Array]:
 
 def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]:
     grid, groups = np.array(analysis["times"]), groups_of(analysis)
-    slots, events = on_grid(*follow_up(analysis, rows), grid)
+    times, events = follow_up(analysis, rows)
+    slots, events = on_grid(times, events, grid)
     group = rows[analysis["group"]] if analysis["group"] else 0
     shape = 2, len(groups), len(grid)
     cells = np.bincount(((events * len(groups) + group) * len(grid) + slots).astype(np.intp),
                         minlength=int(np.prod(shape)))
     limits.require_stated_cells(cells, "a time and group")
-    dropped, total = yield Request("counts by time and group",
-                                   [counts(limits.dropped(rows.dropped)), counts(cells)])
+    is_rounded = [counts([(times < grid[slots]).any()])] if analysis.version > 1 else []
+    dropped, total, *rounded = yield Request(
+        "counts by time and group", [counts(limits.dropped(rows.dropped)), counts(cells), *is_rounded])
     if not total.any():
         raise FitError("no site has a complete row")
     censored, observed = total.reshape(shape).tolist()
     return {"groups": groups, "censored": censored, "events": observed, "nobs": int(total.sum()),
-            "dropped": dropped.tolist()}
+            "dropped": dropped.tolist(), **({"rounded": bool(rounded[0][0])} if rounded else {})}

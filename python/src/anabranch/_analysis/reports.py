@@ -4,18 +4,17 @@
 from __future__ import annotations
 
 import math
-import statistics
 from collections.abc import Sequence
 from typing import Any
 
 import numpy as np
 
-from anabranch._analysis import versions
+from anabranch._analysis import curves, versions
 from anabranch._analysis.bins import feature_names
 from anabranch._analysis.boosting import METRICS
 from anabranch._analysis.definition import APP, BOOSTING, COX, GLM, KAPLAN_MEIER, Analysis
+from anabranch._analysis.distributions import critical_value, two_sided
 from anabranch._base.documents import Document
-from anabranch._base.vectors import Array
 from anabranch.errors import AnabranchError
 
 RATIOS = {"binomial": "odds ratio", "poisson": "rate ratio", "gamma": "ratio of means"}
@@ -31,7 +30,8 @@ def report(analysis: Analysis, outcome: Document, sites: Sequence[str]) -> Docum
     if raised := fit.get("dropped", [0, 0])[1]:
         known["notes"].append(f"{raised} of the sites dropped only a few incomplete rows and reported their "
                               "privacy.min_cell instead, so the number of dropped rows is too high")
-    return known | {"fit": fit} | _REPORTS[analysis.kind](analysis, fit)
+    own = _REPORTS[analysis.kind](analysis, fit)
+    return known | {"fit": fit} | own | {"notes": known["notes"] + own.get("notes", [])}
 
 
 def analysis_of(document: Document) -> Analysis:
@@ -43,6 +43,9 @@ def with_current_notes(document: Document) -> Document:
     if "version" in document or "error" in document:
         return document
     current = report(analysis_of(document), {"result": document["fit"]}, document["sites"])
+    if current.get("df"):
+        current["notes"].append("release 0.4 computed these tests and intervals with the normal "
+                                "distribution, which is too narrow for few rows: replay_analysis uses t")
     return document | {"version": 1, "notes": current["notes"]}
 
 
@@ -52,30 +55,30 @@ def require_result(document: Document) -> Document:
     return document
 
 
-def normal_quantile(alpha: float) -> float:
-    if not 0 < alpha < 1:
-        raise AnabranchError(f"alpha is {alpha}, but must be between 0 and 1")
-    return statistics.NormalDist().inv_cdf(1 - alpha / 2)
-
-
 def _finite(value: float) -> float | None:
     """JSON has no other numbers."""
     return value if math.isfinite(value) else None
 
 
-def _coefficients(fit: Document, ratio: str | None) -> Document:
-    params, z = np.array(fit["params"]), normal_quantile(0.05)
+def _coefficients(fit: Document, ratio: str | None, df: int | None = None) -> Document:
+    """df: of the t distribution, if the tests use that"""
+    params, critical = np.array(fit["params"]), critical_value(0.05, df)
     with np.errstate(all="ignore"):
         errors = np.sqrt(np.diagonal(fit["covariance"]))
-        low, high = params - z * errors, params + z * errors
-        columns = {"coef": params, "std err": errors, "z": params / errors,
-                   "P>|z|": np.array([math.erfc(abs(each) / math.sqrt(2)) for each in params / errors]),
-                   "[0.025": low, "0.975]": high}
+        low, high, statistics = params - critical * errors, params + critical * errors, params / errors
+        normal = {"z": statistics, "P>|z|": [two_sided(each) for each in statistics]}
+        tests = {"t": statistics, "P>|t|": [two_sided(each, df) for each in statistics]} if df else normal
+        columns = {"coef": params, "std err": errors, **tests, "[0.025": low, "0.975]": high}
         if ratio:
             columns |= {ratio: np.exp(params), "ratio low": np.exp(low), "ratio high": np.exp(high)}
-    table = [{"term": name, **{title: _finite(float(values[index])) for title, values in columns.items()}}
-             for index, name in enumerate(fit["names"])]
-    return {"table": table, "ratio": ratio}
+
+    def rows(shown: Document) -> list[Document]:
+        return [{"term": name, **{title: _finite(float(values[index])) for title, values in shown.items()}}
+                for index, name in enumerate(fit["names"])]
+
+    # Programs for release 0.4 read the columns of the normal distribution, so the table keeps them.
+    return {"table": rows(columns | normal), "ratio": ratio, "df": df,
+            **({"overview": rows(columns)} if df else {})}
 
 
 def _rows(fit: Document) -> list[list[Any]]:
@@ -86,9 +89,12 @@ def _glm(analysis: Analysis, fit: Document) -> Document:
     llf, errors = _log_likelihood(analysis["family"], fit), analysis["errors"]
     aic = None if llf is None else 2 * (len(fit["names"]) - llf)
     errors += f" ({fit['clusters']:,} clusters of {analysis['cluster']})" if fit["clusters"] else ""
-    return {**_coefficients(fit, RATIOS.get(analysis["family"])), "llf": llf, "aic": aic,
+    df = None if analysis["family"] != "gaussian" else (
+        fit["clusters"] - 1 if fit["clusters"] else fit["nobs"] - len(fit["names"]))
+    tests = [["tests and intervals", f"t with {df:,} degrees of freedom"]] if df else []
+    return {**_coefficients(fit, RATIOS.get(analysis["family"]), df), "llf": llf, "aic": aic,
             "title": f"{analysis['family'].capitalize()} regression of {analysis['outcome']}",
-            "facts": [*_rows(fit), ["standard errors", errors], ["deviance", fit["deviance"]],
+            "facts": [*_rows(fit), ["standard errors", errors], *tests, ["deviance", fit["deviance"]],
                       ["log-likelihood", llf], ["AIC", aic]]}
 
 
@@ -115,59 +121,8 @@ def _cox(analysis: Analysis, fit: Document) -> Document:
 
 
 def _kaplan_meier(analysis: Analysis, fit: Document) -> Document:
-    events, censored = np.array(fit["events"], float), np.array(fit["censored"], float)
-    at_risk = np.cumsum((events + censored)[:, ::-1], axis=1)[:, ::-1]
-    table, overview = [], []
-    for group, *own in zip(fit["groups"], at_risk, events, censored, strict=True):
-        curve = _curve(np.array(analysis["times"]), *own)
-        table += [{"group": group, **row} for row in curve]
-        # The product may be a rounding error above an exact half.
-        median = next((row["time"] for row in curve if row["survival"] <= 0.5 + 1e-12), None)
-        overview.append({"group": group, "rows": int(own[0][0]), "events": int(own[1].sum()),
-                         "median": median,
-                         **{f"last {key}": curve[-1][key] if curve else None
-                            for key in ("time", "survival", "low", "high")}})
-    test, facts = _log_rank(at_risk, events), []
-    if test:
-        facts.append(["log-rank test", "chi2 {statistic:.4g} with {df} df, p = {pvalue:.4g}".format(**test)])
-    return {"table": table, "overview": overview, "logrank": test, "facts": [*_rows(fit), *facts],
-            "title": f"Kaplan-Meier estimate of {analysis['event']} by {analysis['time']}"}
-
-
-def _curve(times: Array, at_risk: Array, events: Array, censored: Array) -> list[Document]:
-    """The intervals use Greenwood's variance on the log-log scale."""
-    times, at_risk, events, censored = (each[events + censored > 0]
-                                        for each in (times, at_risk, events, censored))
-    survival = np.cumprod(1 - events / at_risk)
-    with np.errstate(all="ignore"):
-        spread = np.sqrt(np.cumsum(events / (at_risk * (at_risk - events)))) / -np.log(survival)
-        low, high = (np.where(survival % 1 > 0, survival ** np.exp(sign * normal_quantile(0.05) * spread),
-                              survival) for sign in (1, -1))
-    columns = {"time": times, "at_risk": at_risk.astype(int), "events": events.astype(int),
-               "censored": censored.astype(int), "survival": survival, "low": low, "high": high}
-    return [dict(zip(columns, row, strict=True))
-            for row in zip(*(each.tolist() for each in columns.values()), strict=True)]
-
-
-def _log_rank(at_risk: Array, events: Array) -> Document | None:
-    rows, ended = np.maximum(at_risk.sum(axis=0), 1), events.sum(axis=0)
-    share, weight = at_risk / rows, ended * (rows - ended) / np.maximum(rows - 1, 1)
-    informative = np.flatnonzero((share * (1 - share)) @ weight > 0)[1:]  # the first follows from the rest
-    if not len(informative):
-        return None
-    excess = (events - share * ended).sum(axis=1)[informative]
-    variance = np.diag(share @ weight) - (share * weight) @ share.T
-    statistic = float(excess @ np.linalg.solve(variance[np.ix_(informative, informative)], excess))
-    return {"statistic": statistic, "df": len(informative), "pvalue": _chi2_tail(statistic, len(informative))}
-
-
-def _chi2_tail(statistic: float, df: int) -> float:
-    """For whole degrees of freedom, the incomplete gamma function is a finite sum."""
-    if (half := statistic / 2) <= 0:
-        return 1.0
-    terms = (math.exp(power * math.log(half) - half - math.lgamma(power + 1))
-             for power in np.arange(df % 2 / 2, df / 2 - 0.5))
-    return min(1.0, df % 2 * math.erfc(math.sqrt(half)) + math.fsum(terms))
+    found = curves.report(analysis, fit)
+    return found | {"facts": [*_rows(fit), *found["facts"]]}
 
 
 def _boosting(analysis: Analysis, fit: Document) -> Document:

@@ -12,9 +12,11 @@ from typing import Any
 import numpy as np
 
 from anabranch._analysis.bins import feature_names
+from anabranch._analysis.curves import median
 from anabranch._analysis.definition import APP, BOOSTING, KAPLAN_MEIER, MULTICLASS, Analysis
+from anabranch._analysis.distributions import critical_value
 from anabranch._analysis.prediction import FittedModel
-from anabranch._analysis.reports import analysis_of, normal_quantile, require_result, with_current_notes
+from anabranch._analysis.reports import analysis_of, require_result, with_current_notes
 from anabranch._base.documents import Document
 from anabranch._base.optional import optional
 from anabranch._base.printable import printable
@@ -100,7 +102,7 @@ class RegressionResult(AnalysisResult):
     Attributes:
         params: The coefficients, as a pandas Series by term.
         bse: Their standard errors.
-        tvalues: Their z statistics.
+        tvalues: Their z statistics, or for the Gaussian family their t statistics.
         pvalues: Their two-sided p-values.
         llf: The log-likelihood, which for `cox` is the partial one.
         aic: Akaike's information criterion.
@@ -118,6 +120,7 @@ class RegressionResult(AnalysisResult):
         self.pearson_chi2: float | None = self._fit.get("pearson_chi2")
         self.scale: float | None = self._fit.get("scale")
         self.times: list[float] | None = self._fit.get("times")
+        self._df: int | None = document.get("df")
 
     def _column(self, title: str) -> Any:
         values = [row[title] for row in self._document["table"]]
@@ -126,7 +129,7 @@ class RegressionResult(AnalysisResult):
     params = property(lambda self: self._column("coef"))
     bse = property(lambda self: self._column("std err"))
     tvalues = property(lambda self: self._column("z"))
-    pvalues = property(lambda self: self._column("P>|z|"))
+    pvalues = property(lambda self: self._column("P>|t|" if self._df else "P>|z|"))
 
     def conf_int(self, alpha: float = 0.05) -> Any:
         """Returns a pandas DataFrame with the lower and upper limit of each coefficient.
@@ -134,7 +137,7 @@ class RegressionResult(AnalysisResult):
         Args:
             alpha: One minus the confidence level.
         """
-        half = normal_quantile(alpha) * self.bse
+        half = critical_value(alpha, self._df) * self.bse
         return optional("pandas", "tables").DataFrame({0: self.params - half, 1: self.params + half})
 
     def cov_params(self) -> Any:
@@ -148,6 +151,7 @@ class SurvivalResult(AnalysisResult):
 
     Attributes:
         medians: The median survival time of each group, or None where the curve stays above one half.
+        median_intervals: The limits of each median's 95% interval, with None for one that is not reached.
         logrank: A dict with the "statistic", "df" and "pvalue" of the log-rank test. It is None unless two
             groups can be compared.
     """
@@ -155,6 +159,11 @@ class SurvivalResult(AnalysisResult):
     def __init__(self, document: Document) -> None:
         super().__init__(document)
         self.medians: dict[str, float | None] = {row["group"]: row["median"] for row in document["overview"]}
+        curves: dict[str, list[Document]] = {group: [] for group in self.medians}
+        for row in document["table"]:
+            curves[row["group"]].append(row)
+        self.median_intervals: dict[str, tuple[float | None, float | None]] = {
+            group: (median(curve, "low"), median(curve, "high")) for group, curve in curves.items()}
         self.logrank: dict[str, float] | None = document["logrank"]
 
 

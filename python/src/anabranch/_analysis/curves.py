@@ -1,0 +1,92 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Kaplan-Meier curves, their medians and the log-rank test, from the pooled counts by time and group."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import numpy as np
+
+from anabranch._analysis.definition import Analysis
+from anabranch._analysis.distributions import chi2_tail, critical_value
+from anabranch._base.documents import Document
+from anabranch._base.vectors import Array
+
+LARGE_SHARE = 0.2  # of the events, at one time
+LEAST_TIES, LEAST_ERROR = 10, 0.01  # below these, chance outweighs the effect of a grid
+
+
+def report(analysis: Analysis, fit: Document) -> Document:
+    events, censored = np.array(fit["events"], float), np.array(fit["censored"], float)
+    at_risk = np.cumsum((events + censored)[:, ::-1], axis=1)[:, ::-1]
+    table, overview = [], []
+    for group, *own in zip(fit["groups"], at_risk, events, censored, strict=True):
+        curve = _curve(np.array(analysis["times"]), *own)
+        table += [{"group": group, **row} for row in curve]
+        overview.append({"group": group, "rows": int(own[0][0]), "events": int(own[1].sum()),
+                         "median": median(curve), "median low": median(curve, "low"),
+                         "median high": median(curve, "high"),
+                         **{f"last {key}": curve[-1][key] if curve else None
+                            for key in ("time", "survival", "low", "high")}})
+    test, facts = _log_rank(at_risk, events), []
+    if test:
+        facts.append(["log-rank test", "chi2 {statistic:.4g} with {df} df, p = {pvalue:.4g}".format(**test)])
+    notes = []
+    if fit.get("rounded", True):  # version 1 does not tell whether any time was off the grid
+        step = f"{np.diff(analysis['times'], prepend=0).max():g}"
+        facts.append(["times", f"rounded up to the grid, so up to {step} later"])
+        notes = _coarse_grid(step, at_risk, events, censored)
+    return {"table": table, "overview": overview, "logrank": test, "facts": facts, "notes": notes,
+            "title": f"Kaplan-Meier estimate of {analysis['event']} by {analysis['time']}"}
+
+
+def median(curve: Sequence[Document], column: str = "survival") -> float | None:
+    """With the column "low" or "high", a limit of Brookmeyer and Crowley's 95% interval."""
+    # The product may be a rounding error above an exact half.
+    return next((row["time"] for row in curve if row[column] <= 0.5 + 1e-12), None)
+
+
+def _coarse_grid(step: str, at_risk: Array, events: Array, censored: Array) -> list[str]:
+    """The curves assume that a time's censored rows outlast its events. The opposite order bounds the error.
+
+    That gives no useful bound at the last time, whose censored rows include all later ones.
+    """
+    rows, ended, left = at_risk[:, :-1], events[:, :-1], censored[:, :-1]
+    survival = np.cumprod(1 - ended / np.maximum(rows, 1), axis=1)
+    excess = survival - np.cumprod(1 - ended / np.maximum(rows - left, 1), axis=1)
+    errors = survival * np.sqrt(np.cumsum(ended / np.maximum(rows * (rows - ended), 1), axis=1))
+    ties = events.sum(axis=0).max()
+    is_biased = (excess > np.maximum(errors, LEAST_ERROR)).any()
+    if not is_biased and ties < max(LEAST_TIES, LARGE_SHARE * events.sum()):
+        return []
+    bound = np.ceil(1000 * excess.max(initial=0)) / 1000
+    raised = f", and can have raised the survival before the last time by up to {bound:.3f}" if bound else ""
+    return [f"the grid of times is coarse: one time has {ties / events.sum():.0%} of the events. Rounding up "
+            f"can have delayed a median by up to {step}{raised}: choose finer times"]
+
+
+def _curve(times: Array, at_risk: Array, events: Array, censored: Array) -> list[Document]:
+    """The intervals use Greenwood's variance on the log-log scale."""
+    times, at_risk, events, censored = (each[events + censored > 0]
+                                        for each in (times, at_risk, events, censored))
+    survival = np.cumprod(1 - events / at_risk)
+    with np.errstate(all="ignore"):
+        spread = np.sqrt(np.cumsum(events / (at_risk * (at_risk - events)))) / -np.log(survival)
+        low, high = (np.where(survival % 1 > 0, survival ** np.exp(sign * critical_value(0.05) * spread),
+                              survival) for sign in (1, -1))
+    columns = {"time": times, "at_risk": at_risk.astype(int), "events": events.astype(int),
+               "censored": censored.astype(int), "survival": survival, "low": low, "high": high}
+    return [dict(zip(columns, row, strict=True))
+            for row in zip(*(each.tolist() for each in columns.values()), strict=True)]
+
+
+def _log_rank(at_risk: Array, events: Array) -> Document | None:
+    rows, ended = np.maximum(at_risk.sum(axis=0), 1), events.sum(axis=0)
+    share, weight = at_risk / rows, ended * (rows - ended) / np.maximum(rows - 1, 1)
+    informative = np.flatnonzero((share * (1 - share)) @ weight > 0)[1:]  # the first follows from the rest
+    if not len(informative):
+        return None
+    excess = (events - share * ended).sum(axis=1)[informative]
+    variance = np.diag(share @ weight) - (share * weight) @ share.T
+    statistic = float(excess @ np.linalg.solve(variance[np.ix_(informative, informative)], excess))
+    return {"statistic": statistic, "df": len(informative), "pvalue": chi2_tail(statistic, len(informative))}
