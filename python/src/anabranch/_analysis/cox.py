@@ -3,17 +3,21 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 import numpy as np
 
 from anabranch._analysis.definition import Analysis
 from anabranch._analysis.design import Design, regressors
 from anabranch._analysis.kaplan_meier import follow_up, on_grid
 from anabranch._analysis.limits import Limits
-from anabranch._analysis.newton import Evaluation, newton, symmetric, upper
+from anabranch._analysis.merged_likelihood import MergedLikelihood
+from anabranch._analysis.newton import Evaluation, newton, product, symmetric, upper
 from anabranch._analysis.program import WIDE_BITS, FitError, Program, add_reals, counts
+from anabranch._analysis.rounding import Baseline, score_change
 from anabranch._analysis.rows import Memory, Rows
+from anabranch._analysis.shared_times import shared_times
 from anabranch._base.documents import Document
-from anabranch._base.shareable import ShareableError
 from anabranch._base.vectors import Array
 from anabranch.errors import AnabranchError
 
@@ -31,64 +35,55 @@ def memory(analysis: Analysis) -> Memory:
 
 
 def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]:
-    design, is_shared = Design(analysis, rows, limits), analysis["baseline"] == "shared"
-    times, events = follow_up(analysis, rows)
-    if is_shared:
-        grid, pooled = yield from _shared_times(analysis, design, times, events, limits)
-    else:
-        grid = np.unique(times) if len(times) else np.zeros(1)
-        pooled, = yield from design.count({analysis["event"]: events}, [counts([events.sum()])])
-    total = int(pooled.sum())
-    if not total:
+    design, (times, events) = Design(analysis, rows, limits), follow_up(analysis, rows)
+    if analysis["baseline"] == "shared":
+        return (yield from _shared(analysis, design, times, events, limits))
+    grid = np.unique(times) if len(times) else np.zeros(1)
+    (total,), = yield from design.count({analysis["event"]: events}, [counts([events.sum()])])
+    yield from _standardize(analysis, design, total)
+    likelihood = _PartialLikelihood(design, *on_grid(times, events, grid), len(grid), None)
+    fit, _ = yield from _fit(design, likelihood.evaluate, int(total),
+                             "constant within each site that has events")
+    return fit
+
+
+def _shared(analysis: Analysis, design: Design, times: Array, events: Array, limits: Limits
+            ) -> Program[Document]:
+    grid = np.array(analysis["times"])
+    cells, events = on_grid(times, events, grid)
+    shared = yield from shared_times(analysis, design, cells, events, limits)
+    ties, slots = shared.merged(shared.events), np.searchsorted(shared.ends, cells)
+    yield from _standardize(analysis, design, total := int(ties.sum()))
+    likelihood = (MergedLikelihood(design, cells, events, shared) if shared.keeps_order
+                  else _PartialLikelihood(design, slots, events, len(ties), ties))
+    fit, covariance = yield from _fit(design, likelihood.evaluate, total, "constant")
+    fit["times"] = grid[shared.ends].tolist()
+    if analysis.version == 1:
+        return fit
+    changes = [score_change(likelihood.baseline(), cells if shared.keeps_order else slots, times, events,
+                            analysis["min_events"])]
+    changes += likelihood.changes_if_coarser() if isinstance(likelihood, MergedLikelihood) else []
+    scores, = yield from add_reals("the effect of rounded and merged times on the score", [changes])
+    rounding, *merging = np.abs(product(covariance, scores.T).T) / np.sqrt(covariance.diagonal())
+    shifts = rounding + np.max(merging, axis=0) if merging else rounding
+    return fit | {"events_by_time": ties.tolist(), "shifts": shifts.tolist()}
+
+
+def _standardize(analysis: Analysis, design: Design, events: int) -> Program[None]:
+    if not events:
         raise FitError(f"no complete row has the event {analysis['event']}")
     yield from design.standardize({})
-    slots, events = on_grid(times, events, grid)
-    likelihood = _PartialLikelihood(design, slots, events, len(grid), pooled if is_shared else None)
-    beta, covariance, last = yield from newton(
-        likelihood.evaluate, np.zeros(len(design.names)), design.names,
-        "constant" if is_shared else "constant within each site that has events", total)
+
+
+def _fit(design: Design, evaluate: Callable[[Array], Program[Evaluation]], events: int, constant: str
+         ) -> Program[tuple[Document, Array]]:
+    """Also returns the covariance of the standardized coefficients."""
+    beta, covariance, last = yield from newton(evaluate, np.zeros(len(design.names)), design.names, constant,
+                                               events)
     return {"names": design.names, "params": (beta / design.deviations).tolist(),
             "covariance": (covariance / np.multiply.outer(design.deviations, design.deviations)).tolist(),
-            "nobs": design.rows, "dropped": design.dropped, "events": total, "llf": -last.loss,
-            "times": grid.tolist() if is_shared else None}
-
-
-def _shared_times(analysis: Analysis, design: Design, times: Array, events: Array, limits: Limits
-                  ) -> Program[tuple[Array, Array]]:
-    """Returns the merged times, and the events of all sites at each."""
-    if limits.pooled > 1 and not limits.is_masked:
-        raise ShareableError("a shared baseline needs protection.kind=masked, because a site's own sums for "
-                             "each time show single rows")
-    if analysis["min_events"] < limits.pooled:
-        raise ShareableError(f"this site needs min_events of at least {limits.pooled} (privacy.min_cell)")
-    grid = np.array(analysis["times"])
-    slots, events = on_grid(times, events, grid)
-    cells = np.bincount((events * len(grid) + slots).astype(np.intp), minlength=2 * len(grid))
-    limits.require_stated_cells(cells, "a time")
-    total, = yield from design.count({analysis["event"]: events}, [counts(cells)])
-    censored, observed = total.reshape(2, -1)
-    ends = merged(censored, observed, analysis["min_events"])
-    return grid[ends], np.diff(np.cumsum(observed)[ends], prepend=0)
-
-
-def merged(censored: Array, events: Array, least: int) -> list[int]:
-    """Returns the last index of each interval. One has `least` events, and no censored row or as many."""
-    if least == 1:
-        return list(range(len(events)))
-    before = np.cumsum(np.pad([censored, events], ((0, 0), (1, 0))), axis=1).T.tolist()
-
-    def hides_rows(start: int, end: int) -> bool:
-        left, ended = (late - early for early, late in zip(before[start], before[end], strict=True))
-        return bool(ended >= least and not 0 < left < least)
-
-    starts = [0]
-    for end in range(1, len(events)):
-        starts += [end] if hides_rows(starts[-1], end) else []
-    while starts and not hides_rows(starts[-1], len(events)):
-        starts.pop()
-    if not starts:
-        raise FitError(f"a shared baseline needs {least} events, and no censored row or {least} of them")
-    return [end - 1 for end in (*starts[1:], len(events))]
+            "nobs": design.rows, "dropped": design.dropped, "events": events, "llf": -last.loss,
+            "times": None}, covariance
 
 
 class _PartialLikelihood:
@@ -121,9 +116,15 @@ class _PartialLikelihood:
             information = ((x.T * expected) @ x - (at_risk.T * (self._share * plain)) @ at_risk
                            + cross + cross.T - (tied.T * (self._share * squared)) @ tied)
             own = [self._share @ logs - events @ eta, (events - expected) @ x, upper(information)]
+            if self._is_shared:
+                means = (at_risk.T * plain - tied.T * mixed) / np.where(hazard > 0, hazard, 1)
+                self._last = Baseline(x, risk, hazard, tied_hazard, means.T)
         loss, score, upper_half = yield from add_reals("likelihood, score and information", own,
                                                        [beta, self._state])
         return Evaluation(float(loss), score, symmetric(upper_half))
+
+    def baseline(self) -> Baseline:
+        return self._last
 
     def _by_time(self, weights: Array) -> Array:
         sums = np.zeros((self._times, self._x.shape[1]))

@@ -95,32 +95,45 @@ class Design:
         self.names = [each.name for each in self._regressors]
         self.means = self.deviations = np.zeros(0)
         self.rows, self.dropped = 0, [0, 0]
+        self._described, self._left_out = rows, 0
+
+    def describe_only(self, kept: Array, left_out: int) -> None:
+        """Computes the counts and scales of the regressors from some rows. left_out: at all sites"""
+        self._described = Rows({name: values[kept] for name, values in self._rows.columns.items()})
+        self._left_out = left_out
+
+    def require_own(self, responses: Mapping[str, Array]) -> list[list[int]]:
+        """Checks the site's own rows. Returns for each column the rows that differ from 0 and from 1."""
+        self._limits.require_rows(len(self.names) + 1, own=len(self._rows))
+        cells = []
+        for name, values in itertools.chain(self._columns(), responses.items(), self._references()):
+            self._limits.require_varied(name, values)
+            cells.append([int(np.count_nonzero(values != 0)), int(np.count_nonzero(values != 1))])
+        return cells
 
     def count(self, responses: Mapping[str, Array], more: list[Part]) -> Program[list[Array]]:
         """Checks that no few rows stand out, before a sum has their values. Returns the sums of `more`."""
-        rows, limits, cells = self._rows, self._limits, []
-        limits.require_rows(len(self.names) + 1, own=len(rows))
-        for name, values in itertools.chain(self._columns(), responses.items(), self._references()):
-            limits.require_varied(name, values)
-            cells.append([np.count_nonzero(values != 0), np.count_nonzero(values != 1)])
+        rows, limits, cells = self._rows, self._limits, self.require_own(responses)
         sizes, others, *totals = yield Request(
             "numbers of rows", [counts([len(rows), *limits.dropped(rows.dropped)]), counts(cells), *more])
         self.rows, *self.dropped = sizes.tolist()
         limits.require_rows(len(self.names) + 1, pooled=self.rows)
+        # An indicator that is constant in the described rows may still set some of the others apart.
         limits.require_pooled([*self.names, *responses, *(name for name, _ in self._references())],
-                              others.reshape(-1, 2))
+                              np.maximum(others, self._left_out > 0).reshape(-1, 2))
         if self.rows <= len(self.names) + 1:
             raise FitError(f"{self.rows} complete rows are too few for {len(self.names) + 1} coefficients")
         return totals
 
     def standardize(self, responses: Mapping[str, Array]) -> Program[list[Scale]]:
         """Returns the scales of the responses."""
-        found = yield from scales(itertools.chain(self._columns(), responses.items()), self.rows)
+        found = yield from scales(itertools.chain(self._columns(), responses.items()),
+                                  self.rows - self._left_out)
         self.means, self.deviations = np.array(found[:len(self.names)]).T
         return found[len(self.names):]
 
     def _columns(self) -> Iterator[tuple[str, Array]]:
-        return ((each.name, each.values(self._rows)) for each in self._regressors)
+        return ((each.name, each.values(self._described)) for each in self._regressors)
 
     def _references(self) -> Iterator[tuple[str, Array]]:
         """The sums of a reference category follow from those of the others by subtraction."""
@@ -131,7 +144,7 @@ class Design:
                 if 0 in cell:
                     factors = tuple(zip(term, cell, strict=True))
                     name = ":".join(f"{column}[{categories[column][index]}]" for column, index in factors)
-                    yield name, Regressor(name, factors).values(self._rows)
+                    yield name, Regressor(name, factors).values(self._described)
 
     def chunks(self) -> Iterator[slice]:
         step = CHUNK_VALUES // (len(self.names) + 1)

@@ -18,6 +18,7 @@ from anabranch._base.documents import Document
 from anabranch.errors import AnabranchError
 
 RATIOS = {"binomial": "odds ratio", "poisson": "rate ratio", "gamma": "ratio of means"}
+LARGE_SHIFT = 1 / 3  # in standard errors
 
 
 def report(analysis: Analysis, outcome: Document, sites: Sequence[str]) -> Document:
@@ -113,11 +114,31 @@ def _log_likelihood(family: str, fit: Document) -> float | None:
 
 def _cox(analysis: Analysis, fit: Document) -> Document:
     baseline = f"shared, on {len(fit['times'])} merged times" if fit["times"] else "stratified by site"
+    facts, notes = _merged_times(analysis, fit) if "shifts" in fit else ([], [])
     return {**_coefficients(fit, "hazard ratio"), "llf": fit["llf"],
             "aic": 2 * (len(fit["names"]) - fit["llf"]),
             "title": f"Cox regression of {analysis['event']} by {analysis['time']}",
             "facts": [*_rows(fit), ["events", fit["events"]], ["baseline", baseline],
-                      ["partial log-likelihood", fit["llf"]]]}
+                      ["partial log-likelihood", fit["llf"]], *facts], "notes": notes}
+
+
+def _merged_times(analysis: Analysis, fit: Document) -> tuple[list[list[Any]], list[str]]:
+    """Returns the facts and the notes of a shared baseline."""
+    grid, times, notes = analysis["times"], fit["times"], []
+    fullest, moved = int(np.argmax(fit["events_by_time"])), int(np.argmax(fit["shifts"]))
+    share, shift = fit["events_by_time"][fullest] / fit["events"], fit["shifts"][moved]
+    merged = f"merged into {len(times):,} with at least {analysis['min_events']:,} events each"
+    remedy = "choose finer times, lower min_events if the sites permit it, or use baseline: stratified"
+    if share > curves.LARGE_SHARE:
+        notes.append(f"the time {times[fullest]:g} has {share:.0%} of the events, so the hazard ratios may "
+                     f"differ from those on the exact times: {remedy}")
+    if shift > LARGE_SHIFT:
+        notes.append(f"rounding and merging the times may have moved {fit['names'][moved]} by about "
+                     f"{shift:.1f} standard errors: {remedy}")
+    return [["times", f"{len(grid):,} times up to {grid[-1]:g}, "
+                      f"{merged if len(times) < len(grid) else 'not merged'}"],
+            ["largest share of the events at one time", f"{share:.1%}"],
+            ["estimated shift from the exact times", f"{shift:.2f} standard errors"]], notes
 
 
 def _kaplan_meier(analysis: Analysis, fit: Document) -> Document:
