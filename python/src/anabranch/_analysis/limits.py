@@ -60,7 +60,7 @@ class Limits:
 
     def require_rows(self, coefficients: int, own: int | None = None, pooled: int | None = None) -> None:
         least = ROWS_PER_COEFFICIENT * coefficients
-        if self.pooled > 1 and own is not None and own < least and not self.is_masked:
+        if self.pooled > 1 and own and own < least and not self.is_masked:
             raise ShareableError(f"this site has fewer than {least} complete rows, which {coefficients} "
                                  "coefficients need without protection.kind=masked")
         if self.pooled > 1 and pooled is not None and pooled < max(least, self.pooled):

@@ -37,6 +37,8 @@ def program(analysis: Analysis, rows: Rows, analyze: Analyze) -> Program[Documen
         except StopIteration as end:
             return {"value": _plain(end.value)}
         arrays = _arrays(sent if isinstance(sent, tuple) else (sent,))
+        if not len(rows):  # such a site adds nothing, whatever the app makes of an empty table
+            arrays = [np.zeros(each.shape) for each in arrays]
         found = yield from add_reals("the app's numbers", arrays, bits=WIDE_BITS)
         totals = tuple(each[()] for each in found) if isinstance(sent, tuple) else found[0][()]
 

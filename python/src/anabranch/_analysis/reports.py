@@ -9,7 +9,7 @@ from typing import Any
 
 import numpy as np
 
-from anabranch._analysis import curves, versions
+from anabranch._analysis import curves, roll_call, versions
 from anabranch._analysis.bins import feature_names
 from anabranch._analysis.boosting import METRICS
 from anabranch._analysis.definition import APP, BOOSTING, COX, GLM, KAPLAN_MEIER, Analysis
@@ -23,11 +23,14 @@ LARGE_SHIFT = 1 / 3  # in standard errors
 
 def report(analysis: Analysis, outcome: Document, sites: Sequence[str]) -> Document:
     """Its "table" is the whole result. If it has an "overview", that is printed instead."""
-    known: Document = {"analysis": analysis.fields(), "version": analysis.version, "sites": sorted(sites),
-                       "notes": []}
+    empty = outcome.get("empty", [])
+    known: Document = {"analysis": analysis.fields(), "version": analysis.version,
+                       "sites": sorted(set(sites) - set(empty)), "empty_sites": empty, "notes": []}
     if "error" in outcome:
         return known | {"error": outcome["error"]}
     fit, known["notes"] = outcome["result"], versions.notes(analysis)
+    if empty:
+        known["notes"].append(roll_call.note(empty))
     if raised := fit.get("dropped", [0, 0])[1]:
         known["notes"].append(f"{raised} of the sites dropped only a few incomplete rows and reported their "
                               "privacy.min_cell instead, so the number of dropped rows is too high")

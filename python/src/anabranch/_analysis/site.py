@@ -7,7 +7,7 @@ import functools
 import pathlib
 from collections.abc import Callable, Mapping
 
-from anabranch._analysis import kinds
+from anabranch._analysis import kinds, roll_call
 from anabranch._analysis.definition import Analysis
 from anabranch._analysis.limits import Limits
 from anabranch._analysis.own_analysis import Analyze
@@ -47,21 +47,31 @@ class AnalysisSite:
 
     def __init__(self, analysis: Analysis, rows: Rows, limits: Limits, min_rows: int = 1,
                  analyze: Analyze | None = None, after_step: Callable[[], None] = lambda: None) -> None:
-        require_rows(len(rows), min_rows, "the complete part of the table")
+        if len(rows):
+            require_rows(len(rows), min_rows, "the complete part of the table")
+        elif analysis.version == 1:
+            raise ShareableError("the table has no complete row, which the analyses of release 0.4 need at "
+                                 "every site: resume the run without this site")
+        else:  # it sends only their number
+            require_rows(max(rows.dropped, 1), min_rows, "the table")
+        self._has_rows, self._first = bool(len(rows)), roll_call.sums_of(analysis)
+        self._empty: list[str] = []
         self._start = functools.partial(kinds.start, analysis, rows, limits, analyze)
         self._table, self._replay, self._after_step = rows.digest(), self._start(), after_step
 
     def take_part(self, invitation: Invitation, folder: pathlib.Path, floor: PrivacyFloor, console: Console
                   ) -> Document:
-        """Returns the "result" or the "error" at the end of the run."""
-        self._folder = folder
+        """Returns the "result" or the "error" at the end of the run, and the "empty" sites."""
+        self._folder, self._name = folder, str(invitation.client)
+        self._is_masked = floor.protection == "masked"
         with client_for(invitation, folder, self, of_totals(floor), console) as client:
             self._stored = documents.read(folder / FILE) if (folder / FILE).exists() else {}
             if self._stored.get("table", self._table) != self._table:
                 raise ShareableError("the table has changed since this site has sent sums of it: restore it "
                                      "and resume the run, or submit the analysis again")
             self._follow(client.sums(client.take_part()))
-        return self._replay.outcome or {"error": "the run was ended before its sums were complete"}
+        outcome = self._replay.outcome or {"error": "the run was ended before its sums were complete"}
+        return outcome | {"empty": self._empty}
 
     @property
     def cohort(self) -> list[str]:
@@ -77,10 +87,13 @@ class AnalysisSite:
         self._follow(sums)
         if self._replay.sites not in (0, len(plan["cohort"])):
             raise ShareableError("a sum lacks some of the run's sites: submit the analysis again")
-        if (request := self._replay.request) is None:
+        is_roll_call = len(sums) < self._first
+        request = (roll_call.request(self.cohort, self._name, self._has_rows) if is_roll_call
+                   else self._replay.request)
+        if request is None:
             raise SitOut("the analysis is complete")
         SentLog(self._folder)("sums", round=plan["round"], about=request.about)
-        return request.parts, {IS_LAST: float(self._replay.outcome is not None)}
+        return request.parts, {IS_LAST: float(not is_roll_call and self._replay.outcome is not None)}
 
     def _require_cohort(self, plan: Fields) -> None:
         """The difference of two sums over different sites would be that of the missing ones."""
@@ -94,8 +107,12 @@ class AnalysisSite:
             self._stored = own
 
     def _follow(self, sums: Sums) -> None:
-        if len(sums) < self._replay.sums:  # the server was restored from a backup
+        if self._first and len(sums) and self.cohort:
+            self._empty = roll_call.empty_sites(sums[0], self.cohort)
+            roll_call.require_enough(self._empty, self.cohort, self._is_masked)
+        count = max(len(sums) - self._first, 0)
+        if count < self._replay.sums:  # the server was restored from a backup
             self._replay = self._start()
-        while self._replay.sums < len(sums):
-            self._replay.take(sums[self._replay.sums])
+        while self._replay.sums < count:
+            self._replay.take(sums[self._first + self._replay.sums])
         self._after_step()

@@ -4,11 +4,12 @@
 from __future__ import annotations
 
 import hashlib
+import itertools
 import os
 import pathlib
 from collections.abc import Iterator
 
-from anabranch._analysis import kinds
+from anabranch._analysis import kinds, roll_call
 from anabranch._analysis.definition import APP, Analysis
 from anabranch._analysis.reports import report
 from anabranch._analysis.results import AnalysisResult, BoostingResult, announced, result_from
@@ -39,10 +40,13 @@ def decode(run: Run) -> Document:
     """This runs the code of an app's own analysis."""
     analysis = Analysis.read(documents.read(run._file("input.json")))
     archive = Archive.read(run._file("app.tar").read_bytes(), run.code) if analysis.kind == APP else None
-    with generator_of(archive, extra_of(run.settings)) as analyze:
-        outcome = kinds.replay(analysis, stored_sums(run), analyze)
     completed = [each for each in run.reports() if each["outcome"] == "COMPLETED"]
-    return report(analysis, outcome, completed[-1]["cohort"]["clientIds"])
+    sums, cohort = stored_sums(run), completed[-1]["cohort"]["clientIds"] if completed else []
+    empty = [site for runs in itertools.islice(sums, roll_call.sums_of(analysis))
+             for site in roll_call.empty_sites(runs, cohort)]
+    with generator_of(archive, extra_of(run.settings)) as analyze:
+        outcome = kinds.replay(analysis, sums, analyze)
+    return report(analysis, outcome | {"empty": empty}, cohort)
 
 
 def replay_analysis(folder: str | os.PathLike[str]) -> AnalysisResult:

@@ -1,0 +1,51 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The first sum of a run from version 2 on. It tells which sites have no complete row, and nothing else."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from anabranch._analysis.definition import Analysis
+from anabranch._analysis.program import Request, counts
+from anabranch._base.shareable import ShareableError
+from anabranch._totals.digits import FEWEST_MASKED
+from anabranch.privacy.exact_sums import Runs, integers
+
+HAS_ROWS, IS_EMPTY = 1, 2
+
+
+def sums_of(analysis: Analysis) -> int:
+    """How many sums precede those of the analysis itself."""
+    return int(analysis.version > 1)
+
+
+def request(cohort: Sequence[str], site: str, has_rows: bool) -> Request:
+    own = HAS_ROWS if has_rows else IS_EMPTY
+    return Request("whether the site has a complete row",
+                   [counts([own * (name == site) for name in sorted(cohort)])])
+
+
+def empty_sites(runs: Runs, cohort: Sequence[str]) -> list[str]:
+    answers, = integers(runs, [counts([0] * len(cohort))])
+    if not set(answers.tolist()) <= {HAS_ROWS, IS_EMPTY}:
+        raise ShareableError("a sum lacks some of the run's sites: submit the analysis again")
+    return [name for name, answer in zip(sorted(cohort), answers, strict=True) if answer == IS_EMPTY]
+
+
+def require_enough(empty: Sequence[str], cohort: Sequence[str], is_masked: bool) -> None:
+    """A site that adds only zeros hides nobody's numbers."""
+    if len(empty) == len(cohort):
+        raise ShareableError("no site has a complete row: leave out the columns that are not measured")
+    if is_masked and empty and len(cohort) - len(empty) < FEWEST_MASKED:
+        raise ShareableError(f"secure aggregation needs {FEWEST_MASKED} sites with complete rows, and "
+                             f"{_subject(empty)} none: add sites, or leave out the columns that are not "
+                             "measured there")
+
+
+def note(empty: Sequence[str]) -> str:
+    return (f"{_subject(empty)} no complete row, so the result rests on the other sites. To change that, "
+            "leave out the columns that are not measured there")
+
+
+def _subject(sites: Sequence[str]) -> str:
+    return f"{', '.join(sites)} {'have' if sites[1:] else 'has'}"
