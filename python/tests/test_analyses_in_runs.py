@@ -66,7 +66,7 @@ def rounds(study, run, count):
 def test_the_operator_the_sites_and_an_auditor_get_the_same_bits(study, tmp_path):
     expected = fitted(files(study), GLM)
     assert study.runs.analysis(study.glm)._fit == expected._fit
-    assert [each["outcome"] for each in study.glm.reports()] == ["COMPLETED"] * len(expected.sums)
+    assert [each["outcome"] for each in study.glm.reports()] == ["COMPLETED"] * (1 + len(expected.sums))
     assert not any(each["note"] for each in study.glm.reports())
     own = study.until(lambda: [*study.home("clinic").glob(f"site-state/runs/{study.glm.id}-*/result.json")])
     assert json.loads(own[0].read_text())["fit"] == expected._fit

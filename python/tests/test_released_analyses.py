@@ -3,7 +3,9 @@
 
 import json
 import pathlib
+import shutil
 import tarfile
+import warnings
 
 import pytest
 
@@ -12,6 +14,10 @@ import anabranch
 FIXTURE = pathlib.Path(__file__).parent / "fixtures/fd2abbff"
 ANALYSES = ("glm-binomial", "glm-gaussian", "glm-product", "cox-stratified", "cox-shared", "kaplan-meier",
             "boosting-binary", "boosting-regression", "app")
+FAULTS = {"glm-gaussian": "with the normal distribution", "cox-shared": "can merge many events into one time",
+          "kaplan-meier": "the grid of times is coarse", "boosting-binary": "rare values of a column",
+          "boosting-regression": "rare values of a column"}
+pytestmark = pytest.mark.filterwarnings("ignore::anabranch.AnabranchWarning")
 
 
 @pytest.fixture(params=ANALYSES)
@@ -38,3 +44,23 @@ def test_the_sums_give_the_stored_fit_bit_for_bit(folder):
     (folder / "result.json").unlink()
 
     assert anabranch.replay_analysis(folder)._fit == expected
+
+
+def test_a_stored_result_keeps_its_numbers_and_warns_of_its_known_faults(folder):
+    stored = (folder / "result.json").read_bytes()
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always")
+        result = anabranch.load_export(folder).model
+
+    assert [str(each.message) for each in caught] == result.notes
+    assert len(result.notes) == (folder.name in FAULTS) and FAULTS.get(folder.name, "") in result.summary()
+    assert result._document["table"] == json.loads(stored)["table"]
+    assert (folder / "result.json").read_bytes() == stored
+
+
+def test_trees_that_are_exported_again_get_a_base_score_that_xgboost_reads(tmp_path):
+    state = shutil.copytree(FIXTURE.parent / "sums-1", tmp_path / "state")
+    with pytest.warns(anabranch.AnabranchWarning, match="rare values of a column"):
+        anabranch.Runs(state).export(3, tmp_path / "model.json")
+    score = json.loads((tmp_path / "model.json").read_text())["learner"]["learner_model_param"]["base_score"]
+    assert len(score.partition("E")[0].replace(".", "")) == 9

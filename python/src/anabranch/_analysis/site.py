@@ -14,6 +14,7 @@ from anabranch._analysis.own_analysis import Analyze
 from anabranch._analysis.rows import Rows
 from anabranch._base import documents
 from anabranch._base.documents import Document
+from anabranch._base.presence import exists
 from anabranch._base.shareable import ShareableError
 from anabranch._base.vectors import Sliced
 from anabranch._site.sent_log import SentLog
@@ -65,7 +66,7 @@ class AnalysisSite:
         self._folder, self._name = folder, str(invitation.client)
         self._is_masked = floor.protection == "masked"
         with client_for(invitation, folder, self, of_totals(floor), console) as client:
-            self._stored = documents.read(folder / FILE) if (folder / FILE).exists() else {}
+            self._stored = documents.read(folder / FILE) if exists(folder / FILE) else {}
             if self._stored.get("table", self._table) != self._table:
                 raise ShareableError("the table has changed since this site has sent sums of it: restore it "
                                      "and resume the run, or submit the analysis again")
@@ -101,7 +102,7 @@ class AnalysisSite:
         if WHOLE_COHORT not in plan["training"]["extra"]:
             raise SitOut("the plan would accept a sum without some of its sites")
         if own != self._stored:
-            if (self._folder / SUMS).exists() and self._stored:
+            if exists(self._folder / SUMS) and self._stored:
                 raise ShareableError("the run's sites have changed since its first sum: submit it again")
             documents.write(self._folder / FILE, own)
             self._stored = own

@@ -8,8 +8,8 @@ import math
 import pathlib
 from collections.abc import Iterable, Sequence
 
-from anabranch._apps.archive import is_app
 from anabranch._analysis.reports import with_current_notes
+from anabranch._apps.archive import is_app
 from anabranch._base import documents
 from anabranch._base.documents import Document
 from anabranch._base.presence import exists
