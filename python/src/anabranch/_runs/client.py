@@ -23,6 +23,7 @@ from anabranch._analysis.versions import oldest_for_predictions
 from anabranch._apps.analyses import Given, read_analysis
 from anabranch._apps.archive import is_app
 from anabranch._apps.folder import EXTRA, AppFolder
+from anabranch._base import documents
 from anabranch._base.documents import Document
 from anabranch._base.optional import optional
 from anabranch._base.presence import exists
@@ -38,7 +39,7 @@ from anabranch._runs.sites import FILE as SITES
 from anabranch._runs.sites import rows_of, sites_of_runs, stored_sites
 from anabranch._runs.submission import App, Submission, Weights
 from anabranch._totals.query import Categories, Numeric, Query
-from anabranch._totals.summary import as_frame
+from anabranch._totals.summary import as_frame, layout_difference
 from anabranch.errors import AnabranchError, AnabranchWarning
 from anabranch.invitation import Invitation
 from anabranch.invitation import invitation as read_invitation
@@ -137,8 +138,8 @@ class Runs:
         Returns:
             The new `Run`.
         """
-        weights = None if start_from is None else self._model(start_from)[1]
-        code = self._with_statistics(App.of_folder(AppFolder(app), settings), statistics)
+        origin, weights = (None, None) if start_from is None else self._model(start_from)
+        code = self._with_statistics(App.of_folder(AppFolder(app), settings), statistics, origin)
         return self.show(self._submission(sites, name, tags).training(code, weights))
 
     def _model(self, name: object) -> tuple[Run, Weights]:
@@ -146,11 +147,19 @@ class Runs:
         run = self.show(earlier)
         return run, Weights(f"{run.id}:{version or 'final'}", run.model_file(version or "final"))
 
-    def _with_statistics(self, app: App, run: Run | int | None) -> App:
+    def _with_statistics(self, app: App, run: Run | int | None, origin: Run | None) -> App:
+        """origin: the run that has trained the model"""
         if run is None:
             return app
         found = self.show(run)
-        return app._replace(statistics=result_of(found, "statistics"), statistics_run=found.id)
+        statistics = result_of(found, "statistics")
+        if origin and origin.statistics is not None and (
+                difference := layout_difference(documents.read(origin._file("input.json")), statistics)):
+            warnings.warn(f"the statistics of run {found.id} have {difference}, or another order of them, "
+                          f"than those of run {origin.id}. An app that encodes its inputs by them gives the "
+                          "model the wrong inputs: list the same columns and categories", AnabranchWarning,
+                          stacklevel=3)
+        return app._replace(statistics=statistics, statistics_run=found.id)
 
     def submit_statistics(self, dataset: str, numeric: Numeric = (), categories: Categories = None, *,
                           settings: Mapping[str, object] | None = None, sites: Iterable[str] | None = None,
@@ -241,7 +250,7 @@ class Runs:
         Returns:
             The new `Run`, which `Runs.evaluation` takes.
         """
-        given, code = dict(settings or {}), None
+        given, code, run = dict(settings or {}), None, None
         if isinstance(model, Run) or re.fullmatch(r"\d+(:\w+)?", str(model)):
             run = self.show(str(getattr(model, "id", model)).partition(":")[0])
             if run.effective_settings["protection.kind"] == "masked":
@@ -270,7 +279,7 @@ class Runs:
                                   statistics_run=code.statistics_run) if code else named
         if code is None:
             raise AnabranchError(f"{model} has only weights: name the app that builds its model (--app)")
-        code = self._with_statistics(code, statistics)
+        code = self._with_statistics(code, statistics, run)
         return self.show(self._submission(sites, name, tags).evaluation(code, weights, given))
 
     def evaluation(self, runs: Iterable[Run | int] | Run | int) -> Any:

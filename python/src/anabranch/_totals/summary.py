@@ -47,6 +47,15 @@ def summarize(query: Query, rounds: Sequence[Totals], cohorts: Sequence[Sequence
                          **each} for each in columns]}
 
 
+def layout_difference(first: Document, second: Document) -> str | None:
+    """Says what would make an app encode its inputs differently with the second result."""
+    one, other = ({each["column"]: list(each.get("categories", ())) for each in result["columns"]}
+                  for result in (first, second))
+    if list(one) != list(other):
+        return "other columns"
+    return next((f"other categories of {name}" for name in one if one[name] != other[name]), None)
+
+
 def _crowded(column: Document) -> str:
     place = column["counts"].index(max(column["counts"]))
     low, high = column["edges"][place:place + 2]
