@@ -6,6 +6,7 @@ A link to itself stands for a failing disk, because `Path.exists` hides that err
 
 import errno
 import os
+import types
 
 import pytest
 
@@ -16,7 +17,9 @@ from anabranch._daemon.data_digest import DataDigests
 from anabranch._daemon.run_process import RunProcess
 from anabranch._daemon.site_folder import SiteFolder
 from anabranch._methods.method_store import MethodStore
+from anabranch._model.adapter import BASE_DIGESTS
 from anabranch._runs.audit_record import read_record
+from anabranch._runs.exported import _base_digests
 from anabranch._site.state import State
 from anabranch._storage import training_folder
 from anabranch._storage.archive import MARKER, complete_archiving
@@ -40,6 +43,7 @@ READERS = {
     "method.staged": lambda folder: MethodStore(folder).settle(1, True),
     "sums.bin": lambda folder: SumLog(folder / "sums.bin"),
     "audit.jsonl": read_record,
+    f"adapter/{BASE_DIGESTS}": lambda folder: _base_digests(types.SimpleNamespace(folder=folder), None),
     "settings.yaml": lambda folder: AppFolder(folder).settings(),
     "data/part.csv": lambda folder: DataDigests(b"secret", folder).stamp({"train": str(folder / "data")}),
 }

@@ -20,6 +20,7 @@ from anabranch._apps.code import AppCode, ImportedApp
 from anabranch._apps.folder import extra_of
 from anabranch._base import documents, held_files
 from anabranch._base.factory import built
+from anabranch._base.presence import exists
 from anabranch._model import base_digests
 from anabranch._model.adapter import BASE_DIGESTS
 from anabranch._model.adapter import WEIGHTS as ADAPTER_WEIGHTS
@@ -54,7 +55,7 @@ class ExportedRun:
         if run.task == "analysis":
             self.model = announced(require_result(_result_of(run)))
             return
-        has_adapter = version == "final" and (run.folder / ADAPTER).is_dir()
+        has_adapter = version == "final" and exists(run.folder / ADAPTER)
         weights = None if has_adapter else run.model_file(version)
         self._app = ImportedApp(_archive_of(run))
         with self._app.active() as module:
@@ -188,7 +189,7 @@ def _base_digests(run: Run, weights: pathlib.Path | None) -> dict[str, str]:
         with open_safetensors(weights, "np") as stored:
             return dict(json.loads((stored.metadata() or {}).get(base_digests.SETTING, "{}")))
     file = run.folder / ADAPTER / BASE_DIGESTS
-    return dict(documents.read(file)["digests"]) if file.exists() else {}
+    return dict(documents.read(file)["digests"]) if exists(file) else {}
 
 
 def _require_base(module: Any, expected: dict[str, str]) -> None:
