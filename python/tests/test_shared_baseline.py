@@ -86,11 +86,12 @@ def random_cases(count):
     for _ in range(count):
         rows = cohort(random, round(100 * 50 ** random.random() ** 2),
                       random.choice([0, 0.01, 0.05, 0.3, 0.6]),
-                      resolution := random.choice([0.001, 1, 1, 7, 30]), random.choice([0, 1, 1, 2.5]),
+                      resolution := random.choice([0.001, 1, 1, 7, 30]),
+                      strength := random.choice([0, 1, 1, 2.5]),
                       random.choice(["random", "at the end", "early", "by arm"]))
         every = max(random.choice([1, 7, 7, 7, 30, 91]), np.ceil(rows["days"].max() / 19_000))
         found = shared(rows, every, random.choice([3, 10]))
-        cases.append({"distance": distance(found, rows), "warns": bool(found.notes),
+        cases.append({"distance": distance(found, rows), "warns": bool(found.notes), "strength": strength,
                       "is_fine": max(every, resolution) <= 7 and rows["died"].sum() >= 100})
     return pd.DataFrame(cases)
 
@@ -101,14 +102,22 @@ def test_the_fit_is_close_to_that_on_the_exact_times_or_warns():
 
 
 @pytest.mark.full
-def test_at_most_one_case_in_twenty_with_weekly_times_has_a_warning():
+def test_at_most_one_case_in_twenty_with_weekly_times_needs_a_warning():
     cases = random_cases(1000)
-    silent, fine = cases.query("not warns"), cases.query("is_fine")
+    silent, fine = cases.query("not warns"), cases.query("is_fine").eval("is_far = distance >= 0.5")
     print(f"{len(silent)} cases without a warning are at most {silent['distance'].max():.2f} standard errors "
-          f"off. Of {len(fine)} with fine times, {fine['warns'].sum()} have a warning, and their median is "
-          f"{fine['distance'].median():.2f}")
+          "off. With fine times:", fine.groupby(fine["strength"] > 1).agg(
+              {"distance": ["size", "median"], "is_far": "sum", "warns": "sum"}), sep="\n")
     assert silent["distance"].max() < 0.5
-    assert len(fine) >= 300 and fine["warns"].mean() <= 1 / 20
+    assert len(fine) >= 300 and fine["is_far"].mean() <= 1 / 20
+    # With the strongest effects, many fits come close enough to the limit to get the warning too.
+    assert fine.query("strength <= 1")["warns"].mean() <= 1 / 20
+
+
+def test_sites_that_are_too_small_to_rank_their_events_still_see_the_rounding():
+    rows = cohort(np.random.default_rng(7), 200, 0, strength=2.5)
+    found = shared(rows, 42, sites=50)
+    assert distance(found, rows) > 0.5 and max(found._fit["shifts"]) > distance(found, rows) / 2
 
 
 def test_a_time_with_a_large_share_of_the_events_is_a_warning():

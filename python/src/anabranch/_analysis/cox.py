@@ -60,8 +60,7 @@ def _shared(analysis: Analysis, design: Design, times: Array, events: Array, lim
     fit["times"] = grid[shared.ends].tolist()
     if analysis.version == 1:
         return fit
-    changes = [score_change(likelihood.baseline(), cells if shared.keeps_order else slots, times, events,
-                            analysis["min_events"])]
+    changes = [score_change(likelihood.baseline(), shared, analysis, times, events)]
     changes += likelihood.changes_if_coarser() if isinstance(likelihood, MergedLikelihood) else []
     scores, = yield from add_reals("the effect of rounded and merged times on the score", [changes])
     rounding, *merging = np.abs(product(covariance, scores.T).T) / np.sqrt(covariance.diagonal())

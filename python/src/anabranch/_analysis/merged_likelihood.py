@@ -26,7 +26,7 @@ class MergedLikelihood:
         """cells: the index of each row's time in the grid"""
         self._x, self._events = design.matrix(slice(None)), events
         self._state = [design.means, design.deviations, shared.ends]
-        at_risk = np.cumsum((shared.censored + shared.events)[::-1])[::-1]
+        at_risk = shared.at_risk
         self._hazard, self._tied_hazard = _nelson_aalen(at_risk, shared.events)
         self._time_of = np.searchsorted(shared.ends, np.arange(len(at_risk)))
         self._ties, self._widths = shared.merged(shared.events), shared.merged(self._hazard)

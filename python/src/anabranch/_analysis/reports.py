@@ -18,7 +18,7 @@ from anabranch._base.documents import Document
 from anabranch.errors import AnabranchError
 
 RATIOS = {"binomial": "odds ratio", "poisson": "rate ratio", "gamma": "ratio of means"}
-LARGE_SHIFT = 1 / 3  # in standard errors
+LARGE_SHIFT = 0.25  # in standard errors; the true shift can be twice its estimate
 
 
 def report(analysis: Analysis, outcome: Document, sites: Sequence[str]) -> Document:

@@ -7,6 +7,9 @@ from typing import NamedTuple
 
 import numpy as np
 
+from anabranch._analysis.definition import Analysis
+from anabranch._analysis.kaplan_meier import on_grid
+from anabranch._analysis.shared_times import SharedTimes
 from anabranch._base.vectors import Array
 
 
@@ -24,21 +27,42 @@ class Baseline(NamedTuple):
     means: Array
 
 
-def score_change(model: Baseline, cells: Array, times: Array, events: Array, least: int) -> Array:
-    """To first order, what the score would gain if each row left the risk set at its exact time.
-
-    The site's own events rank the rows within a time of the grid. The hazard accumulates as a power of that
-    rank, with the mean that Efron's method gives it.
-    """
-    ranks = _ranks(cells, times, events > 0, least)
-    if ranks is None:
+def score_change(model: Baseline, shared: SharedTimes, analysis: Analysis, times: Array, events: Array
+                 ) -> Array:
+    """To first order, what the score would gain if each row left the risk set at its exact time."""
+    if not shared.keeps_order and len(shared.ends) < len(shared.events):  # one time has all rows
         return np.zeros(model.x.shape[1])
-    (before, after), hazard, tied_hazard = ranks, model.hazard[cells], model.tied_hazard[cells]
+    grid, least = np.array(analysis["times"]), analysis["min_events"]
+    cells, _ = on_grid(times, events, grid)
+    excess, ranked = np.zeros(len(times)), np.ones(len(times))
+    if ranks := _ranks(cells, times, events > 0, least):
+        excess += _excess_by_rank(*ranks, model.hazard[cells], model.tied_hazard[cells], events)
+        ranked = np.maximum(np.bincount(cells, events, len(grid)), 1)[cells]
+    # The order among other sites' events is unknown. The model expects a higher risk to end earlier.
+    unranked = events * (times < grid[cells]) * (1 / ranked - 1 / np.maximum(shared.events, 1)[cells])
+    if np.count_nonzero(unranked) >= least:
+        typical = -np.log1p(-shared.events / (shared.at_risk + 0.5))
+        excess += unranked * model.hazard[cells] * (
+            _mean_share(typical[cells]) - _mean_share(model.risk * model.hazard[cells]))
+    excess *= model.risk
+    return np.asarray(excess @ model.x - np.bincount(cells, excess, len(grid)) @ model.means)
+
+
+def _excess_by_rank(before: Array, after: Array, hazard: Array, tied_hazard: Array, events: Array) -> Array:
+    """The hazard that the fit gives each row beyond its rank.
+
+    It accumulates as a power of the rank, with the mean that Efron's method gives it.
+    """
     power = 1 + tied_hazard / np.where(hazard > 0, hazard - tied_hazard, 1)
     is_tie, width = after > before, np.where(after > before, after - before, 1)
     reached = np.where(is_tie, (after**power - before**power) / (power * width), after**(power - 1))
-    excess = model.risk * (hazard * (1 - reached) - events * tied_hazard)
-    return np.asarray(excess @ model.x - np.bincount(cells, excess, len(model.means)) @ model.means)
+    return np.asarray(hazard * (1 - reached) - events * tied_hazard)
+
+
+def _mean_share(hazard: Array) -> Array:
+    """The share of a row's hazard at a time after which its event occurs on average, if it occurs then."""
+    hazard = np.clip(hazard, 1e-4, 100)
+    return np.asarray(1 / hazard - 1 / np.expm1(hazard))
 
 
 def _ranks(cells: Array, times: Array, is_event: Array, least: int) -> tuple[Array, Array] | None:

@@ -28,6 +28,10 @@ class SharedTimes(NamedTuple):
     ends: Array
     keeps_order: bool = False
 
+    @property
+    def at_risk(self) -> Array:
+        return np.cumsum((self.censored + self.events)[::-1])[::-1]
+
     def merged(self, values: Array) -> Array:
         return np.diff(np.cumsum(values)[self.ends], prepend=0)
 
