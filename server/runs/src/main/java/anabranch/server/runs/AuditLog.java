@@ -52,7 +52,7 @@ final class AuditLog {
 
   AuditLog(Path file) throws IOException {
     this.file = file;
-    if (Files.exists(file)) {
+    if (!Files.notExists(file)) {
       // Unlike Files.lines, this tolerates a character that a crash has cut in two.
       try (BufferedReader lines =
           new BufferedReader(

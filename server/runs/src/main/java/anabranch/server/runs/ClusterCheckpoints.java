@@ -61,9 +61,9 @@ record ClusterCheckpoints(Path folder) {
   }
 
   private Optional<Note> read() throws IOException {
-    return Files.exists(file())
-        ? Optional.of(Documents.read(file(), Note.class))
-        : Optional.empty();
+    return Files.notExists(file())
+        ? Optional.empty()
+        : Optional.of(Documents.read(file(), Note.class));
   }
 
   private void write(Note note) throws IOException {

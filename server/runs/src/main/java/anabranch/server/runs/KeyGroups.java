@@ -24,7 +24,7 @@ final class KeyGroups {
   KeyGroups(Path file, RunSettings settings) throws IOException {
     this.file = file;
     this.settings = settings;
-    if (Files.exists(file)) {
+    if (!Files.notExists(file)) {
       Documents.read(file, Stored.class)
           .groups()
           .forEach(each -> groups.put(each.keys().id(), each));

@@ -196,7 +196,7 @@ final class RunSettings {
       throw new IllegalArgumentException(
           "the TaskManagers need a key for this protection: generate one with 'anabranch keys new', and pass it to run-manager with --job-key");
     }
-    if (!Files.exists(ownKey)) {
+    if (Files.notExists(ownKey)) {
       ExchangeKey.generate().write(ownKey);
     }
     return ExchangeKey.read(ownKey).publicKey().toHex();

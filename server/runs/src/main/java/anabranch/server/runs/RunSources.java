@@ -42,7 +42,7 @@ record RunSources(RunStore store) {
       RunDefinition old = run.definition();
       if (old.hasSources() && old.lineage() == null) {
         try {
-          byte[] input = Files.exists(run.input()) ? Files.readAllBytes(run.input()) : null;
+          byte[] input = Files.notExists(run.input()) ? null : Files.readAllBytes(run.input());
           Documents.write(run.folder().resolve(Run.DEFINITION), old.with(trace(old, input)));
         } catch (IOException e) {
           warnings.accept(

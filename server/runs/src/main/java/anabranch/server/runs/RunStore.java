@@ -89,7 +89,7 @@ public record RunStore(Path folder) {
   /** The id of a deleted run is not used again. */
   int nextId() throws IOException {
     Path file = folder.resolve("last-run.json");
-    int id = Files.exists(file) ? Documents.read(file, Counter.class).last() + 1 : 1;
+    int id = Files.notExists(file) ? 1 : Documents.read(file, Counter.class).last() + 1;
     while (Files.exists(folderOf(id))) {
       id++;
     }

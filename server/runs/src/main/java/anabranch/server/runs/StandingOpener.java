@@ -74,7 +74,7 @@ public final class StandingOpener {
     FileChannel lock = RunStore.lock(folder);
     try (lock) {
       Path file = folder.resolve("identity.key");
-      if (!Files.exists(file)) {
+      if (Files.notExists(file)) {
         OpenerIdentity.generate().write(file);
       }
       identity = OpenerIdentity.read(file);
