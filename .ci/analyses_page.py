@@ -16,6 +16,18 @@ from consortium import Consortium  # noqa: E402
 MARKUP = "<img src=x onerror=alert(1)>"
 
 
+def check_omissions(page):
+    def legend(first, sites, metrics):
+        scores = {"loss": 1, **{f"metric {index}": 1 for index in range(metrics - 1)}}
+        own = [{"clientId": f"site-{index}", "metrics": scores} for index in range(sites)]
+        report = {"round": first, "modelVersion": first, "metrics": scores, "contributions": own}
+        return page.evaluate("rounds => { view = { ...view, rounds }; return learning().legend; }", [report])
+
+    assert legend(1, 20, 100).endswith("individual clients.")
+    assert legend(2001, 21, 101).endswith("Rounds before 2,001 are not shown. Only 20 of 21 sites have a "
+                                          "line. Only 100 of 101 metrics are listed.")
+
+
 def check(page, study, store):
     address = study.said("operator", r"page +(\S+)\n")[1]
     page.goto(address.replace("#", "run/1/#"))
@@ -25,9 +37,13 @@ def check(page, study, store):
     assert sorted(zip(places, table, strict=True), key=lambda each: each[0]) == sorted(
         zip(places, table, strict=True), key=lambda each: each[1]["odds ratio"])
 
+    expect(page.locator("#results .note")).to_contain_text(["Release 0.4 stored this result"])
+
     page.goto(address.replace("#", "run/4/#"))
     expect(page.locator("#results path.survival")).to_have_count(2)
     expect(page.locator("#results")).to_contain_text("log-rank test")
+    expect(page.locator("#results .note")).to_contain_text(["Warning: the grid of times is coarse"])
+    check_omissions(page)
     page.goto(address)
     expect(page.locator("#list tbody tr")).to_have_count(4)
     expect(page.locator("#list")).not_to_contain_text("last-round")

@@ -8,7 +8,7 @@ const MEASURES = [
 const ENDS = ["folded", "late", "surplus", "duplicate", "rejected", "expired", "open"];
 const ALONE = "Thin lines: local-only training. Shaded: mean gain from federating.";
 const LOOK_MILLIS = 700;
-const MOST_METRICS = 100;
+const MOST_METRICS = 100, MOST_LINES = 20;
 const BOOKKEEPING = /^(seconds|steps|heldOutSamples|peakMemoryBytes|similarity|nhsic.*|alone[A-Z].*)$/;
 
 const count = d3.format(",");
@@ -105,7 +105,7 @@ function learning() {
   const rounds = [...d3.rollup(view.rounds.filter(round => has(round, key)),
     all => all.findLast(round => round.outcome === "EVALUATED") ?? all[0], version).values()];
   const ofClients = metric => d3.groups(measured(rounds.flatMap(round =>
-    round.contributions.map(c => [version(round), has(c, metric) ? c.metrics[metric] : null, c.clientId]))), point => point[2]).slice(0, 20);
+    round.contributions.map(c => [version(round), has(c, metric) ? c.metrics[metric] : null, c.clientId]))), point => point[2]);
   const points = rounds.map(round => [version(round), round.metrics[key]]);
   const alone = `alone${key.replace("heldOut", "")}`;
   // Sites differ in how hard their samples are, so only those count that tell both.
@@ -118,7 +118,19 @@ function learning() {
   const caveat = partial.length ? ` Points of stage ${partial.join(", ")} describe a partial network, not the model.` : "";
   const legend = !points.length ? "No client has reported a metric yet."
     : `Reported by clients, by model version. ${gain.length ? ALONE : "Thin lines: individual clients."}${caveat}`;
-  return { key, name, points, own: ofClients(gain.length ? alone : key), gain, legend };
+  const own = ofClients(gain.length ? alone : key);
+  return { key, name, points, own: own.slice(0, MOST_LINES), gain, legend: [legend, ...omissions(own.length)].join(" ") };
+}
+
+/** Says what the chart leaves out. */
+function omissions(lines) {
+  const metrics = new Set(view.rounds.flatMap(round => Object.keys(round.metrics))).size;
+  const first = view.rounds[0]?.round;
+  return [
+    first > 1 && `Rounds before ${count(first)} are not shown.`,
+    lines > MOST_LINES && `Only ${MOST_LINES} of ${count(lines)} sites have a line.`,
+    metrics > MOST_METRICS && `Only ${MOST_METRICS} of ${count(metrics)} metrics are listed.`,
+  ].filter(Boolean);
 }
 
 function drawLearning({ name, points, own, gain, legend }, format) {
