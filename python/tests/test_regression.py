@@ -243,6 +243,13 @@ def test_a_grid_that_raises_a_curve_is_noted_with_a_bound(every, seed):
     assert every not in (7, 364) or bool(notes) == (every == 364)
 
 
+@pytest.mark.parametrize("every, is_coarse", [(30, True), (7, False)])
+def test_a_grid_that_is_wide_beside_a_medians_interval_is_noted(every, is_coarse):
+    rows = pd.DataFrame({"days": np.ceil(np.random.default_rng(27).exponential(180, 900)), "relapse": 1})
+    notes = curve_of(rows, every).notes
+    assert (f"a median and its interval by up to {every}" in "".join(notes)) == bool(notes) == is_coarse
+
+
 def test_times_that_were_recorded_on_the_grid_need_no_note():
     rows = tables(26)["university"]
     found = curve_of(rows.assign(days=np.ceil(rows["days"] / 182) * 182), 182)

@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 import numpy as np
 
@@ -33,9 +33,11 @@ def report(analysis: Analysis, fit: Document) -> Document:
         facts.append(["log-rank test", "chi2 {statistic:.4g} with {df} df, p = {pvalue:.4g}".format(**test)])
     notes = []
     if fit.get("rounded", True):  # version 1 does not tell whether any time was off the grid
-        step = f"{np.diff(analysis['times'], prepend=0).max():g}"
+        steps = dict(zip(analysis["times"], np.diff(analysis["times"], prepend=0).tolist(), strict=True))
+        step = f"{max(steps.values()):g}"
         facts.append(["times", f"rounded up to the grid, so up to {step} later"])
-        notes = _coarse_grid(step, at_risk, events, censored)
+        is_delayed = any(_is_delayed(each, steps) for each in overview)
+        notes = _coarse_grid(step, at_risk, events, censored, is_delayed)
     return {"table": table, "overview": overview, "logrank": test, "facts": facts, "notes": notes,
             "title": f"Kaplan-Meier estimate of {analysis['event']} by {analysis['time']}"}
 
@@ -46,7 +48,13 @@ def median(curve: Sequence[Document], column: str = "survival") -> float | None:
     return next((row["time"] for row in curve if row[column] <= 0.5 + 1e-12), None)
 
 
-def _coarse_grid(step: str, at_risk: Array, events: Array, censored: Array) -> list[str]:
+def _is_delayed(group: Document, steps: Mapping[float, float]) -> bool:
+    """Whether the step before the median is over a tenth of it, and over about one standard error."""
+    middle, low, high = (group[key] for key in ("median", "median low", "median high"))
+    return middle is not None and steps[middle] > max(middle / 10, ((high or 2 * middle - low) - low) / 4)
+
+
+def _coarse_grid(step: str, at_risk: Array, events: Array, censored: Array, is_delayed: bool) -> list[str]:
     """The curves assume that a time's censored rows outlast its events. The opposite order bounds the error.
 
     That gives no useful bound at the last time, whose censored rows include all later ones.
@@ -57,12 +65,12 @@ def _coarse_grid(step: str, at_risk: Array, events: Array, censored: Array) -> l
     errors = survival * np.sqrt(np.cumsum(ended / np.maximum(rows * (rows - ended), 1), axis=1))
     ties = events.sum(axis=0).max()
     is_biased = (excess > np.maximum(errors, LEAST_ERROR)).any()
-    if not is_biased and ties < max(LEAST_TIES, LARGE_SHARE * events.sum()):
+    if not (is_biased or is_delayed) and ties < max(LEAST_TIES, LARGE_SHARE * events.sum()):
         return []
     bound = np.ceil(1000 * excess.max(initial=0)) / 1000
     raised = f", and can have raised the survival before the last time by up to {bound:.3f}" if bound else ""
     return [f"the grid of times is coarse: one time has {ties / events.sum():.0%} of the events. Rounding up "
-            f"can have delayed a median by up to {step}{raised}: choose finer times"]
+            f"can have delayed a median and its interval by up to {step}{raised}: choose finer times"]
 
 
 def _curve(times: Array, at_risk: Array, events: Array, censored: Array) -> list[Document]:
