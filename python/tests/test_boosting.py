@@ -1,11 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Boosted trees from sums, against XGBoost on the same bins."""
 
+import warnings
+
 import numpy as np
 import pytest
 from analysis_sites import CATEGORIES, fitted, pd, tables
 from tiers import size
 
+from anabranch import AnabranchWarning
 from anabranch._analysis.boosting import is_held_out
 
 xgboost = pytest.importorskip("xgboost")
@@ -137,6 +140,16 @@ def test_the_search_for_bins_follows_no_few_rows():
         "kind": "boosting", "objective": "binary:logistic", "outcome": "y", "terms": ["x"], "max_depth": 1,
         "num_boost_round": 1})
     assert found.bin_edges[0].tolist() == [2, 700.25, 700.5]
+
+
+def test_a_missing_value_that_training_has_never_seen_is_a_warning():
+    sites = tables(11)
+    found, new = fitted(sites, boosting(num_boost_round=2)), sites["county"].dropna()[:9]
+    with warnings.catch_warnings():
+        warnings.simplefilter("error")
+        found.predict(new.assign(age=None, sex=None))
+    with pytest.warns(AnabranchWarning, match=r"missing in training, .*: 'tiny' \(2 rows\), 'ward' \(9"):
+        found.predict(new.assign(tiny=new["tiny"].mask(np.arange(9) < 2), ward=None))
 
 
 def test_any_column_name_can_be_loaded(tmp_path):

@@ -48,10 +48,12 @@ def _values(keys: Array) -> Array:
     return np.where(keys & SIGN, keys ^ SIGN, ~keys).view(np.float32)
 
 
-def find_edges(columns: Iterable[Array], max_bin: int, rows: int, version: int) -> Program[list[Array]]:
-    """Returns the lowest value of each bin but the first. rows: of all sites
+def find_edges(columns: Iterable[Array], max_bin: int, rows: int, version: int
+               ) -> Program[tuple[list[Array], list[int]]]:
+    """Returns the lowest value of each bin but the first, and how many values each feature has.
 
     Each sum divides the crowded intervals of float32 values into 16, so eight sums reach single values.
+    rows: of all sites
     """
     own = list(map(_keys, columns))
     crowded = [np.zeros(1, np.int64) for _ in own]
@@ -73,7 +75,7 @@ def find_edges(columns: Iterable[Array], max_bin: int, rows: int, version: int) 
             divides = (2 * max_bin * total > capacity) & (total >= DEFAULT_MIN_CELL) & (shift > 0)
             crowded[index] = low[divides]
             settled[index] = np.hstack([settled[index], np.stack([low, total])[:, ~divides & (total > 0)]])
-    return [_edges(each, max_bin, version) for each in settled]
+    return [_edges(each, max_bin, version) for each in settled], present
 
 
 def _bin_size(rows: Array, max_bin: int) -> float:

@@ -85,8 +85,8 @@ class _Boosting:
     def fit(self) -> Program[Document]:
         analysis = self._analysis
         base, units = yield from self._start()
-        edges = yield from find_edges(features(analysis, self._rows, self._order[:self._training]),
-                                      analysis["max_bin"], self._pooled_training, analysis.version)
+        edges, present = yield from find_edges(features(analysis, self._rows, self._order[:self._training]),
+                                               analysis["max_bin"], self._pooled_training, analysis.version)
         bins = np.empty((len(edges), len(self._y)), np.uint16)
         for index, values in enumerate(features(analysis, self._rows, self._order)):
             bins[index] = binned(values, edges[index])
@@ -95,7 +95,9 @@ class _Boosting:
         best = self._best() if analysis["early_stopping_rounds"] else None
         return {"trees": trees if best is None else trees[:(best + 1) * self._classes], "base_score": base,
                 "edges": [each.tolist() for each in edges], "best_iteration": best, "losses": self._losses,
-                "nobs": self._pooled_training, "held_out": self._pooled_held_out, "dropped": self._dropped}
+                "nobs": self._pooled_training, "held_out": self._pooled_held_out, "dropped": self._dropped,
+                **({"missing": [self._pooled_training - each for each in present]}
+                   if analysis.version > 1 else {})}
 
     def _start(self) -> Program[tuple[float, list[float]]]:
         """Returns the first prediction, and the largest units at which no sum of gradients is rounded."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import dataclasses
 import itertools
+from collections.abc import Sequence
 from typing import Any
 
 import numpy as np
@@ -55,14 +56,23 @@ class FittedModel:
         return self.analysis.options.get("family", self.analysis.options.get("objective")) in (
             "binomial", BINARY)
 
-    def predict(self, source: Any) -> Predictions:
-        """Gives NaN for a row that cannot be scored."""
+    def predict(self, source: Any, missing: Sequence[int] = ()) -> Predictions:
+        """Gives NaN for a row that cannot be scored. missing: in training, by feature of the trees"""
         names = [name for name in self.analysis.columns if name != self.analysis["outcome"]]
         rows, table = read_new_rows(source, self.analysis, names)
         values = self.predictions(self.margins(rows))
         values[table.rejected_rows()] = np.nan
         is_unscored = np.isnan(values if values.ndim == 1 else values[:, 0])
-        return Predictions.of(values, table, is_unscored, "the model's result is not a number")
+        found = Predictions.of(values, table, is_unscored, "the model's result is not a number")
+        columns = [name for name in names for _ in self.analysis.categories.get(name, [None])]
+        unseen = {name: int((np.isnan(rows[name]) & ~is_unscored).sum())
+                  for name, count in zip(columns, missing, strict=False) if not count}
+        if listed := ", ".join(f"{name!r} ({count:,} {'row' if count == 1 else 'rows'})"
+                               for name, count in unseen.items() if count):
+            return dataclasses.replace(found, notes=[
+                *found.notes, "values are missing in columns that were never missing in training, so the "
+                              f"trees take them for high or low ones: {listed}"])
+        return found
 
     def rows(self, source: Any, max_memory: int | None = None) -> Rows:
         """The rows of an evaluation, without those that lack the outcome or cannot be scored."""

@@ -93,7 +93,8 @@ class AnalysisResult:
         return np.asarray(self._predict(table).reported())
 
     def _predict(self, table: Any) -> Predictions:
-        return FittedModel.of(analysis_of(self._document), self._fit).predict(table)
+        return FittedModel.of(analysis_of(self._document), self._fit).predict(
+            table, self._fit.get("missing", ()))
 
 
 class RegressionResult(AnalysisResult):
