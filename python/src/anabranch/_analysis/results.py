@@ -173,7 +173,7 @@ class BoostingResult(AnalysisResult):
 
     Attributes:
         feature_names: The model's inputs, in order. A categorical column has one for each category.
-        bin_edges: For each feature, the lowest value of each bin but the first.
+        bin_edges: A list in the same order, with the lowest value of each bin but the first.
         losses: The pooled loss on the held-out rows after each round, if there are any.
         best_iteration: With early stopping, the index of the last round that the model has; otherwise None.
     """
@@ -217,9 +217,9 @@ def result_from(document: Document) -> AnalysisResult:
         with_current_notes(document))
 
 
-def announced(document: Document) -> AnalysisResult:
+def announced(document: Document, prefix: str = "") -> AnalysisResult:
     """Like `result_from`, but also raises the notes as warnings, at the caller of a public function."""
     result = result_from(document)
     for note in result.notes:
-        warnings.warn(note, AnabranchWarning, stacklevel=3)
+        warnings.warn(prefix + note, AnabranchWarning, stacklevel=3)
     return result

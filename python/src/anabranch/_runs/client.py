@@ -365,7 +365,8 @@ class Runs:
         deadline = time.monotonic() + timeout
         while (current := self._current(run, deadline)).state not in ENDED:
             if time.monotonic() > deadline:
-                raise TimeoutError(f"run {current.id} is still {current.state}: {current.reason}")
+                raise TimeoutError(": ".join(filter(None, [f"run {current.id} is still {current.state}",
+                                                           current.reason])))
             time.sleep(REMOTE_POLL_SECONDS if self._remote else POLL_SECONDS)
         return current
 

@@ -53,7 +53,7 @@ class ExportedRun:
         self._code: AppCode | None = None
         self._statistics = _statistics_of(run)
         if run.task == "analysis":
-            self.model = announced(require_result(_result_of(run)))
+            self.model = announced(require_result(_result_of(run)), f"about the model of run {run.id}: ")
             return
         has_adapter = version == "final" and exists(run.folder / ADAPTER)
         weights = None if has_adapter else run.model_file(version)
