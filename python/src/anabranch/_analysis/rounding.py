@@ -39,8 +39,9 @@ def score_change(model: Baseline, shared: SharedTimes, analysis: Analysis, times
         excess += _excess_by_rank(*ranks, model.hazard[cells], model.tied_hazard[cells], events)
         ranked = np.maximum(np.bincount(cells, events, len(grid)), 1)[cells]
     # The order among other sites' events is unknown. The model expects a higher risk to end earlier.
-    unranked = events * (times < grid[cells]) * (1 / ranked - 1 / np.maximum(shared.events, 1)[cells])
-    if np.count_nonzero(unranked) >= least:
+    unranked = events * (1 / ranked - 1 / np.maximum(shared.events, 1)[cells])
+    is_finer_than_grid = 2 * events @ (times < grid[cells]) >= events.sum()
+    if is_finer_than_grid and np.count_nonzero(unranked) >= least:
         typical = -np.log1p(-shared.events / (shared.at_risk + 0.5))
         excess += unranked * model.hazard[cells] * (
             _mean_share(typical[cells]) - _mean_share(model.risk * model.hazard[cells]))
