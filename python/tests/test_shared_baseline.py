@@ -169,7 +169,7 @@ def weights_of_sums(rows, grid, monkeypatch):
     return np.vstack([*sums, *by_time])
 
 
-@pytest.mark.parametrize("seed", range(size(60, full=1500)))
+@pytest.mark.parametrize("seed", range(size(60, full=3000)))
 def test_no_combination_of_the_sums_is_of_fewer_than_five_rows(seed, monkeypatch):
     """Heavy ties leave the fewest unknowns, so most times here have no event or many."""
     random = np.random.default_rng(seed)

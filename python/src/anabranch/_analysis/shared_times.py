@@ -85,7 +85,9 @@ def merge(censored: Array, events: Array, least: int) -> SharedTimes:
 
 def _rows_apart(censored: Array, events: Array, starts: Array, least: int) -> int:
     """Counts the rows outside each time's largest tie of events, and the largest tie of censored rows."""
-    tied = np.bincount(np.cumsum(events > 0), censored).max() if censored.sum() >= least else 0
+    ties = np.bincount(np.cumsum(events > 0), censored)
+    # Without the sum of all rows, only those that leave before the first event cancel: they are in no sum.
+    tied = ties.max() if censored.sum() >= least else ties[0]
     return int(censored.sum() - tied + events.sum() - np.maximum.reduceat(events, starts).sum())
 
 
