@@ -27,6 +27,18 @@ class ShareableError(AnabranchError):
         self.shared = shared
 
 
+class RefusalError(ShareableError):
+    """A site's rules do not permit the run, so trying again does not help until one of the two changes.
+
+    cause: the rule that is broken
+    remedy: what the researcher or the site can do, in the imperative
+    """
+
+    def __init__(self, cause: str, remedy: str) -> None:
+        super().__init__(f"{cause}: {remedy}")
+        self.cause, self.remedy = cause, remedy
+
+
 def fixed_text(problem: BaseException) -> str:
     """Returns the message of an error that this package has raised, without its variable parts, or "".
 
