@@ -33,7 +33,7 @@ TREES = {"kind": "boosting", "objective": "binary:logistic", "outcome": "died", 
     (TREES, "can put rare values of a column into one bin")])
 def test_an_older_site_is_named_and_gets_the_input_that_it_knows(analysis, fault):
     asked = Analysis.of(analysis)
-    assert versions.agreed(asked, []).run_input() == asked.fields() | {"version": 2}
+    assert versions.agreed(asked, []).run_input() == asked.fields() | {"version": 3}
     with pytest.warns(AnabranchWarning, match=f"release 0.4 runs at north, so .* which {fault}"):
         assert versions.agreed(asked, ["north"]).run_input() == asked.fields()
 
@@ -46,9 +46,15 @@ def test_an_older_site_is_refused_where_its_result_would_be_wrong(analysis, faul
         versions.agreed(Analysis.of(analysis), ["north", "the server"])
 
 
+def test_a_site_without_version_3_is_named_and_gets_version_2():
+    with pytest.warns(AnabranchWarning, match="an older release runs at north, so .* version 2"):
+        assert versions.agreed(Analysis.of(SHARED), [], ["north"]).run_input()["version"] == 2
+    assert [versions.oldest_for_predictions(Analysis.of(each)).version for each in (GLM, POWERS)] == [1, 2]
+
+
 def test_a_newer_version_is_refused():
-    with pytest.raises(AnabranchError, match="has version 3, and this release knows versions up to 2"):
-        Analysis.read(GLM | {"version": 3})
+    with pytest.raises(AnabranchError, match="has version 4, and this release knows versions up to 3"):
+        Analysis.read(GLM | {"version": 4})
 
 
 def test_a_model_predicts_with_the_coding_that_it_was_fitted_with():

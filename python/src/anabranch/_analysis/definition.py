@@ -26,7 +26,7 @@ MAX_COLUMNS, MAX_TIMES, MAX_CLASSES = 1_000, 20_000, 100
 ALIASES = {"features": "terms", "n_estimators": "num_boost_round", "learning_rate": "eta",
            "reg_lambda": "lambda", "reg_alpha": "alpha", "min_split_loss": "gamma"}
 REQUIRED = object()
-VERSION = 2  # of the algorithms; see "Versions of analyses" in docs/protocol.md
+VERSION = 3  # of the algorithms; see "Versions of analyses" in docs/protocol.md
 
 
 @dataclasses.dataclass(frozen=True)

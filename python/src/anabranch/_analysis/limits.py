@@ -18,20 +18,24 @@ ROWS_PER_COEFFICIENT = 3
 
 @dataclasses.dataclass(frozen=True)
 class Limits:
-    """min_cell: as the site has set it. is_masked: whether the server sees only the sums of all sites"""
+    """min_cell: as the site has set it. is_masked: whether the server sees only the sums of all sites
+
+    min_pooled: the site's own limit for the rows of all sites (privacy.min_pooled_cell)
+    """
 
     min_cell: int | None = None
     is_masked: bool = True
+    min_pooled: int | None = None
 
     @property
     def pooled(self) -> int:
         """The fewest rows that a sum over all sites may rest on."""
-        return self.min_cell or DEFAULT_MIN_CELL
+        return max(self.min_cell or 0, self.min_pooled or 0) or DEFAULT_MIN_CELL
 
     @property
     def own(self) -> int:
         """The same for the site's own numbers. Without masks, the server sees those."""
-        return self.min_cell or (1 if self.is_masked else DEFAULT_MIN_CELL)
+        return self.min_cell or (1 if self.is_masked else self.pooled)
 
     def _remedy(self) -> str:
         return "(privacy.min_cell)" if self.min_cell else "without protection.kind=masked"

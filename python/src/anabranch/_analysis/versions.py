@@ -11,16 +11,24 @@ from anabranch._analysis.definition import BOOSTING, SHARED_COX, Analysis
 from anabranch._analysis.design import regressors
 from anabranch.errors import AnabranchError, AnabranchWarning
 
-FEATURE = "analyses-2"  # in a site's report
+FEATURES = FEATURE, FEATURE_3 = "analyses-2", "analyses-3"  # in a site's report
 _MERGED = "can merge many events into one time, which biases the hazard ratios"
 _BINNED = "can put rare values of a column into one bin, so that the trees cannot tell them apart"
 _CODED = "codes these products differently from statsmodels"
 
 
-def agreed(analysis: Analysis, older: Sequence[str]) -> Analysis:
-    """Returns the analysis in the newest version that all parties know. older: those with release 0.4"""
-    if not older:
+def agreed(analysis: Analysis, older: Sequence[str], without_third: Sequence[str] = ()) -> Analysis:
+    """Returns the analysis in the newest version that all parties know.
+
+    older: those with release 0.4. without_third: those that lack version 3
+    """
+    if not older and not without_third:
         return analysis
+    if not older:
+        warnings.warn(f"an older release runs at {', '.join(without_third)}, so the analysis uses version 2 "
+                      "of the algorithms, which checks fewer disclosure rules on the rows of all sites, and "
+                      "cannot group times for privacy.min_cell", AnabranchWarning, stacklevel=4)
+        return dataclasses.replace(analysis, version=2)
     first, where = dataclasses.replace(analysis, version=1), f"release 0.4 runs at {', '.join(older)}"
     if (fault := _fault(first)) in (_MERGED, _CODED):
         raise AnabranchError(f"{where}, and {fault}: upgrade there, or choose other sites")
@@ -30,9 +38,9 @@ def agreed(analysis: Analysis, older: Sequence[str]) -> Analysis:
 
 
 def oldest_for_predictions(analysis: Analysis) -> Analysis:
-    """Lets sites of release 0.4 score every model that they would code alike."""
+    """Lets older sites score every model that they would code alike."""
     first = dataclasses.replace(analysis, version=1)
-    return analysis if _fault(first) == _CODED else first
+    return dataclasses.replace(first, version=min(analysis.version, 2)) if _fault(first) == _CODED else first
 
 
 def notes(analysis: Analysis) -> list[str]:
