@@ -16,10 +16,14 @@ from anabranch._totals.tables import normalized
 
 
 class Status(NamedTuple):
-    """A site's state in a run, as the operator sees it."""
+    """A site's state in a run, as the operator sees it.
+
+    remedy: what the researcher can do about a refusal, in the imperative
+    """
 
     state: str
     detail: str = ""
+    remedy: str = ""
 
     def __str__(self) -> str:
         return ": ".join(filter(None, self))
