@@ -9,11 +9,13 @@ from collections.abc import Iterable, Sequence
 import numpy as np
 
 from anabranch._analysis.definition import DEFAULT_MIN_CELL
-from anabranch._base.shareable import ShareableError
+from anabranch._base.shareable import RefusalError
 from anabranch._base.vectors import Array
 from anabranch._totals.small_cells import is_small
 
 ROWS_PER_COEFFICIENT = 3
+MAX_NAMES = 8  # in a refusal
+CHANGE_TERMS = "merge rare categories, or leave out one of these columns or terms"
 
 
 @dataclasses.dataclass(frozen=True)
@@ -21,11 +23,13 @@ class Limits:
     """min_cell: as the site has set it. is_masked: whether the server sees only the sums of all sites
 
     min_pooled: the site's own limit for the rows of all sites (privacy.min_pooled_cell)
+    checks_design: False for the rules of versions 1 and 2, which judge each column alone
     """
 
     min_cell: int | None = None
     is_masked: bool = True
     min_pooled: int | None = None
+    checks_design: bool = True
 
     @property
     def pooled(self) -> int:
@@ -37,14 +41,25 @@ class Limits:
         """The same for the site's own numbers. Without masks, the server sees those."""
         return self.min_cell or (1 if self.is_masked else self.pooled)
 
-    def _remedy(self) -> str:
-        return "(privacy.min_cell)" if self.min_cell else "without protection.kind=masked"
+    @property
+    def pooled_key(self) -> str:
+        """The key of site.yaml that decides `pooled`."""
+        return "privacy.min_cell" if self.min_cell == self.pooled else "privacy.min_pooled_cell"
+
+    def own_refusal(self, cause: str, remedy: str = CHANGE_TERMS) -> RefusalError:
+        if self.min_cell:
+            return RefusalError(f"{cause}, which the site does not permit (privacy.min_cell)", remedy)
+        return RefusalError(f"{cause}, which the site does not permit without protection.kind=masked",
+                            f"set protection.kind=masked, or {remedy}")
+
+    def pooled_refusal(self, subject: str, remedy: str = CHANGE_TERMS) -> RefusalError:
+        return RefusalError(f"fewer than {self.pooled} rows of all sites are set apart by {subject}, so the "
+                            f"sums would show them ({self.pooled_key})", remedy)
 
     def require_own(self, name: str, rows: Array | int) -> None:
         """rows: of each group that the column or term sets apart"""
         if is_small(rows, self.own).any():
-            raise ShareableError(f"{name!r} sets fewer than {self.own} of this site's rows apart, which the "
-                                 f"site does not permit {self._remedy()}")
+            raise self.own_refusal(f"{name!r} sets fewer than {self.own} of this site's rows apart")
 
     def require_varied(self, name: str, values: Array) -> None:
         """The sums of a nearly constant column are those of its few other rows."""
@@ -58,28 +73,34 @@ class Limits:
         """rows: for each name, the sizes of groups that it sets apart"""
         small = [name for name, own in zip(names, rows, strict=True) if is_small(own, self.pooled).any()]
         if small:
-            raise ShareableError(f"fewer than {self.pooled} rows of all sites are set apart by "
-                                 f"{', '.join(map(repr, small))}, so the sums would show them: merge "
-                                 "categories, or leave that out (privacy.min_cell)")
+            raise self.pooled_refusal(listed(small))
 
     def require_rows(self, coefficients: int, own: int | None = None, pooled: int | None = None) -> None:
         least = ROWS_PER_COEFFICIENT * coefficients
         if self.pooled > 1 and own and own < least and not self.is_masked:
-            raise ShareableError(f"this site has fewer than {least} complete rows, which {coefficients} "
-                                 "coefficients need without protection.kind=masked")
+            raise RefusalError(f"this site has fewer than {least} complete rows, which {coefficients} "
+                               "coefficients need without protection.kind=masked",
+                               "set protection.kind=masked, or use fewer terms")
         if self.pooled > 1 and pooled is not None and pooled < max(least, self.pooled):
-            raise ShareableError(f"all sites together have {pooled} complete rows, and the analysis needs "
-                                 f"{max(least, self.pooled)}: use fewer terms, or more sites")
+            raise RefusalError(f"all sites together have {pooled} complete rows, and the analysis needs "
+                               f"{max(least, self.pooled)}", "use fewer terms, or more sites")
 
     def dropped(self, rows: int) -> list[int]:
         """Returns the number of incomplete rows to send, and 1 if it has been raised to the minimum."""
         return [self.min_cell, 1] if self.min_cell and 0 < rows < self.min_cell else [rows, 0]
 
     def require_stated_cells(self, cells: Array, what: str) -> None:
-        """For counts by time, whose default rule is that the operator names the times."""
+        """For counts by time in versions 1 and 2, which cannot group them."""
         if is_small(cells, self.min_cell or 1).any():
-            raise ShareableError(f"this site has {what} with fewer than {self.min_cell} events or censored "
-                                 "rows (privacy.min_cell): choose fewer times")
+            raise RefusalError(f"this site has {what} with fewer than {self.min_cell} events or censored "
+                               "rows (privacy.min_cell)",
+                               "upgrade the server, the client and all sites, so that it can group its times")
+
+
+def listed(names: Sequence[str]) -> str:
+    more = f" and {len(names) - MAX_NAMES} more" if len(names) > MAX_NAMES else ""
+    return ", ".join(map(repr, names[:MAX_NAMES])) + more
 
 
 NO_LIMITS = Limits(1)
+RELEASED = Limits(checks_design=False)  # what a simulation without site.yaml applies

@@ -11,7 +11,7 @@ from anabranch._analysis.definition import Analysis
 from anabranch._analysis.design import Design
 from anabranch._analysis.limits import Limits
 from anabranch._analysis.program import FitError, Program, Request, counts
-from anabranch._base.shareable import ShareableError
+from anabranch._base.shareable import RefusalError
 from anabranch._base.vectors import Array
 from anabranch._totals.small_cells import is_small
 
@@ -40,10 +40,12 @@ def shared_times(analysis: Analysis, design: Design, slots: Array, events: Array
                  ) -> Program[SharedTimes]:
     """Also checks the design. slots: the index of each row's time in the grid"""
     if limits.pooled > 1 and not limits.is_masked:
-        raise ShareableError("a shared baseline needs protection.kind=masked, because a site's own sums for "
-                             "each time show single rows")
+        raise RefusalError("a shared baseline needs protection.kind=masked, because a site's own sums for "
+                           "each time show single rows",
+                           "set protection.kind=masked, or use baseline: stratified")
     if (least := analysis["min_events"]) < limits.pooled:
-        raise ShareableError(f"this site needs min_events of at least {limits.pooled} (privacy.min_cell)")
+        raise RefusalError(f"this site needs min_events of at least {limits.pooled} ({limits.pooled_key})",
+                           "raise min_events")
     times = len(analysis["times"])
     cells = np.bincount((events * times + slots).astype(np.intp), minlength=2 * times)
     limits.require_stated_cells(cells, "a time")

@@ -15,7 +15,7 @@ from anabranch._analysis.rows import Rows
 from anabranch._base import documents
 from anabranch._base.documents import Document
 from anabranch._base.presence import exists
-from anabranch._base.shareable import ShareableError
+from anabranch._base.shareable import RefusalError, ShareableError
 from anabranch._base.vectors import Sliced
 from anabranch._site.sent_log import SentLog
 from anabranch._totals.exchange import IS_LAST, client_for, of_totals, settings_for
@@ -25,7 +25,6 @@ from anabranch._transport.console import Console
 from anabranch._wire.records import Fields
 from anabranch.errors import AnabranchError, SitOut
 from anabranch.invitation import Invitation
-from anabranch.privacy._disclosure import require_rows
 from anabranch.privacy.exact_sums import WHOLE_COHORT, Part
 from anabranch.privacy.floor import PrivacyFloor
 
@@ -40,6 +39,12 @@ def settings_of_analysis(given: Mapping[str, object]) -> dict[str, str]:
     return settings_for(None, given)
 
 
+def _require_rows(rows: int, least: int, what: str) -> None:
+    if rows < least:
+        raise RefusalError(f"{what} has fewer than {least} rows, the minimum for this site to send anything "
+                           "about them (min_rows)", "leave out this site, or the columns that it often lacks")
+
+
 class AnalysisSite:
     """The constructor checks the table, so that a wrong one fails before other sites wait for this one.
 
@@ -49,12 +54,12 @@ class AnalysisSite:
     def __init__(self, analysis: Analysis, rows: Rows, limits: Limits, min_rows: int = 1,
                  analyze: Analyze | None = None, after_step: Callable[[], None] = lambda: None) -> None:
         if len(rows):
-            require_rows(len(rows), min_rows, "the complete part of the table")
+            _require_rows(len(rows), min_rows, "the complete part of the table")
         elif analysis.version == 1:
             raise ShareableError("the table has no complete row, which the analyses of release 0.4 need at "
                                  "every site: resume the run without this site")
         else:  # it sends only their number
-            require_rows(max(rows.dropped, 1), min_rows, "the table")
+            _require_rows(max(rows.dropped, 1), min_rows, "the table")
         self._has_rows, self._first = bool(len(rows)), roll_call.sums_of(analysis)
         self._empty: list[str] = []
         self._start = functools.partial(kinds.start, analysis, rows, limits, analyze)
