@@ -38,6 +38,9 @@ class RefusalError(ShareableError):
         super().__init__(f"{cause}: {remedy}")
         self.cause, self.remedy = cause, remedy
 
+    def __reduce__(self) -> tuple[type[RefusalError], tuple[str, str]]:
+        return type(self), (self.cause, self.remedy)
+
 
 def fixed_text(problem: BaseException) -> str:
     """Returns the message of an error that this package has raised, without its variable parts, or "".

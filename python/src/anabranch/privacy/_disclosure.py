@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
-from anabranch.errors import AnabranchError
+from anabranch._base.shareable import RefusalError
 from anabranch.privacy.floor import PrivacyFloor
 
 HELD_OUT_ROWS = "heldOutSamples"
@@ -14,14 +14,14 @@ _OF_HELD_OUT_ROWS = "heldOut", "alone", "personal"
 _REQUIRED = "samples", "noisySteps"
 
 
-class TooFewRows(AnabranchError):
+class TooFewRows(RefusalError):
     """Its message does not say how few, so a site can always report it."""
 
 
 def require_rows(rows: int, least: int, what: str) -> None:
     if rows < least:
         raise TooFewRows(f"{what} has fewer than {least} rows, the minimum for this site to send anything "
-                         "about them (min_rows)")
+                         "about them (min_rows)", "leave this site out, or have it lower min_rows")
 
 
 def permitted(metrics: Mapping[str, float], floor: PrivacyFloor, evaluates: bool, warn: Callable[[str], None]

@@ -9,7 +9,8 @@ from collections.abc import Collection
 
 from anabranch.codec import _shared_low_rank
 from anabranch.codec.sparse_sum import SIGNS, mode_of
-from anabranch.errors import AnabranchError, SitOut
+from anabranch.errors import AnabranchError
+from anabranch.privacy._below_floor import BelowFloor
 from anabranch.privacy.masks import fingerprint
 from anabranch._wire.records import Fields
 
@@ -93,26 +94,27 @@ class PrivacyFloor:
         """Raises SitOut if the plan offers less protection."""
         kind, asked, noise = kind_of(plan), plan["protection"], plan["training"]["noise"]
         if kind not in KINDS[KINDS.index(self.protection):]:
-            raise SitOut(f"the plan asks for {kind} updates, but this client requires at least "
-                         f"{self.protection} ones")
+            raise BelowFloor(f"the plan asks for {kind} updates, but this client requires at least "
+                             f"{self.protection} ones", f"set protection.kind={self.protection}")
         if self.protection == "masked" and self.allow_signs is not True and mode_of(plan) == SIGNS:
-            raise SitOut("the plan's top-binary encoding shows the job single signs of an update, which this "
-                         "client's privacy floor excludes: pass allow_signs=True to accept that")
+            raise BelowFloor("the plan's top-binary encoding shows the job single signs of an update, which "
+                             "this client's privacy floor excludes: pass allow_signs=True to accept that",
+                             "choose another encoding.preset")
         if not self.allow_shared_low_rank and _shared_low_rank.is_asked(plan):
-            raise SitOut("the plan's encoding is shared-low-rank, which this site's privacy floor excludes "
-                         "(allow_shared_low_rank)")
+            raise BelowFloor("the plan's encoding is shared-low-rank, which this site's privacy floor "
+                             "excludes (allow_shared_low_rank)", "choose another encoding.preset")
         if kind == "encrypted" and not self.model_key:
-            raise SitOut("the plan asks for encrypted updates, but this client has no model key")
+            raise BelowFloor("the plan asks for encrypted updates, but this client has no model key")
         if self.job_key and self.job_key.lower() != asked["jobKey"].lower():
-            raise SitOut(f"the plan's job key differs from {self.job_key}")
+            raise BelowFloor(f"the plan's job key differs from {self.job_key}")
         if self.openers and not (asked["openers"] and self.openers.lower() == fingerprint(asked["openers"])):
-            raise SitOut(f"the plan's unmasking servers differ from {self.openers}")
+            raise BelowFloor(f"the plan's unmasking servers differ from {self.openers}")
         if self.noise and not (noise and noise["by"].lower() == self.noise):
-            raise SitOut(f"the plan has no noise by {self.noise}")
+            raise BelowFloor(f"the plan has no noise by {self.noise}", f"set noise.by={self.noise}")
         if self.min_rows > 1 and plan["assignment"]["trainBlocks"] and (
                 0 < plan["training"]["steps"] * plan["training"]["batchSize"] < self.min_rows):
-            raise SitOut(f"the plan's steps and batch size cover fewer than {self.min_rows} rows, which is "
-                         "this site's min_rows")
+            raise BelowFloor(f"the plan's steps and batch size cover fewer than {self.min_rows} rows, which "
+                             "is this site's min_rows", "raise training.steps or training.batch-size")
 
 
 def kind_of(plan: Fields) -> str:

@@ -10,6 +10,7 @@ import numpy as np
 
 from anabranch._base._durable import append, writing_to
 from anabranch._base.file_lock import holding
+from anabranch._base.shareable import RefusalError
 from anabranch.codec import _shared_low_rank
 from anabranch.codec.slices import Slices
 from anabranch.codec.sparse_sum import SIGNS, mode_of
@@ -18,6 +19,7 @@ from anabranch.errors import SitOut
 from anabranch._wire.features import PREFIX
 from anabranch._base.formats import read_journal
 from anabranch.codec.innovation import is_asked
+from anabranch.privacy._below_floor import BelowFloor
 from anabranch.privacy._disclosure import permitted, require_rows
 from anabranch.privacy._shared_floor import SharedFloor
 from anabranch.privacy.floor import BASES, NOISES, PrivacyFloor, kind_of
@@ -87,7 +89,17 @@ class Protector:
         floor, withdrawal = self._floor, plan["training"]["extra"].get(PREFIX + "epsilon-withdrawn")
         if floor.epsilon and not is_within([*self._spent(), release], floor.epsilon, floor.delta):
             label = "withdrawn" if withdrawal else BASES[str(floor.noise)].partition(":")[0]
-            raise SitOut(f"it would take this client beyond its ε of {floor.epsilon} ({label})")
+            raise BelowFloor(f"it would take this client beyond its ε of {floor.epsilon} ({label})",
+                             "leave this site out, or have it raise privacy.epsilon")
+
+    def _refuse_run(self, plan: Fields, reason: SitOut) -> None:
+        """A standing site would skip every round of such a run, so it raises RefusalError instead.
+
+        An evaluation round can have less protection than the training rounds, and is only skipped.
+        """
+        if (isinstance(reason, BelowFloor) and isinstance(self._floor, SharedFloor)
+                and plan["assignment"]["trainBlocks"]):
+            raise RefusalError(str(reason), reason.remedy) from None
 
     def _require_rows(self, samples: int) -> None:
         if samples:  # 0 while they are being counted
