@@ -7,17 +7,27 @@ import pathlib
 import re
 import traceback
 
+from anabranch._base.documents import Document
 from anabranch._base.held_files import FileInUse
 from anabranch._base.os_errors import os_error_in, os_reason
-from anabranch._base.shareable import PACKAGE, ShareableError, fixed_text
+from anabranch._base.shareable import PACKAGE, RefusalError, ShareableError, fixed_text
+from anabranch._join.distributed.channel import RankFailed
 from anabranch._totals.tables import TableError
 from anabranch.errors import AnabranchError, Away
-from anabranch.privacy._disclosure import TooFewRows
 
 MAX_CHARACTERS = 500
 # PyTorch, safetensors and SQLite report a failed write with exceptions of their own.
 _FAILED_WRITE = re.compile("No space left on device|Disk quota exceeded|disk is full|disk I/O error|"
                            "PytorchStreamWriter failed writing|unexpected pos [0-9]+ vs")
+
+
+def report(problem: BaseException, code: pathlib.Path, with_message: bool) -> Document:
+    """What a worker leaves for the service. A launch command may give the two different releases."""
+    problem = isinstance(problem, RankFailed) and problem.refusal or problem
+    fields = {"detail": describe(problem, code, with_message), "temporary": is_temporary(problem)}
+    if isinstance(problem, RefusalError):
+        fields["refusal"] = {"cause": problem.cause, "remedy": problem.remedy}
+    return fields
 
 
 def describe(problem: BaseException, code: pathlib.Path, with_message: bool) -> str:
@@ -28,8 +38,6 @@ def describe(problem: BaseException, code: pathlib.Path, with_message: bool) -> 
     if isinstance(problem, (ShareableError, TableError)):
         parts = [str(problem)] if with_message else [problem.shared, os_reason(problem)]
         return ": ".join(filter(None, parts))[:MAX_CHARACTERS]
-    if isinstance(problem, TooFewRows):
-        return str(problem)[:MAX_CHARACTERS]
     places = [(pathlib.Path(frame.filename), frame.lineno, frame.name)
               for frame in traceback.extract_tb(problem.__traceback__)]
     if isinstance(problem, SyntaxError) and pathlib.Path(problem.filename or "").is_relative_to(code):
@@ -48,6 +56,8 @@ def describe(problem: BaseException, code: pathlib.Path, with_message: bool) -> 
 
 def is_temporary(problem: BaseException) -> bool:
     """Whether the network or the disk has failed, so that a new process may succeed."""
+    if isinstance(problem, RefusalError):
+        return False
     if os_error_in(problem) or _FAILED_WRITE.search(str(problem)):
         return True
     origin = pathlib.Path(traceback.extract_tb(problem.__traceback__)[-1].filename)

@@ -42,7 +42,7 @@ def cannot_write(reason: str) -> str:
 class RunProcess:
     """One run at this site.
 
-    failure: why it has failed. It is tried again after `forgive` or a restart
+    failure: why it has failed or refused the run. It is tried again after `forgive` or a restart
     setback: why its last process has ended, until a round has been completed since
     attempt: that of the run's last offer
     """
@@ -160,7 +160,9 @@ class RunProcess:
         return True
 
     def _note_end(self, status: int | None, reported: documents.Document | None) -> None:
-        if reported and reported["temporary"]:
+        if reported and (refusal := reported.get("refusal")):
+            self.failure = Status("refused", refusal["cause"], refusal["remedy"])
+        elif reported and reported["temporary"]:
             self.retry_later(reported["detail"])
         elif (reason := self._disk_problem()) is not None or status == CANNOT_WRITE:
             self.retry_later(cannot_write(reason or ""))  # a full disk can cause any error or crash

@@ -10,7 +10,7 @@ import time
 from collections.abc import Iterator
 from typing import NoReturn
 
-from anabranch._analysis.versions import FEATURE as ANALYSES_FEATURE
+from anabranch._analysis.versions import FEATURES as ANALYSES_FEATURES
 from anabranch._apps import signatures
 from anabranch._apps.site_config import SiteConfig
 from anabranch._base import held_files
@@ -27,6 +27,7 @@ from anabranch._daemon.offers import Offer, offers_of, suspended_in
 from anabranch._daemon.provenance import ProvenanceWatch
 from anabranch._daemon.site_folder import SiteFolder
 from anabranch._daemon.status_file import StatusFile
+from anabranch._daemon.status_log import as_reported
 from anabranch._daemon.supervisor import Supervisor
 from anabranch._site.sent_log import SentLog
 from anabranch._totals.query import LAYOUT_FEATURE
@@ -70,7 +71,7 @@ class _Loop:
         self._settings, self._folder, self._mailbox, self._supervisor = settings, folder, mailbox, supervisor
         self._backoff, self._provenance = Backoff(), provenance
         features = [LAYOUT_FEATURE, _shared_low_rank.NAME, _shared_low_rank.LAYOUT_FEATURE, SUMS_FEATURE,
-                    ANALYSES_FEATURE]
+                    *ANALYSES_FEATURES]
         self._identity = {"key": own_key, "features": features,
                           "release": installed_version(),
                           "heartbeatSeconds": HEARTBEAT_SECONDS}
@@ -99,8 +100,8 @@ class _Loop:
 
     def _report(self) -> Document:
         # The server stops listening to a site that has finished.
-        runs = {uid: RUNNING._asdict() if own == FINISHED._asdict() and self._provenance.is_behind(uid)
-                else own
+        runs = {uid: as_reported(RUNNING)
+                if own["state"] == FINISHED.state and self._provenance.is_behind(uid) else own
                 for uid, own in self._runs.items()}
         config = self._settings.config
         return {**self._identity, "maxRuns": config.max_runs, "runs": runs,
@@ -128,7 +129,7 @@ class _Loop:
             may_start = self._is_connected and not settings.is_changing
             statuses = self._supervisor.update(
                 self._offers or [], settings.config, may_start, settings.is_broken, self._suspended)
-            self._runs = {uid: each._asdict() for uid, each in statuses.items()}
+            self._runs = {uid: as_reported(each) for uid, each in statuses.items()}
             self._downloaded = downloads.totals(self._folder, self._offers or [])
             self._provenance.follow({offer.uid: (str(offer.id), run) for offer in self._offers or []
                                      if (run := self._folder.run(offer)).exists()})

@@ -7,11 +7,21 @@ import datetime
 
 from anabranch._base.documents import Document
 from anabranch._base.os_errors import os_reason
+from anabranch._daemon.failure import MAX_CHARACTERS
+from anabranch._daemon.gate import Status
 from anabranch._daemon.run_process import cannot_write
 from anabranch._site.sent_log import SentLog
 from anabranch.errors import AnabranchError
 
 MAX_UNLOGGED = 1000
+
+
+def as_reported(status: Status) -> Document:
+    """The detail ends with the remedy, because servers up to release 0.4 read nothing else."""
+    remedy = status.remedy[:MAX_CHARACTERS // 2]
+    detail = f"{status.detail[:MAX_CHARACTERS - len(remedy) - 2]}: {remedy}" if remedy else status.detail
+    optional = {name: value for name, value in {**status._asdict(), "remedy": remedy}.items() if value}
+    return {**optional, "detail": detail}
 
 
 class StatusLog:

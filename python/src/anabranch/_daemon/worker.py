@@ -77,9 +77,8 @@ def main(folder: pathlib.Path, lease: pathlib.Path) -> int:
             traceback.print_exc()
         try:
             # The time orders the failures of several ranks; the first one has caused the others.
-            documents.write(folder / f"failure-{time.time_ns()}-{os.getpid()}.json", {
-                "detail": failure.describe(problem, folder / "code", task["share_errors"]),
-                "temporary": failure.is_temporary(problem)})
+            documents.write(folder / f"failure-{time.time_ns()}-{os.getpid()}.json",
+                            failure.report(problem, folder / "code", task["share_errors"]))
         except AnabranchError:
             os._exit(CANNOT_WRITE)  # an ordinary exit has another status if the log cannot be flushed
         return 1

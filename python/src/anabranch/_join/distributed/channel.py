@@ -6,11 +6,13 @@ Unlike a collective, waiting here has no timeout, occupies no GPU, and still wor
 from __future__ import annotations
 
 import contextlib
+import json
 import threading
 import time
 from collections.abc import Iterator
 from typing import Any
 
+from anabranch._base.shareable import RefusalError
 from anabranch.errors import AnabranchError
 
 PART = 4 << 20  # bytes; the store refuses values above 8 MiB
@@ -20,6 +22,8 @@ MISSED_HEARTBEATS = 240  # after which a rank counts as dead
 
 class RankFailed(AnabranchError):
     """Another rank of this site has failed."""
+
+    refusal: RefusalError | None = None  # of that rank, which the launcher may end before it can report it
 
 
 def pauses() -> Iterator[None]:
@@ -42,6 +46,7 @@ class Channel:
         self.position = members.index(rank)
         self._number, self._is_open = 0, False
         self._failure: str | None = None
+        self._refusal: RefusalError | None = None
 
     @contextlib.contextmanager
     def connected(self) -> Iterator[None]:
@@ -51,13 +56,18 @@ class Channel:
         monitor.start()
         try:
             yield
-        except RankFailed:
+        except RankFailed as failed:
+            failed.refusal = self._refusal
             raise
         except BaseException as error:
             # A collective reports only a closed connection.
             if self._failure and isinstance(error, RuntimeError):
-                raise RankFailed(self._failure) from error
+                own = RankFailed(self._failure)
+                own.refusal = self._refusal
+                raise own from error
             with contextlib.suppress(RuntimeError):
+                if isinstance(error, RefusalError):
+                    self._store.set("refusal", json.dumps([error.cause, error.remedy]))
                 self._fail(f"rank {self.rank} of this site failed: {type(error).__name__}: {error}")
                 time.sleep(3 * HEARTBEAT)  # the store may end with this process
             raise
@@ -125,4 +135,6 @@ class Channel:
                         self._fail(f"rank {peer} of this site has stopped responding: start all ranks again "
                                    "to resume")
                 if self._store.check(["failure"]):
+                    if self._store.check(["refusal"]):
+                        self._refusal = RefusalError(*json.loads(self._store.get("refusal")))
                     self._failure = self._store.get("failure").decode()
