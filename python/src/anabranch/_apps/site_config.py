@@ -12,6 +12,7 @@ from collections.abc import Callable, Collection, Sequence
 from typing import Any, TypeVar
 
 from anabranch._analysis.definition import DEFAULT_BINS, DEFAULT_DEPTH, PERMISSIONS
+from anabranch._apps.permissions import SECTION, Permission, read_permissions
 from anabranch._apps.table_keys import read_tables
 from anabranch._apps.yaml_file import Entries, read_yaml
 from anabranch._base import shell_words
@@ -37,6 +38,8 @@ class SiteConfig:
     trees: the limits on boosting, by their keys under privacy
     researchers: the only ones whose runs it accepts; None for all
     shares_provenance: whether the server gets its row count and the digest of its data
+    permissions: if there are any, every run must fit one of them
+    opt_ins: which of "analyses" and "statistics" the file has, even if they are empty
     """
 
     file: pathlib.Path
@@ -56,6 +59,10 @@ class SiteConfig:
     trees: dict[str, int]
     researchers: list[str] | None
     shares_provenance: bool
+    permissions: list[Permission]
+    opt_ins: list[str]
+    analyses_need_approval: bool
+    min_pooled_cell: int | None
 
     @staticmethod
     def read(path: str | os.PathLike[str]) -> SiteConfig:
@@ -90,8 +97,14 @@ class SiteConfig:
              "allow_small_tree_cells": keys.flag("privacy.allow_small_tree_cells")},
             researchers if keys.starting_with("researchers") else None,
             # Differential privacy hides whether the data has changed.
-            keys.flag("privacy.provenance", default=noise is None))
+            keys.flag("privacy.provenance", default=noise is None),
+            read_permissions(file, keys.take_section(SECTION), data),
+            [section for section in ("analyses", "statistics") if keys.section(section)],
+            keys.flag("analyses_need_approval"), keys.one("privacy.min_pooled_cell", _count, WHOLE, None))
         keys.require_all_used()
+        if config.min_cell and config.min_pooled_cell:
+            raise AnabranchError(f"{file}: privacy.min_cell limits the site's own rows, and "
+                                 "privacy.min_pooled_cell those of all sites instead: remove one of them")
         if not all(re.fullmatch("[0-9a-f]{64}", key) for key in config.reviewers):
             raise AnabranchError(f"{file}: each of the reviewers is a public key of 64 hexadecimal digits")
         if config.privacy["epsilon"] and not config.privacy["noise"]:
@@ -110,14 +123,20 @@ class _Keys:
     """Converts the file's values, and remembers which keys were asked for."""
 
     def __init__(self, file: pathlib.Path) -> None:
-        self._file, self._entries, self._known = file, read_yaml(file, keep_empty=True), ["data.NAME"]
-        self._known += ["statistics.NAME", "analyses.NAME.KIND", "tables.NAME"]
+        self._file, self._entries = file, read_yaml(file, keep_empty=True, named=SECTION)
+        self._known = ["data.NAME", "statistics.NAME", "analyses.NAME.KIND", "tables.NAME", f"{SECTION}.NAME"]
 
     def starting_with(self, prefix: str) -> list[str]:
         return [key for key in self._entries if key.startswith(prefix)]
 
     def take_all(self, prefix: str) -> Entries:
         return {key: self._entries.pop(key) for key in self.starting_with(prefix)}
+
+    def section(self, name: str) -> list[str]:
+        return [key for key in self._entries if key.partition(".")[0] == name]
+
+    def take_section(self, name: str) -> Entries:
+        return {key: self._entries.pop(key) for key in self.section(name)}
 
     def one(self, key: str, convert: Callable[[str], T], expected: str, default: T) -> T:
         self._known.append(key)

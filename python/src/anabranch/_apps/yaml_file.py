@@ -14,10 +14,11 @@ MAX_NODES = 5_000  # after aliases are expanded
 Entries = dict[str, str | list[str]]
 
 
-def read_yaml(file: pathlib.Path, keep_empty: bool = False) -> Entries:
+def read_yaml(file: pathlib.Path, keep_empty: bool = False, named: str | None = None) -> Entries:
     """Values stay text, because YAML would turn `no` into false and a hexadecimal key into a number.
 
     keep_empty: whether a key without a value gives an empty list, instead of being left out
+    named: a section of named entries, in which `{}` is an empty value and no name may be repeated
     """
     import yaml  # only runs need it
 
@@ -26,7 +27,8 @@ def read_yaml(file: pathlib.Path, keep_empty: bool = False) -> Entries:
         if len(text) > MAX_CHARACTERS:
             raise AnabranchError(f"{file} is too large: the limit is {MAX_CHARACTERS:,} characters")
         root = yaml.compose(text, yaml.SafeLoader)
-        entries = {} if root is None or root.tag.endswith(":null") else _Flattener(file).section(root, "")
+        is_empty = root is None or root.tag.endswith(":null")
+        entries = {} if is_empty else _Flattener(file, named).section(root, "")
         return {key: value for key, value in entries.items() if keep_empty or value != []}
     except OSError as problem:
         raise AnabranchError(f"{file} cannot be read: {problem.strerror}") from None
@@ -42,18 +44,23 @@ def read_yaml(file: pathlib.Path, keep_empty: bool = False) -> Entries:
 
 
 class _Flattener:
-    def __init__(self, file: pathlib.Path) -> None:
-        self._file, self._nodes = file, 0
+    def __init__(self, file: pathlib.Path, named: str | None) -> None:
+        self._file, self._nodes, self._named = file, 0, named
 
     def section(self, node: Any, prefix: str) -> Entries:
         merged: Entries = {}
         own: Entries = {}
+        paths: set[str] = set()
         for key, value in self._take(node, "mapping", "entries of the form 'key: value'"):
             if key.tag.endswith(":merge"):
                 for other in reversed(value.value if value.id == "sequence" else [value]):
                     merged.update(self.section(other, prefix))
                 continue
-            entries = self._entries(value, prefix + self._take(key, "scalar", "a key"))
+            path = prefix + self._take(key, "scalar", "a key")
+            if path in paths and prefix == f"{self._named}.":
+                raise self._error(key, f"{path} is set twice: rename or remove one")
+            paths.add(path)
+            entries = self._entries(value, path)
             if twice := entries.keys() & own.keys():
                 raise self._error(key, f"{min(twice)} is set twice: remove one")
             own.update(entries)
@@ -61,7 +68,10 @@ class _Flattener:
 
     def _entries(self, node: Any, path: str) -> Entries:
         if node.id == "mapping":
-            return self.section(node, f"{path}.")
+            is_named = path.partition(".")[0] == self._named
+            return self.section(node, f"{path}.") or ({path: []} if is_named else {})
+        if node.id == "sequence" and path == self._named:  # it has no names
+            return {path: []}
         if node.id == "sequence":
             return {path: [self._take(item, "scalar", "a list of single values") for item in node.value]}
         return {path: [] if node.tag.endswith(":null") else node.value}
