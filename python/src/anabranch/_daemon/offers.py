@@ -6,6 +6,7 @@ from __future__ import annotations
 import contextlib
 import dataclasses
 import hashlib
+import json
 import re
 from collections.abc import Iterator
 from typing import Any
@@ -51,6 +52,8 @@ class Offer:
     input: the SHA-256 of the columns to summarize, the analysis, a fitted model, or an app's statistics
     attempt: increases whenever the operator resumes the run
     submitter: a researcher's name or "operator", as the server states it
+    readers: the researchers and viewers who can see the run now; None if the server does not state them
+    encoding: the run's `encoding.*` settings; None if the server does not state them
     """
 
     id: int
@@ -68,6 +71,15 @@ class Offer:
     input: str | None
     attempt: int
     submitter: str
+    readers: list[str] | None
+    encoding: dict[str, str] | None
+
+    @property
+    def approval(self) -> str:
+        """What an approval of this run names. It changes with anything that decides what the site sends."""
+        bound = [self.uid, self.task, self.input, self.submitter, self.protection, self.noise, self.code,
+                 sorted(self.extra.items())]
+        return f"{self.id}-{_fingerprint(json.dumps(bound))}"
 
     @property
     def has_app(self) -> bool:
@@ -108,7 +120,19 @@ def _offer(run: Document, group: Document | None) -> Offer:
         printable(run["noise"]), int(_matching("-?[0-9]{1,19}", run["seed"])), keys,
         printable(run.get("task", "training")), run.get("input") and _matching(_KEY, run["input"]),
         int(_matching("[0-9]{1,19}", run.get("attempt") or 0)),
-        _matching(_NAME, run.get("submitter") or "operator"))
+        _matching(_NAME, run.get("submitter") or "operator"), _readers(run.get("readers")),
+        _encoding(run.get("encoding")))
+
+
+def _readers(value: Any) -> list[str] | None:
+    """They only inform the review, so an unknown form stops no run. Part of a list would mislead."""
+    is_known = isinstance(value, list) and all(isinstance(name, str) and name for name in value)
+    return list(map(printable, value)) if is_known else None
+
+
+def _encoding(value: Any) -> dict[str, str] | None:
+    is_known = isinstance(value, dict) and all(isinstance(each, (str, int, float)) for each in value.values())
+    return {printable(key): printable(each) for key, each in value.items()} if is_known else None
 
 
 def _matching(pattern: str, value: Any) -> str:

@@ -142,6 +142,21 @@ class SiteFolder:
         """Whether each code was "approved", and "at" what time, by its SHA-256. The oldest comes first."""
         return _by_time(self.path / "apps")
 
+    def approve_run(self, offer: Offer) -> None:
+        make_private_folder(self.path / "approved-runs")
+        documents.write(self._run_approval(offer), {"run": self.run(offer).name, "app": offer.app,
+                                                    "readers": offer.readers, "at": now()})
+
+    def is_run_approved(self, offer: Offer) -> bool:
+        return exists(self._run_approval(offer))
+
+    def approved_runs(self) -> dict[str, documents.Document]:
+        """The "app" of each, and "at" what time it was approved, by `Offer.approval`."""
+        return _by_time(self.path / "approved-runs")
+
+    def _run_approval(self, offer: Offer) -> pathlib.Path:
+        return self.path / "approved-runs" / f"{offer.approval}.json"
+
     def decline(self, run: str, reason: str) -> None:
         """run: the name of its folder, which a restored server does not repeat as it does the id"""
         make_private_folder(self.path / "declined")

@@ -1,0 +1,116 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Puts what an analysis, a statistics run or the evaluation of a fitted model asks into plain words.
+
+Every field of the question gets a line. One that has no words here is shown under its own name.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import json
+from collections.abc import Iterable, Iterator, Mapping
+from fractions import Fraction
+from typing import Any
+
+from anabranch._analysis.definition import EVALUATION, Analysis
+from anabranch._analysis.prediction import FittedModel
+from anabranch._apps.permissions import STATISTICS
+from anabranch._apps.site_rules import ANALYSIS
+from anabranch._base.documents import Document
+from anabranch._totals.query import Query
+
+WORDS = {
+    "kind": "method", "dataset": "dataset", "version": "version of the algorithms",
+    "layout": "version of the totals", "family": "distribution of the outcome", "outcome": "outcome",
+    "terms": "explained by", "offset": "offset", "errors": "standard errors", "cluster": "clustered by",
+    "time": "follow-up time", "event": "event", "baseline": "baseline hazard",
+    "times": "counts events and censored rows at the times", "min_events": "fewest events at a merged time",
+    "group": "one curve for each value of", "objective": "objective", "num_class": "number of classes",
+    "num_boost_round": "rounds of boosting", "max_depth": "greatest depth of a tree",
+    "max_bin": "most bins of a column", "eta": "learning rate",
+    "min_child_weight": "least weight of a leaf", "lambda": "L2 penalty", "alpha": "L1 penalty",
+    "gamma": "least gain of a split", "early_stopping_rounds": "rounds without progress before it stops",
+    "validation_fraction": "share of the rows that is held out", "columns": "columns that the app gets",
+    "params": "coefficients", "base_score": "prediction before the first tree", "trees": "number of trees"}
+MEANINGS = {
+    "kind": {"glm": "a regression", "cox": "a Cox regression of survival", "kaplan-meier": "survival curves",
+             "boosting": "boosted decision trees", "app": "whatever the app's code adds up"},
+    "family": {"binomial": "yes or no, so a logistic regression", "poisson": "a count",
+               "gaussian": "a number, so a linear regression", "gamma": "a positive number"},
+    "baseline": {"stratified": "one for each site", "shared": "one for all sites"},
+    "objective": {"binary:logistic": "predicts yes or no", "multi:softprob": "predicts one of the classes",
+                  "reg:squarederror": "predicts a number"}}
+
+
+def is_question(task: str, has_app: bool) -> bool:
+    """Whether the run's input says what it computes. Otherwise only its code does."""
+    return task in (STATISTICS, ANALYSIS) or task == EVALUATION and not has_app
+
+
+def words_of(task: str, given: Document | None) -> list[str]:
+    """The lines contain users' text as it is. Raises AnabranchError if the input cannot be read."""
+    if task == STATISTICS:
+        return list(_statistics(Query.read(given)))
+    if task == ANALYSIS:
+        return list(_analysis(Analysis.read(given)))
+    model = FittedModel.read(given)
+    fit = {key: len(value) if key == "trees" else value for key, value in model.fit.items()}
+    return ["scores the predictions of a fitted model against the outcome",
+            *_lines({"dataset": (given or {}).get("dataset")}), "the model:",
+            *(f"  {line}" for line in (*_analysis(model.analysis), *_lines(fit)))]
+
+
+def listed(names: Iterable[object]) -> str:
+    return ", ".join(map(_name, names))
+
+
+def _name(name: object) -> str:
+    """Quotes keep one name from passing for several."""
+    text = str(name)
+    return json.dumps(text, ensure_ascii=False) if text != text.strip() or set(text) & set(',;()"') else text
+
+
+def _analysis(analysis: Analysis) -> Iterator[str]:
+    fields = analysis.fields()
+    categories = fields.pop("categories")
+    yield from _lines(fields)
+    yield from (f"categories of {_name(name)}: {listed(values)}" for name, values in categories.items())
+    yield from _lines({each.name: getattr(analysis, each.name) for each in dataclasses.fields(analysis)
+                       if each.name not in (*fields, "categories", "options")})
+
+
+def _statistics(query: Query) -> Iterator[str]:
+    fields, names, details = dataclasses.asdict(query), [], []
+    for column in fields.pop("columns"):
+        name, categories, low, high, bins = map(column.pop, ("name", "categories", "low", "high", "bins"))
+        names.append(_name(name) + (f" ({listed(categories)})" if categories else ""))
+        span = "a range that follows from the data" if low is None else f"{_number(low)} to {_number(high)}"
+        details.append(f"{_name(name)}: " + "; ".join([
+            "the number of rows in each category, and of missing values" if categories else
+            f"counts, mean, standard deviation, quantiles, and a histogram of {bins} bins over {span}",
+            *_lines(column)]))
+    yield from (f"summarizes {', '.join(names)}", *details, *_lines(fields))
+
+
+def _lines(fields: Mapping[str, Any]) -> Iterator[str]:
+    for key, value in fields.items():
+        if value is not None:
+            text = _times(value) if key == "times" else listed(value if isinstance(value, list) else [value])
+            meaning = MEANINGS.get(key, {}).get(text)
+            yield f"{WORDS.get(key, key)}: {text}{f' ({meaning})' if meaning else ''}"
+
+
+def _times(times: list[float]) -> str:
+    """Shortens only equal steps, because two close times can single out a row."""
+    exact = [Fraction(str(each)) for each in times]
+    count = next((index for index in range(2, len(exact))
+                  if exact[index] - exact[index - 1] != exact[1] - exact[0]), len(exact))
+    if count < 4:
+        return ", ".join(map(_number, times))
+    step = _number(float(exact[1] - exact[0]))
+    return ", ".join([f"{_number(times[0])} to {_number(times[count - 1])} in steps of {step}",
+                      *map(_number, times[count:])])
+
+
+def _number(value: float) -> str:
+    return str(value).removesuffix(".0")
