@@ -13,8 +13,8 @@ from anabranch._analysis.definition import Analysis
 from anabranch._analysis.limits import Limits
 from anabranch._apps.analyses import read_analysis
 from anabranch._apps.site_config import SiteConfig
-from anabranch._daemon.analysis_runs import refusal
-from anabranch._daemon.run_summary import _described
+from anabranch._apps.site_rules import objection
+from anabranch._daemon.question_text import words_of
 from anabranch._totals import tables as table_reading
 
 GLM = {"kind": "glm", "family": "binomial", "outcome": "died", "terms": ["age", "ward"],
@@ -76,7 +76,7 @@ def test_a_column_may_look_like_a_formula():
 
 
 def test_the_administrator_sees_how_fine_the_times_are():
-    assert "times=3 from 100 to 700 and at least 100 apart" in _described(Analysis.of(CURVES))
+    assert "at the times: 100, 200, 700" in "\n".join(words_of("analysis", CURVES))
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
@@ -166,8 +166,8 @@ def test_few_rows_for_each_coefficient_are_refused_unless_the_sites_accept_them(
      {"analysis": GLM, "fit": {"params": []}, "dataset": "test"}, "analyses.test.evaluation")])
 def test_a_site_opts_in_by_dataset_kind_and_column(config, task, given, message, tmp_path):
     (tmp_path / "site.yaml").write_text(f"data: {{train: a.csv, test: b.csv}}\n{config}\n")
-    found = refusal(task, given, SiteConfig.read(tmp_path / "site.yaml"))
-    assert message in found if message else found is None
+    found = objection(SiteConfig.read(tmp_path / "site.yaml"), task, given, "operator", "plain")
+    assert message in found.cause and found.remedy if message else found is None
 
 
 @pytest.mark.parametrize("config, message", [

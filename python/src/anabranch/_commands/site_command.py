@@ -23,10 +23,11 @@ from anabranch.errors import AnabranchError
 
 USAGE = """
   %(prog)s INVITE               take part in the server's runs until Ctrl-C
-  %(prog)s status               show the connection, approvals, runs, spent epsilon and disk use
+  %(prog)s status               show the connection, approvals, runs, questions, epsilon and disk use
   %(prog)s check                check site.yaml, and show how its data is read
   %(prog)s review [SHA256]      show what awaits a decision, or all code of one app
   %(prog)s approve SHA256       let this code run, with any settings
+  %(prog)s approve RUN-DIGEST   answer the analysis or statistics run that review has shown
   %(prog)s reject SHA256        never run this code, and stop it if it is running
   %(prog)s confirm FINGERPRINT  accept the keys for secure aggregation
   %(prog)s decline RUN          stay out of one run, and stop it if it is running
@@ -111,6 +112,11 @@ def site(program: str, arguments: Sequence[str]) -> None:
     elif given.action == "confirm":
         review.confirm(folder, given.value)
         print(f"confirmed the keys {given.value}")
+    elif re.fullmatch(r"[0-9]{1,9}(-.*)?", given.value):
+        if given.action == "reject":
+            raise AnabranchError("reject takes the SHA-256 of code. To stay out of a run, use "
+                                 f"'{program} site{option} decline {given.value.partition('-')[0]}'")
+        print(f"approved run {folder.name_of(review.approve_run(config, folder, given.value))}")
     else:
         folder.decide(given.value, given.action == "approve")
         print(f"{'approved' if given.action == 'approve' else 'rejected'} {given.value}"

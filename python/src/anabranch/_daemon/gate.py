@@ -5,73 +5,96 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from anabranch._apps import signatures
+from anabranch._apps import signatures, site_rules
+from anabranch._apps.permissions import Permission
 from anabranch._apps.site_config import SiteConfig
 from anabranch._base.documents import Document
-from anabranch._daemon import analysis_runs
+from anabranch._daemon import answered
 from anabranch._daemon.offers import Offer
+from anabranch._daemon.question_text import is_question
 from anabranch._daemon.site_folder import SiteFolder
-from anabranch._totals.query import Query
-from anabranch._totals.tables import normalized
+
+MAX_CHARACTERS = 500  # that the server keeps
 
 
 class Status(NamedTuple):
     """A site's state in a run, as the operator sees it.
 
     remedy: what the researcher can do about a refusal, in the imperative
+    code: what programs branch on; see docs/protocol.md
     """
 
     state: str
     detail: str = ""
     remedy: str = ""
+    code: str = ""
 
     def __str__(self) -> str:
-        return ": ".join(filter(None, self))
+        return ": ".join(filter(None, (self.state, self.detail, self.remedy)))
 
 
 READY, RUNNING, FINISHED = Status("ready"), Status("running"), Status("finished")
-UNAPPROVED = Status("waiting", "the code awaits approval")
-UNCONFIRMED = Status("waiting", "the keys await confirmation")
+UNAPPROVED = Status("waiting", "the code awaits approval", code="code-approval")
+UNAPPROVED_RUN = Status("waiting", "the run awaits the site's approval", code="analysis-approval")
+UNCONFIRMED = Status("waiting", "the keys await confirmation", code="key-confirmation")
 
 
-def objection(offer: Offer, config: SiteConfig, folder: SiteFolder) -> Status | None:
-    """Returns why the run's code may not be started, or None if it may."""
+def objection(offer: Offer, config: SiteConfig, folder: SiteFolder, given: Document | None = None
+              ) -> Status | None:
+    """Returns why the run may not be started, or None if it may. Nobody is asked to approve a refused run.
+
+    given: the run's input, instead of the copy in the folder
+    """
+    given = given or (folder.input(offer.input) if offer.input else None)
     if (reason := folder.declined(folder.run(offer).name)) is not None:
-        return Status("refused", ": ".join(filter(None, ["the site has declined this run", reason])))
-    if config.researchers is not None and offer.submitter not in config.researchers:
-        return Status("refused", f"researchers in site.yaml lacks {offer.submitter}")
-    if offer.task not in ("training", "statistics", "evaluation", "analysis"):
-        return Status("refused", "the site needs a newer release for this kind of run")
-    unapproved = _unapproved(offer, config, folder) if offer.has_app else None
-    return _below_floor(offer, config) or unapproved or unconfirmed(offer, folder)
+        return Status("refused", ": ".join(filter(None, ["the site has declined this run", reason])),
+                      "ask the site to take part after all, or leave this site out")
+    if refusal := site_rules.objection(config, offer.task, given, offer.submitter, offer.protection,
+                                       noise=offer.noise, has_app=offer.has_app):
+        return Status("refused", refusal.cause[:MAX_CHARACTERS], refusal.remedy[:MAX_CHARACTERS])
+    # Removing the last permission must not free the runs that have begun under it.
+    needs_permission = config.permissions or any(
+        entry["permission"] for entry in answered.entries(folder, offer))
+    if needs_permission and not permission_for(offer, given, config, folder):
+        return Status("refused", "the permission under which the site has begun this run no longer covers it",
+                      "ask the site to restore that permission, or submit a new run")
+    obstacles = [_unapproved(offer, config, folder) if offer.has_app else None,
+                 UNAPPROVED_RUN if lacks_approval(offer, config, folder) else None,
+                 unconfirmed(offer, folder)]
+    return min(filter(None, obstacles), key=lambda each: each.state != "refused", default=None)
 
 
-def not_permitted(offer: Offer, given: Document | None, config: SiteConfig) -> Status | None:
-    """For a run without an app. given: its input"""
-    if offer.task == "statistics":
-        return not_opted_in(Query.read(given), config)
-    reason = analysis_runs.refusal(offer.task, given, config)
-    return Status("refused", reason[:500]) if reason else None
-
-
-def not_opted_in(query: Query, config: SiteConfig) -> Status | None:
-    """A statistics run has no code, so the site's list of columns takes the place of an approval."""
-    permitted = set(map(normalized, config.statistics.get(query.dataset, ())))
-    others = [column.name for column in query.columns if normalized(column.name) not in permitted]
-    if not others:
+def permission_for(offer: Offer, given: Document | None, config: SiteConfig, folder: SiteFolder
+                   ) -> Permission | None:
+    """The one permission that a run uses, if site.yaml has no objection to it."""
+    if not config.permissions:
         return None
-    return Status("refused", f"statistics.{query.dataset} in site.yaml lacks {', '.join(others)}"[:500])
+    use = site_rules.Use.of(offer.task, given, offer.has_app)
+    fitting = site_rules.fitting(config, use, offer.submitter)
+    if use.dataset is None and (earlier := answered.entries(folder, offer)) and earlier[-1]["permission"]:
+        # Otherwise one model could learn from the datasets of two permissions.
+        fitting = ([each for each in fitting if each.name == earlier[-1]["permission"]]
+                   or [each for each in fitting if set(earlier[-1]["datasets"]) <= set(each.datasets)])
+    elif use.dataset is None and fitting[1:]:
+        named = _named_datasets(offer, config, folder)
+        fitting.sort(key=lambda each: -len(named & set(each.datasets)))
+    return fitting[0] if fitting else None
 
 
-def _below_floor(offer: Offer, config: SiteConfig) -> Status | None:
-    """The client checks every plan's protection and noise again, whatever the offer says."""
-    if offer.task != "training" and config.privacy["noise"]:
-        return Status("refused", "the site requires noise, which exact totals do not have")
-    if config.protection == "masked" and offer.protection != "masked":
-        return Status("refused", "the site requires protection.kind=masked")
-    if config.privacy["noise"] not in (None, offer.noise):
-        return Status("refused", f"the site requires noise.by={config.privacy['noise']}")
-    return None
+def _named_datasets(offer: Offer, config: SiteConfig, folder: SiteFolder) -> set[str]:
+    """An app does not declare what it reads. This only chooses among permissions that all cover the run."""
+    archive = folder.archive(offer.code)
+    code = "\n".join(archive.files.values()).replace("'", '"') if archive else ""
+    return ({name for name in config.data if name in offer.extra.values()}
+            or {name for name in config.data if f'"{name}"' in code})
+
+
+def needs_approval(offer: Offer, config: SiteConfig) -> bool:
+    return config.analyses_need_approval and is_question(offer.task, offer.has_app)
+
+
+def lacks_approval(offer: Offer, config: SiteConfig, folder: SiteFolder) -> bool:
+    return needs_approval(offer, config) and not folder.is_run_approved(offer)
 
 
 def is_approved(offer: Offer, config: SiteConfig, folder: SiteFolder) -> bool:
@@ -81,7 +104,8 @@ def is_approved(offer: Offer, config: SiteConfig, folder: SiteFolder) -> bool:
 def _unapproved(offer: Offer, config: SiteConfig, folder: SiteFolder) -> Status | None:
     decision = decision_on(offer.code, offer.signatures, config, folder)
     if decision is False:
-        return Status("refused", "the site has rejected the code")
+        return Status("refused", "the site has rejected the code",
+                      "ask the site what to change in the app, or leave this site out")
     return None if decision else UNAPPROVED
 
 
@@ -99,5 +123,6 @@ def unconfirmed(offer: Offer, folder: SiteFolder) -> Status | None:
     if not offer.group:
         return Status("waiting", "the unmasking servers have not agreed on their keys yet")
     if offer.group.keys("site").get(folder.name) != folder.public_key:
-        return Status("refused", "the run's keys include another key for this site")
+        return Status("refused", "the run's keys include another key for this site",
+                      "submit the run again, and tell the site and the operator if this happens again")
     return None if folder.is_confirmed(offer.group.fingerprint) else UNCONFIRMED

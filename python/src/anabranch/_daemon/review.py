@@ -8,8 +8,17 @@ from collections.abc import Iterator
 
 from anabranch._apps.archive import Archive
 from anabranch._apps.site_config import SiteConfig
+from anabranch._base.presence import exists
 from anabranch._base.printable import printable
-from anabranch._daemon.gate import UNAPPROVED, UNCONFIRMED, decision_on, objection, unconfirmed
+from anabranch._daemon.gate import (
+    UNAPPROVED,
+    UNCONFIRMED,
+    decision_on,
+    lacks_approval,
+    needs_approval,
+    objection,
+    unconfirmed,
+)
 from anabranch._daemon.offers import KeyGroup, Offer
 from anabranch._daemon.run_summary import summary
 from anabranch._daemon.site_folder import SiteFolder
@@ -19,12 +28,18 @@ from anabranch.errors import AnabranchError
 def pending(config: SiteConfig, folder: SiteFolder, command: str) -> Iterator[str]:
     """Yields the lines about all runs, unapproved code and unconfirmed keys."""
     offers, groups = folder.offers(), unconfirmed_groups(folder)
+    runs = unapproved_runs(config, folder)
     for offer in offers:
-        yield from (*summary(offer, config, folder), "")
+        yield from summary(offer, config, folder)
+        if offer in runs:
+            yield from ("To answer exactly this question once, or to stay out of the run:",
+                        f"  {command} approve {offer.approval}",
+                        f"  {command} decline {folder.name_of(offer)}")
+        yield ""
     waiting = unapproved(config, folder)
     for code in dict.fromkeys(offer.code for offer in waiting):
         yield from _code([offer for offer in waiting if offer.code == code], config, folder, command)
-    if offers and not waiting and not groups:
+    if offers and not waiting and not groups and not runs:
         yield "Nothing awaits a decision."
     for group in groups:
         yield from (f"Keys for secure aggregation, with the fingerprint {group.fingerprint}",
@@ -36,6 +51,35 @@ def pending(config: SiteConfig, folder: SiteFolder, command: str) -> Iterator[st
 
 def unapproved(config: SiteConfig, folder: SiteFolder) -> list[Offer]:
     return [offer for offer in folder.offers() if objection(offer, config, folder) == UNAPPROVED]
+
+
+def unapproved_runs(config: SiteConfig, folder: SiteFolder) -> list[Offer]:
+    """Those that need an approval of their own, and that the site does not refuse anyway."""
+    return [offer for offer in folder.offers()
+            if lacks_approval(offer, config, folder) and offer.state != "finished"
+            and not exists(folder.run(offer) / "finished.json")
+            and (obstacle := objection(offer, config, folder)) and obstacle.state != "refused"]
+
+
+def approve_run(config: SiteConfig, folder: SiteFolder, approval: str) -> Offer:
+    """Raises AnabranchError unless the run that is offered now is exactly the one that was reviewed."""
+    number = approval.partition("-")[0]
+    offer = next((each for each in folder.offers() if str(each.id) == number), None)
+    if not offer:
+        raise AnabranchError(f"the server does not offer a run {number} now: see 'anabranch site review'")
+    obstacle = objection(offer, config, folder)
+    if obstacle and obstacle.state == "refused":
+        raise AnabranchError(f"an approval cannot let run {number} start: {printable(obstacle.detail)}. See "
+                             "'anabranch site review'")
+    if not needs_approval(offer, config):
+        raise AnabranchError(f"run {number} needs no approval of its own. Only analyses and statistics do, "
+                             "with analyses_need_approval in site.yaml: see 'anabranch site review'")
+    if approval != offer.approval:
+        raise AnabranchError(f"{approval} does not name the question that run {number} asks now: read it "
+                             "with 'anabranch site review', and copy the command below it")
+    if not folder.is_run_approved(offer):
+        folder.approve_run(offer)
+    return offer
 
 
 def signed_code(config: SiteConfig, folder: SiteFolder) -> list[str]:

@@ -1,69 +1,77 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tells a site's administrator what a run does, and with which data."""
+"""Tells a site's administrator what a run does, with which data, and for whom."""
 
 from __future__ import annotations
 
-import itertools
 from collections.abc import Iterator
 
-from anabranch._analysis.definition import Analysis
+from anabranch._apps.permissions import TRAINING
 from anabranch._apps.site_config import SiteConfig
+from anabranch._apps.site_rules import TASKS, Use
 from anabranch._base.documents import Document
 from anabranch._base.printable import printable
-from anabranch._daemon.analysis_runs import asked_by
-from anabranch._daemon.gate import not_opted_in, not_permitted, objection
+from anabranch._daemon.gate import objection, permission_for
 from anabranch._daemon.offers import Offer
+from anabranch._daemon.question_text import is_question, listed, words_of
 from anabranch._daemon.site_folder import SiteFolder
-from anabranch._totals.query import Query
 from anabranch.errors import AnabranchError
 
 UNREADABLE = "its input has not arrived, or cannot be read"
+PROTECTIONS = {"plain": "the server can read what this site sends",
+               "sealed": "the server's job can read what this site sends, but its broker cannot",
+               "masked": "the server learns only the sum over the sites",
+               "encrypted": "the weights are encrypted with the sites' model key"}
 
 
 def summary(offer: Offer, config: SiteConfig, folder: SiteFolder) -> Iterator[str]:
     given, obstacle = folder.input(offer.input) if offer.input else None, objection(offer, config, folder)
-    if offer.task == "statistics":
+    is_refused = obstacle is not None and obstacle.state == "refused"
+    permission = None if is_refused else permission_for(offer, given, config, folder)
+    kind = offer.task
+    if is_question(offer.task, offer.has_app):
         try:
-            query = Query.read(given)
-            columns = (each.name + (f" ({', '.join(each.categories)})" if each.categories else "")
-                       for each in query.columns)
-            lines = [f"reads {_dataset(query.dataset, config)}", f"summarizes {', '.join(columns)}"]
-            obstacle = obstacle or not_opted_in(query, config)
-        except (AnabranchError, TypeError):
-            lines = [UNREADABLE]
-        yield f"Run {folder.name_of(offer)}: statistics, without an app"
-    elif not offer.has_app:
-        try:
-            analysis, dataset, kind = asked_by(offer.task, given)
-            lines = [f"reads {_dataset(dataset, config)}",
-                     f"{'scores' if offer.task == 'evaluation' else 'computes'} {_described(analysis)}"]
+            use = Use.of(offer.task, given, offer.has_app)
+            lines, kind = [f"reads {_dataset(str(use.dataset), config)}", *words_of(kind, given)], use.kind
         except AnabranchError:
-            lines, kind = [UNREADABLE], offer.task
-        obstacle = obstacle or (not_permitted(offer, given, config) if given else None)
-        yield f"Run {folder.name_of(offer)}: {kind}, without an app"
+            lines, obstacle = [UNREADABLE], obstacle if given else None
+    elif offer.task not in TASKS or config.permissions and not permission:
+        lines = ["gets no dataset"]
     else:
-        lines = [f"can read {_dataset(name, config)}" for name in config.data] or ["gets no dataset"]
+        names = permission.datasets if permission else config.data
+        lines = [f"can read {_dataset(name, config)}" for name in names] or ["gets no dataset"]
+    if offer.has_app:
         lines += [_statistics(given)] if offer.input and offer.task != "analysis" else []
         lines += [f"extra = {offer.extra}"]
         yield f"Run {folder.name_of(offer)}: {offer.task} with the app {offer.app} ({offer.code[:12]})"
-    lines += [f"submitted by {offer.submitter}",
-              f"protection.kind={offer.protection}, noise.by={offer.noise}"]
-    lines += [str(obstacle)] if obstacle else [] if UNREADABLE in lines else ["permitted"]
+    else:
+        yield f"Run {folder.name_of(offer)}: {kind}, without an app"
+    meaning = PROTECTIONS.get(offer.protection, "unknown to this release")
+    lines += [f"submitted by {offer.submitter}", readers_text(offer.readers),
+              f"protection.kind={offer.protection}, noise.by={offer.noise}: {meaning}"]
+    lines += [_encoding(offer)] if offer.task == TRAINING else []
+    lines += [f"fits the permission {permission.name}: {permission}"] if permission else []
+    if obstacle or UNREADABLE not in lines:
+        lines += [f"{obstacle.state}: {obstacle.detail}" if obstacle else "permitted"]
     yield from (f"  {printable(line)}" for line in lines)
+
+
+def readers_text(readers: list[str] | None) -> str:
+    if readers is None:
+        return ("the result can be read by the operator and the run's sites; the server does not state which "
+                "researchers and viewers can read it")
+    others = f"at present by {listed(readers)}" if readers else "at present by no researcher or viewer"
+    return f"the result can be read by the operator and the run's sites, and {others}"
+
+
+def _encoding(offer: Offer) -> str:
+    if offer.encoding is None:
+        return "the server does not state how the updates are encoded"
+    settings = ", ".join(f"{key}={value}" for key, value in sorted(offer.encoding.items()))
+    return f"the updates are encoded with {settings or 'the default settings'}"
 
 
 def _dataset(name: str, config: SiteConfig) -> str:
     return f"data.{name} ({config.data.get(name, 'not in site.yaml')})"
-
-
-def _described(analysis: Analysis) -> str:
-    return ", ".join(f"{key}={_times(value) if key == 'times' else value}"
-                     for key, value in analysis.fields().items() if value and key != "dataset")
-
-
-def _times(times: list[float]) -> str:
-    gap = min((later - earlier for earlier, later in itertools.pairwise(times)), default=0)
-    return f"{len(times)} from {times[0]:g} to {times[-1]:g} and at least {gap:g} apart"
 
 
 def _statistics(result: Document | None) -> str:

@@ -9,25 +9,31 @@ import pathlib
 from collections.abc import Callable, Collection, Sequence
 
 from anabranch._apps.archive import Archive
+from anabranch._apps.permissions import Permission
 from anabranch._apps.requirements import require_installed
 from anabranch._apps.site_config import SiteConfig
+from anabranch._apps.site_rules import ANALYSIS, Use, conflicts, min_cell_of
 from anabranch._base import documents
 from anabranch._base.documents import Document
 from anabranch._base.optional import MissingPackages
 from anabranch._base.os_errors import os_error_in, os_reason
 from anabranch._base.presence import exists
+from anabranch._daemon import answered
 from anabranch._daemon.gate import (
     FINISHED,
     READY,
     RUNNING,
     UNAPPROVED,
+    UNAPPROVED_RUN,
     UNCONFIRMED,
     Status,
     is_approved,
-    not_permitted,
+    needs_approval,
     objection,
+    permission_for,
 )
 from anabranch._daemon.offers import Offer
+from anabranch._daemon.question_text import is_question, words_of
 from anabranch._daemon.run_process import RunProcess
 from anabranch._daemon.site_folder import SiteFolder
 from anabranch._daemon.task_changes import may_continue
@@ -37,7 +43,7 @@ from anabranch.errors import AnabranchError, Away
 PAUSED = Status("waiting", "the site's settings in site.yaml await a correction or a restart")
 BLOCKED = Status("waiting", "an earlier process of this run is still alive at the site")
 REPEATED = Status("refused", "the run has already finished at this site, so the server was restored from a "
-                             "backup: submit it again")
+                             "backup", "submit it again")
 
 
 class Supervisor:
@@ -51,6 +57,8 @@ class Supervisor:
         self._archives: dict[str, Archive] = {}
         self._inputs: dict[str | None, Document] = {}
         self._printed: dict[str, str] = {}
+        self._noted: dict[str, Document] = {}
+        self._warned: list[str] = []
         self._config: SiteConfig | None = None
 
     def has_news(self) -> bool:
@@ -67,6 +75,10 @@ class Supervisor:
             self._config = config
             for process in self._processes.values():
                 process.forgive()
+        warned, self._warned = self._warned, list(conflicts(config))
+        for conflict in self._warned:
+            if conflict not in warned:
+                self._say(f"warning: {conflict}")
         for uid in {*self._processes, *suspended} - {offer.uid for offer in offers}:
             self._withdraw(uid, uid in suspended)
         for code in self._archives.keys() - {offer.code for offer in offers}:
@@ -109,6 +121,7 @@ class Supervisor:
                 self._processes[uid] = RunProcess(folder)
             return
         process, title = self._processes[uid], self._printed.pop(uid, "").partition(" (")[0]
+        self._noted.pop(uid, None)
         if is_suspended:
             process.stop()
             process.forgive()
@@ -132,30 +145,50 @@ class Supervisor:
             return PAUSED
         process.check_disk()
         if process.is_pausing:
-            return Status("waiting", f"retrying after: {process.setback}")
+            return Status("waiting", f"retrying after: {process.setback}", code="setback")
         if not process.failure:
             self._receive(offer, process)
-        obstacle = process.failure or objection(offer, config, self._folder)
-        if not offer.has_app:
-            obstacle = obstacle or not_permitted(offer, self._inputs.get(offer.input), config)
-        elif not obstacle and not process.is_running:
-            obstacle = self._missing(offer, config)
+        given = self._inputs.get(offer.input)
+        if obstacle := process.failure or objection(offer, config, self._folder, given):
+            process.stop()
+            return obstacle
+        permission = permission_for(offer, given, config, self._folder)
+        data = _data(offer, given, config, permission)
+        if offer.has_app and not process.is_running:
+            obstacle = self._missing(offer, config, data)
         if obstacle or offer.state not in ("running", "finished"):
             process.stop()
             return obstacle or _after_setback(READY, process)
-        task = self._task(offer, config)
+        task = self._task(offer, config, data)
         if process.is_running and not may_continue(process.task, task):
             process.stop()
             self._say(f"run {offer.id} ({offer.app}) restarts, because its settings have changed")
         if not process.is_running and process.has_survivor():
             return BLOCKED
         busy = sum(each.is_running for each in self._processes.values())
-        if may_start and busy < config.max_runs and process.can_start():
+        starts = may_start and busy < config.max_runs and process.can_start()
+        if starts or process.is_running:
+            self._note(offer, config, permission, list(data))
+        if starts:
             process.start(self._archives[offer.code] if offer.has_app else None, task)
         if process.setback:
             process.note_progress()
         return process.failure or _after_setback(
             RUNNING if process.is_running or process.setback else READY, process)
+
+    def _note(self, offer: Offer, config: SiteConfig, permission: Permission | None, datasets: list[str]
+              ) -> None:
+        """Precedes the start, so that a site that cannot record a question does not answer it."""
+        given, approval = self._inputs.get(offer.input), needs_approval(offer, config)
+        entry = answered.entry_for(offer, given, permission, datasets, offer.approval if approval else None)
+        if entry != self._noted.get(offer.uid) and answered.note(self._folder, offer, entry):
+            words = words_of(offer.task, given) if is_question(offer.task, offer.has_app) else []
+            if words or permission:
+                under = f" under the permission {permission.name}" if permission else ""
+                text = "; ".join(map(str.strip, words)) or f"the app gets data.{', data.'.join(datasets)}"
+                self._say(f"the site answers {offer.submitter} in run {self._folder.name_of(offer)}{under}: "
+                          f"{text}")
+        self._noted[offer.uid] = entry
 
     def _receive(self, offer: Offer, process: RunProcess) -> None:
         """What runs is this verified copy in memory, whatever happens to the file afterwards."""
@@ -180,10 +213,10 @@ class Supervisor:
             self._folder.keep(archive)
         self._archives[offer.code] = archive
 
-    def _missing(self, offer: Offer, config: SiteConfig) -> Status | None:
+    def _missing(self, offer: Offer, config: SiteConfig, data: dict[str, pathlib.Path]) -> Status | None:
         """A launch command may lead to other packages and paths, which only its process can check."""
         if not config.launch:
-            if absent := [name for name, path in config.data.items() if not path.exists()]:
+            if absent := [name for name, path in data.items() if not path.exists()]:
                 return Status("waiting", f"the path of data.{absent[0]} in site.yaml does not exist")
             try:
                 require_installed(self._archives[offer.code].files)
@@ -191,16 +224,19 @@ class Supervisor:
                 return Status("waiting", str(problem))
         return None
 
-    def _task(self, offer: Offer, config: SiteConfig) -> Document:
+    def _task(self, offer: Offer, config: SiteConfig, data: dict[str, pathlib.Path]) -> Document:
         keys = offer.group.floor() if offer.group and offer.protection == "masked" else {}
+        paths = {name: str(path) for name, path in data.items()}
         return {
             "task": offer.task, "input": self._inputs.get(offer.input),
             "invitation": str(self._invitation), "key": str(self._folder.key_file),
             "federation": offer.federation(self._server), "code": offer.code, "extra": offer.extra,
-            "seed": offer.seed, "data": {name: str(path) for name, path in config.data.items()},
+            "seed": offer.seed, "data": paths,
             "floor": {**config.privacy, **keys}, "journal": str(self._folder.journal),
-            "min_cell": config.min_cell, "needs_masks": config.protection == "masked",
-            "tables": config.tables, "token_callback": named_callback(),
+            "min_cell": min_cell_of(config, offer.task), "needs_masks": config.protection == "masked",
+            "min_pooled_cell": config.min_pooled_cell if offer.task == ANALYSIS else None,
+            "tables": {path: each for path, each in config.tables.items() if path in paths.values()},
+            "token_callback": named_callback(),
             "max_memory": config.max_memory, "launch": config.launch, "share_errors": config.share_errors}
 
     def close(self) -> None:
@@ -208,17 +244,30 @@ class Supervisor:
             process.stop()
 
 
+def _data(offer: Offer, given: Document | None, config: SiteConfig, permission: Permission | None
+          ) -> dict[str, pathlib.Path]:
+    """The datasets that the run's process gets."""
+    if not config.permissions:
+        return config.data
+    if not permission:
+        raise AnabranchError("its permission has just ended")
+    dataset = Use.of(offer.task, given, offer.has_app).dataset
+    return {name: config.data[name] for name in permission.datasets if dataset in (None, name)}
+
+
 def _after_setback(status: Status, process: RunProcess) -> Status:
-    return status._replace(detail=f"restarting after: {process.setback}") if process.setback else status
+    if not process.setback:
+        return status
+    return status._replace(detail=f"restarting after: {process.setback}", code="setback")
 
 
 def _hint(status: Status, process: RunProcess) -> str:
     """What only the site's administrator sees."""
-    if status in (UNAPPROVED, UNCONFIRMED):
+    if status in (UNAPPROVED, UNAPPROVED_RUN, UNCONFIRMED):
         return "; see 'anabranch site review'"
     if status == BLOCKED:
         return f"; end the process that has {process.lock} open"
     if status == FINISHED:
         return f", {process.result}; see {process.folder}"
-    has_run = status.state in ("running", "failed") or process.is_pausing
+    has_run = status.state in ("running", "failed") or status == process.failure or process.is_pausing
     return f"; see {process.log}" if has_run and process.log.exists() else ""
