@@ -4,14 +4,18 @@
 from __future__ import annotations
 
 import datetime
+import json
 import math
 import shutil
+from collections.abc import Iterator
 
 from anabranch._apps.site_config import SiteConfig
 from anabranch._base.documents import Document
+from anabranch._base.printable import printable
 from anabranch._commands.output import SHORT_HASH, byte_count, print_json, print_rows, print_table
 from anabranch._daemon import review
-from anabranch._daemon.past_runs import SiteRun, all_runs, size_of
+from anabranch._daemon.past_runs import SiteRun, all_runs, answers_in, size_of
+from anabranch._daemon.question_text import listed, words_of
 from anabranch._daemon.site_folder import SiteFolder
 from anabranch._daemon.spent_budget import read_releases, spent_epsilon
 from anabranch._daemon.status_file import connection
@@ -24,7 +28,7 @@ def print_status(config: SiteConfig, folder: SiteFolder, style: str, command: st
         print_json(status)
         return
     link, disk = status["connection"], status["disk"]
-    pending = [f"{kind} {each['id'][:SHORT_HASH]}" for kind in ("code", "keys")
+    pending = [f"{kind} {each['id'][:SHORT_HASH]}" for kind in ("run", "code", "keys")
                for each in status["approvals"] if (each["kind"], each["decision"]) == (kind, "pending")]
     print_table([
         ("site", f"{status['site']} of '{status['federation']}'" if status["site"] else "never started"),
@@ -43,6 +47,38 @@ def print_status(config: SiteConfig, folder: SiteFolder, style: str, command: st
         if rows:
             print()
             print_rows(rows, "table")
+    for run in status["runs"]:
+        for line in _answers_text(run):
+            print(printable(line))
+
+
+def _answers_text(run: Document) -> Iterator[str]:
+    """A question is repeated only if it has changed. An app's run is worth a line only for its permission."""
+    shown = None
+    for entry in run["answers"]:
+        if not (entry["question"] or entry["permission"]):
+            continue
+        yield ""
+        yield (f"Run {run['run']} ({run['state']}): {entry['task']}, asked by {entry['submitter']}"
+               + (f", taken up at {entry['at']}" if entry.get("at") else ""))
+        if entry["question"] != shown:
+            yield from (f"  {line}" for line in entry["words"])
+        if not (shown := entry["question"]):
+            yield f"  the app got data.{', data.'.join(entry['datasets'])}"
+        yield f"  protection.kind={entry['protection'] or 'unknown'}"
+        if entry.get("readers") is not None:
+            yield f"  researchers and viewers who could read it then: {listed(entry['readers']) or 'none'}"
+        yield (f"  under the permission {entry['permission']}: {entry['terms']}" if entry["permission"]
+               else "  without a named permission")
+        if entry.get("approval"):
+            yield f"  approved as {entry['approval']}"
+
+
+def _in_words(entry: Document) -> Document:
+    try:
+        return entry | {"words": words_of(entry["task"], entry["question"]) if entry["question"] else []}
+    except AnabranchError:  # a later release has answered it
+        return entry | {"words": [json.dumps(entry["question"])]}
 
 
 def _detail_text(run: Document) -> str:
@@ -52,7 +88,8 @@ def _detail_text(run: Document) -> str:
 
 def _status(config: SiteConfig, folder: SiteFolder) -> Document:
     link, runs = connection(folder), all_runs(folder)
-    rows = [_run(run, link["state"] == "stopped") for run in runs]
+    rows = [_run(run, link["state"] == "stopped") | {"answers": list(map(_in_words, answers_in(folder, run)))}
+            for run in runs]
     return {"site": folder.name if folder.is_entered else None,
             "federation": folder.federation if folder.is_entered else None, "connection": link,
             "approvals": _approvals(config, folder, runs), "runs": rows, "privacy": _budget(config, folder),
@@ -78,8 +115,14 @@ def _approvals(config: SiteConfig, folder: SiteFolder, runs: list[SiteRun]) -> l
     code |= {offer.code: ("pending", None) for offer in review.unapproved(config, folder)}
     keys = {fingerprint: ("confirmed", each.get("at")) for fingerprint, each in folder.confirmed().items()}
     keys |= {group.fingerprint: ("pending", None) for group in review.unconfirmed_groups(folder)}
+    approved, waiting = folder.approved_runs(), review.unapproved_runs(config, folder)
+    own = {name: ("approved", each.get("at")) for name, each in approved.items()}
+    own |= {offer.approval: ("pending", None) for offer in waiting}
+    apps |= {name: each.get("app", "") for name, each in approved.items()}
+    apps |= {offer.approval: offer.app for offer in waiting}
     return [{"kind": kind, "id": name, "app": apps.get(name, ""), "decision": decision, "at": at}
-            for kind, entries in (("code", code), ("keys", keys)) for name, (decision, at) in entries.items()]
+            for kind, entries in (("code", code), ("keys", keys), ("run", own))
+            for name, (decision, at) in entries.items()]
 
 
 def _budget(config: SiteConfig, folder: SiteFolder) -> Document:

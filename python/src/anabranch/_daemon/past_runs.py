@@ -16,6 +16,8 @@ from anabranch._base import documents
 from anabranch._base.documents import Document
 from anabranch._base.file_lock import locked
 from anabranch._base.presence import exists
+from anabranch._daemon import answered
+from anabranch._daemon.question_text import is_question
 from anabranch._daemon.site_folder import SiteFolder
 from anabranch._daemon.status_file import HISTORY
 from anabranch.errors import AnabranchError, AnabranchWarning
@@ -56,7 +58,8 @@ def all_runs(folder: SiteFolder) -> list[SiteRun]:
     """Oldest first. Release 0.3 kept no history, so its runs are known only by their folders."""
     offers, suspended = {folder.run(offer).name: offer for offer in folder.offers()}, folder.suspended()
     names = {*offers, *(each.name for each in (folder.path / "runs").iterdir() if each.is_dir()),
-             *(each.stem for each in (folder.path / HISTORY).glob("*.json"))}
+             *(each.stem for each in (folder.path / HISTORY).glob("*.json")),
+             *(each.stem for each in (folder.path / answered.FOLDER).glob("*.json"))}
     found = sorted(filter(None, map(_FOLDER.fullmatch, names)), key=lambda each: (int(each[1]), each[2]))
     ids, apps, runs = [each[1] for each in found], folder.app_names(), []
     for name, number, prefix in (each.group(0, 1, 2) for each in found):
@@ -75,6 +78,16 @@ def all_runs(folder: SiteFolder) -> list[SiteRun]:
                             offer is not None or is_suspended, _changed_at(own, entry),
                             known.get("submitter", "operator")))
     return runs
+
+
+def answers_in(folder: SiteFolder, run: SiteRun) -> list[Document]:
+    """The run's entries in `answered`. Up to release 0.4, a site kept a question only in the run's task."""
+    if entries := _read(answered.file_of(folder, run.folder.name)).get("entries"):
+        return list(entries)
+    if not is_question(run.task, bool(run.code)) or not (task := _read(run.folder / "task.json")):
+        return []
+    return [{"task": run.task, "submitter": run.submitter, "question": task.get("input"), "permission": None,
+             "protection": _read(folder.path / HISTORY / f"{run.folder.name}.json").get("protection")}]
 
 
 def _state(last: Document, finished: Document, is_offered: bool, is_suspended: bool) -> tuple[str, str]:
