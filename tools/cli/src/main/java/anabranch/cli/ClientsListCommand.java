@@ -9,7 +9,7 @@ import anabranch.kafka.broker.LoginTraffic;
 import anabranch.kafka.security.Logins;
 import anabranch.kafka.security.Role;
 import anabranch.protocol.message.Enrolment;
-import anabranch.server.runs.Researcher;
+import anabranch.server.runs.store.Researcher;
 import java.io.IOException;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;

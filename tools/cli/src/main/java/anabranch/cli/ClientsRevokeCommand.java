@@ -7,7 +7,7 @@ import anabranch.job.config.ConfigException;
 import anabranch.job.config.FederationConfig;
 import anabranch.protocol.Topic.Party;
 import anabranch.protocol.message.Enrolment;
-import anabranch.server.runs.ResearcherRegistry;
+import anabranch.server.runs.gateway.ResearcherRegistry;
 import java.io.IOException;
 import java.time.Instant;
 import java.util.List;

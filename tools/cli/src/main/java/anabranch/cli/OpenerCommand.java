@@ -10,7 +10,7 @@ import anabranch.job.config.FederationConfig;
 import anabranch.protocol.privacy.Masks;
 import anabranch.protocol.privacy.OpenerKey;
 import anabranch.protocol.text.TextFile;
-import anabranch.server.runs.StandingOpener;
+import anabranch.server.runs.sites.StandingOpener;
 import java.io.IOException;
 import java.io.PrintWriter;
 import java.nio.channels.FileChannel;

@@ -6,7 +6,37 @@ import anabranch.job.config.FederationConfig;
 import anabranch.kafka.security.Role;
 import anabranch.protocol.Internal;
 import anabranch.server.dashboard.Dashboard;
-import anabranch.server.runs.RunStatus.State;
+import anabranch.server.runs.admission.RunAdmission;
+import anabranch.server.runs.admission.RunIntake;
+import anabranch.server.runs.admission.RunSources;
+import anabranch.server.runs.audit.AuditLog;
+import anabranch.server.runs.gateway.ResearcherGateway;
+import anabranch.server.runs.gateway.ResearcherRoutes;
+import anabranch.server.runs.host.RunHost;
+import anabranch.server.runs.host.RunJobs;
+import anabranch.server.runs.host.RunNames;
+import anabranch.server.runs.host.RunSettings;
+import anabranch.server.runs.queue.ActiveRun;
+import anabranch.server.runs.queue.RunQueue;
+import anabranch.server.runs.queue.Suspensions;
+import anabranch.server.runs.routes.RunRoutes;
+import anabranch.server.runs.sites.FeatureQueries;
+import anabranch.server.runs.sites.Inbox;
+import anabranch.server.runs.sites.KeyGroups;
+import anabranch.server.runs.sites.Membership;
+import anabranch.server.runs.sites.Outbox;
+import anabranch.server.runs.sites.RunTopics;
+import anabranch.server.runs.sites.SiteList;
+import anabranch.server.runs.store.Problems;
+import anabranch.server.runs.store.Provenance;
+import anabranch.server.runs.store.Researcher;
+import anabranch.server.runs.store.Run;
+import anabranch.server.runs.store.RunDefinition;
+import anabranch.server.runs.store.RunStatus;
+import anabranch.server.runs.store.RunStatus.State;
+import anabranch.server.runs.store.RunStore;
+import anabranch.server.runs.store.Submission;
+import anabranch.server.runs.watch.OpenRounds;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.io.PrintWriter;
@@ -35,9 +65,6 @@ import org.apache.flink.util.FileUtils;
  */
 @Internal
 public final class RunManager implements AutoCloseable {
-  /** The audit record's name for the manager itself. */
-  static final String SERVER = "server";
-
   private static final long BUSY_MILLIS = 50;
   private static final long IDLE_MILLIS = 500;
   private static final Duration BUSY_AFTER_CHANGE = Duration.ofSeconds(5);
@@ -128,7 +155,7 @@ public final class RunManager implements AutoCloseable {
     routes.publish(page.localAddress(), host.admin());
     for (Run run : manager.runs()) {
       if (run.isTentative()) {
-        manager.delete(run.id(), SERVER);
+        manager.delete(run.id(), Researcher.SERVER);
       }
     }
     manager.thread.setDaemon(true);
@@ -149,19 +176,19 @@ public final class RunManager implements AutoCloseable {
   }
 
   /** Whether there is a run or a standing site. It does not wait for the manager's lock. */
-  boolean isInUse() {
+  public boolean isInUse() {
     return hasRuns || sites.hasStandingSite();
   }
 
-  AuditLog audit() {
+  public AuditLog audit() {
     return context.audit();
   }
 
-  boolean isClosed() {
+  public boolean isClosed() {
     return closed;
   }
 
-  void requireOpen() {
+  public void requireOpen() {
     if (closed) {
       throw new IllegalStateException("the server is stopping");
     }
@@ -175,22 +202,22 @@ public final class RunManager implements AutoCloseable {
     return topics;
   }
 
-  RunIntake intake() {
+  public RunIntake intake() {
     return intake;
   }
 
   /** A member's newest report. It does not wait for the manager's lock. */
-  Outbox report(String member) {
+  public Outbox report(String member) {
     return topics == null ? Outbox.EMPTY : topics.mailboxes().report(member);
   }
 
   /** Shows the runs that still have topics. */
-  synchronized void inspect(Consumer<List<Run>> reader) {
+  public synchronized void inspect(Consumer<List<Run>> reader) {
     reader.accept(runs());
   }
 
   /** Stores a run, which {@link #activate} must follow. */
-  synchronized Run create(RunDefinition definition, Submission request) throws IOException {
+  public synchronized Run create(RunDefinition definition, Submission request) throws IOException {
     requireOpen();
     Run run = store.create(definition, request);
     creating = run.id();
@@ -198,19 +225,19 @@ public final class RunManager implements AutoCloseable {
   }
 
   /** Sites are offered a run only once it has topics. A run that is not whole is discarded. */
-  synchronized void activate(Run run, boolean isWhole) throws IOException {
+  public synchronized void activate(Run run, boolean isWhole) throws IOException {
     creating = 0;
     hasRuns = true;
     active.put(run.id(), new ActiveRun(run, context));
     wake();
     if (!isWhole) {
-      discard(run.id(), SERVER);
+      discard(run.id(), Researcher.SERVER);
     } else if (topics != null) {
       topics.adopt(run);
     }
   }
 
-  synchronized List<String> warnings(Researcher researcher) {
+  public synchronized List<String> warnings(Researcher researcher) {
     List<String> all =
         new ArrayList<>(researcher == null ? Suspensions.warnings(runs()) : List.of());
     if (store.isDrained()) {
@@ -219,22 +246,22 @@ public final class RunManager implements AutoCloseable {
     return all;
   }
 
-  synchronized void ask(FeatureQueries.Query query) {
+  public synchronized void ask(FeatureQueries.Query query) {
     requireOpen();
     queries.add(query);
     wake();
   }
 
-  synchronized void enqueue(int id) throws IOException {
+  public synchronized void enqueue(int id) throws IOException {
     RunStatus status = statusOf(id);
-    RunAdmission.require(status.outcome == null, "run %d has already ended: %s", id, status.reason);
+    Problems.require(status.outcome == null, "run %d has already ended: %s", id, status.reason);
     if (status.state == State.SUBMITTING) {
       status.enqueue("");
       saveAndWake(id);
     }
   }
 
-  synchronized void stop(int id, String who) throws IOException {
+  public synchronized void stop(int id, String who) throws IOException {
     RunStatus status = statusOf(id);
     if (!status.released) {
       if (status.outcome == null || status.resumableUntil != null) {
@@ -248,7 +275,7 @@ public final class RunManager implements AutoCloseable {
   /**
    * @param savepoint from which a suspended run's job starts instead of its checkpoint, or null
    */
-  void resume(int id, List<String> without, String savepoint, String who)
+  public void resume(int id, List<String> without, String savepoint, String who)
       throws IOException, ConfigException {
     synchronized (resuming) {
       Run run;
@@ -273,7 +300,7 @@ public final class RunManager implements AutoCloseable {
   }
 
   private ActiveRun resumable(int id, List<String> without, String savepoint) throws IOException {
-    RunAdmission.require(
+    Problems.require(
         !statusOf(id).released,
         "run %d has ended for good. To continue from its model, submit it again with --from %1$d",
         id);
@@ -282,7 +309,7 @@ public final class RunManager implements AutoCloseable {
   }
 
   /** Starts or ends a drain. Returns the runs that still use the clusters. */
-  synchronized List<Integer> drain(boolean wanted) throws IOException {
+  public synchronized List<Integer> drain(boolean wanted) throws IOException {
     store.setDrained(wanted);
     wake();
     return active.values().stream()
@@ -295,14 +322,16 @@ public final class RunManager implements AutoCloseable {
     return active.values().stream().map(ActiveRun::run).toList();
   }
 
-  synchronized void delete(int id, String who) throws IOException {
+  public synchronized void delete(int id, String who) throws IOException {
     RunStatus status = statusOf(id);
-    RunAdmission.require(
+    Problems.require(
         status.outcome != null || status.startedAt == null,
         "run %d is in progress: stop it first with 'anabranch run stop %1$d'",
         id);
     if (!status.deleted) {
-      audit().record(who, "deleted", id, who.equals(SERVER) ? "its submission has failed" : "");
+      audit()
+          .record(
+              who, "deleted", id, who.equals(Researcher.SERVER) ? "its submission has failed" : "");
     }
     if (status.released) {
       store.delete(store.get(id));
@@ -332,7 +361,7 @@ public final class RunManager implements AutoCloseable {
       throw new InterruptedIOException("interrupted while run %d was being created".formatted(id));
     }
     RunStatus status = (active.containsKey(id) ? active.get(id).run() : store.get(id)).status();
-    RunAdmission.require(
+    Problems.require(
         status.released || active.containsKey(id),
         "the server has ignored run %d since its start: see its output",
         id);
@@ -360,10 +389,10 @@ public final class RunManager implements AutoCloseable {
           warned = "";
         } catch (IOException | RuntimeException e) {
           queries.fail(e);
-          if (!closed && !warned.equals(ActiveRun.message(e))) {
-            warn("runs are held up; retrying: " + ActiveRun.message(e));
+          if (!closed && !warned.equals(Problems.message(e))) {
+            warn("runs are held up; retrying: " + Problems.message(e));
           }
-          warned = ActiveRun.message(e);
+          warned = Problems.message(e);
           showOutage(warned);
         }
         followSites();
@@ -428,7 +457,7 @@ public final class RunManager implements AutoCloseable {
       }
       membership.recordChanges(audit());
     } catch (IOException | RuntimeException e) {
-      sites.setProblem(ActiveRun.message(e));
+      sites.setProblem(Problems.message(e));
       pause = active.isEmpty() ? SITES_PERIOD : SITES_PAUSE;
     }
     sitesDueAt = System.nanoTime() + pause.toNanos();

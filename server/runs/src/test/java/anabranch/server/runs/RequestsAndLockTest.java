@@ -4,6 +4,15 @@ package anabranch.server.runs;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import anabranch.client.topic.KafkaConnection;
+import anabranch.server.runs.host.RunHost;
+import anabranch.server.runs.host.RunJobs;
+import anabranch.server.runs.store.Labels;
+import anabranch.server.runs.store.Researcher;
+import anabranch.server.runs.store.Run;
+import anabranch.server.runs.store.RunStatus;
+import anabranch.server.runs.store.RunStore;
+import anabranch.server.runs.store.Submission;
+import anabranch.server.runs.store.TestRuns;
 import java.io.OutputStream;
 import java.io.PrintWriter;
 import java.io.Writer;
@@ -101,7 +110,7 @@ class RequestsAndLockTest {
     try (Socket unanswered = silentBroker.accept()) {
       assertThat(unanswered.getInputStream().read()).isNotNegative();
       assertThat(locksOf(thread)).doesNotContain(RunManager.class.getName());
-      manager.stop(1, AuditLog.OPERATOR);
+      manager.stop(1, Researcher.OPERATOR);
       assertThat(store.get(1).status().state).isEqualTo(RunStatus.State.STOPPED);
     } finally {
       thread.interrupt();
@@ -127,7 +136,7 @@ class RequestsAndLockTest {
 
   @Test
   void resumptionWaitsForFlinkAlone() throws Exception {
-    manager.resume(1, List.of(), "s3://bucket/savepoint", AuditLog.OPERATOR);
+    manager.resume(1, List.of(), "s3://bucket/savepoint", Researcher.OPERATOR);
 
     assertThat(locksWhileAskingFlink).doesNotContain(RunManager.class.getName());
     assertThat(store.get(1).status().state).isEqualTo(RunStatus.State.QUEUED);
@@ -142,13 +151,13 @@ class RequestsAndLockTest {
     Thread thread =
         start(
             () -> {
-              manager.resume(1, List.of("south"), null, AuditLog.OPERATOR);
+              manager.resume(1, List.of("south"), null, Researcher.OPERATOR);
               return null;
             });
     // This returns once the request has opened the pipe.
     try (OutputStream pipe = Files.newOutputStream(secret)) {
       assertThat(locksOf(thread)).doesNotContain(RunManager.class.getName());
-      manager.stop(1, AuditLog.OPERATOR);
+      manager.stop(1, Researcher.OPERATOR);
       Files.delete(secret);
       Files.writeString(secret, "a");
       pipe.write('a');

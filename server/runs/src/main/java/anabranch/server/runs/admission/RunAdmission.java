@@ -1,0 +1,328 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.server.runs.admission;
+
+import static anabranch.server.runs.store.Problems.require;
+
+import anabranch.job.config.ConfigException;
+import anabranch.job.config.ConfigWarnings;
+import anabranch.job.config.FederationConfig;
+import anabranch.kafka.security.Role;
+import anabranch.protocol.Bytes;
+import anabranch.protocol.Internal;
+import anabranch.protocol.lowrank.SharedLowRank;
+import anabranch.protocol.message.Openers;
+import anabranch.protocol.message.Protection;
+import anabranch.protocol.model.Digest;
+import anabranch.protocol.privacy.KeyStream;
+import anabranch.protocol.privacy.Masks;
+import anabranch.server.runs.host.RunNames;
+import anabranch.server.runs.host.RunSettings;
+import anabranch.server.runs.sites.FeatureQueries;
+import anabranch.server.runs.sites.Membership;
+import anabranch.server.runs.sites.Outbox;
+import anabranch.server.runs.sites.RunTopics;
+import anabranch.server.runs.store.Documents;
+import anabranch.server.runs.store.Researcher;
+import anabranch.server.runs.store.Run;
+import anabranch.server.runs.store.RunDefinition;
+import anabranch.server.runs.store.RunStore;
+import anabranch.server.runs.store.Submission;
+import java.io.IOException;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.TreeMap;
+import java.util.TreeSet;
+import java.util.function.Function;
+
+/**
+ * Checks a submission, and defines its run. This may wait for the brokers and for files.
+ *
+ * @param reports the newest of each member
+ * @param researcher who submits it; null for the operator
+ */
+@Internal
+public record RunAdmission(
+    RunStore store,
+    RunSettings settings,
+    RunTopics topics,
+    Function<String, Outbox> reports,
+    Researcher researcher) {
+  // With the limit on unfinished runs, these keep a member's inbox within one Kafka record.
+  public static final int MAX_ARCHIVE_BYTES = 800 << 10;
+  private static final int MAX_OFFER_BYTES = 3_000;
+  private static final int MAX_SITES = 500;
+  private static final int MAX_UNFINISHED = 200;
+
+  private static final List<String> TASKS =
+      List.of(
+          RunDefinition.TRAINING,
+          RunDefinition.STATISTICS,
+          RunDefinition.EVALUATION,
+          RunDefinition.ANALYSIS);
+
+  /**
+   * @param config from which its topics are created
+   */
+  public record Admitted(RunDefinition run, FederationConfig config, List<String> warnings) {}
+
+  /** A submission that has passed the checks. */
+  public record Draft(
+      List<String> sites,
+      List<String> openers,
+      Map<String, String> settings,
+      FederationConfig config) {
+    public Map<String, String> effective() {
+      Map<String, String> effective = new TreeMap<>(config.publicSettings());
+      effective.remove("federation");
+      return effective;
+    }
+  }
+
+  /**
+   * @throws IllegalArgumentException if the submission is refused
+   */
+  Draft check(Submission request) throws ConfigException, IOException {
+    require(
+        TASKS.contains(String.valueOf(request.task())),
+        "the server needs a newer release for this kind of run");
+    require(
+        request.archive() != null
+            && request.app() != null
+            && request.signatures() != null
+            && request.settings() != null,
+        "the submission is incomplete");
+    require(
+        settings.server().signed(),
+        "runs need enrolled sites: set 'auth: signed' in the server's configuration, and restart it");
+    require(
+        request.archive().length <= MAX_ARCHIVE_BYTES,
+        "the app is larger than %d KiB",
+        MAX_ARCHIVE_BYTES >> 10);
+    require(
+        request.input() == null || request.input().length <= MAX_ARCHIVE_BYTES,
+        "the run's columns or statistics take more than %d KiB: use fewer columns or bins",
+        MAX_ARCHIVE_BYTES >> 10);
+    if (researcher != null) {
+      settings.requireNoHiddenParameters(request.settings());
+    }
+    List<String> sites = sites(request);
+    boolean trains = request.task().equals(RunDefinition.TRAINING);
+    Map<String, String> given = settings.resolve(request.settings(), sites.size(), trains);
+    List<String> openers =
+        RunSettings.protection(given) == Protection.Kind.MASKED ? openers(sites) : List.of();
+    Map<String, String> resolved =
+        RunPatience.ofRounds(given, settings.validate(given, sites.size()), sites.size());
+    FederationConfig config = settings.validate(resolved, sites.size());
+    if (SharedLowRank.of(config.encoding()).isPresent()) {
+      List<String> older = sites.stream().filter(site -> lacks(site, SharedLowRank.NAME)).toList();
+      require(
+          older.isEmpty(),
+          "shared-low-rank needs release 0.4 or later at %s: upgrade there, or choose other sites or another encoding.preset",
+          String.join(", ", older));
+    }
+    int offered =
+        Documents.JSON.writeValueAsBytes(
+                List.of(request.app(), request.signatures(), RunDefinition.extraOf(resolved)))
+            .length;
+    require(
+        offered <= MAX_OFFER_BYTES,
+        "training.extra and the reviewers' signatures take %d bytes, and the limit is %d: move long values into the app",
+        offered,
+        MAX_OFFER_BYTES);
+    return new Draft(sites, openers, resolved, config);
+  }
+
+  /** Whom a submission would involve. */
+  FeatureQueries.Query members(Submission request) throws ConfigException {
+    List<String> sites = sites(request);
+    Map<String, String> asked = Objects.requireNonNullElse(request.settings(), Map.of());
+    Protection.Kind kind = RunSettings.protection(settings.resolve(asked, sites.size(), false));
+    return new FeatureQueries.Query(
+        sites, kind == Protection.Kind.MASKED ? topics.membership().openers() : List.of());
+  }
+
+  /**
+   * @param unfinished the runs that still have topics. Hold the manager's lock
+   */
+  void requireRoom(List<Run> unfinished) {
+    require(
+        unfinished.size() < MAX_UNFINISHED,
+        "%d runs are unfinished or suspended, which is the limit: wait for some, or stop or delete them",
+        MAX_UNFINISHED);
+    if (researcher != null) {
+      long own =
+          unfinished.stream()
+              .filter(researcher::owns)
+              .filter(run -> run.status().outcome == null || run.status().resumableUntil != null)
+              .count();
+      require(
+          own < researcher.maxQueued(),
+          "you have %d unfinished or suspended runs, which is your limit: wait for one, stop one, or ask the operator for a larger --max-queued",
+          own);
+    }
+  }
+
+  /**
+   * @param upload null for the operator's submission
+   */
+  Admitted admit(Submission request, Draft draft, String upload)
+      throws ConfigException, IOException {
+    Membership membership = topics.membership();
+    List<String> sites = draft.sites();
+    Map<String, String> resolved = draft.settings();
+    FederationConfig config = draft.config();
+    int id;
+    do {
+      id = store.nextId();
+      // Topics with this name would belong to somebody else, and the run would delete them.
+    } while (topics.exist(id));
+    RunDefinition definition =
+        new RunDefinition(
+            id,
+            Bytes.of(KeyStream.freshKey()).toHex().substring(0, 16),
+            new RunNames(settings.server().federation()).of(id).federation(),
+            request.task(),
+            sha256(request.input()),
+            request.app(),
+            sha256(request.archive()),
+            request.signatures(),
+            sites,
+            draft.openers(),
+            resolved,
+            draft.effective(),
+            request.from(),
+            Instant.now().toString(),
+            new RunDefinition.Origin(
+                researcher == null ? Researcher.OPERATOR : researcher.name(),
+                upload,
+                request.statistics()),
+            null);
+    definition = new RunSources(store).admit(definition, request.input(), researcher);
+
+    List<String> warnings = new ArrayList<>(ConfigWarnings.atStartup(config));
+    ConfigWarnings.ofStopMetric(config).ifPresent(warnings::add);
+    if (!membership.hasAcls() && sites.size() < membership.sites().size()) {
+      warnings.add(
+          "the broker has no ACLs, so the sites that this run leaves out can still read it");
+    }
+    FederationConfig ofTopics =
+        settings.validate(RunPatience.ofTopics(resolved, config), sites.size());
+    return new Admitted(definition, ofTopics, warnings);
+  }
+
+  /** A site that has never reported is assumed to have every feature. */
+  private boolean lacks(String site, String feature) {
+    Outbox report = reports.apply(site);
+    return report != Outbox.EMPTY && !report.features().contains(feature);
+  }
+
+  private static String sha256(byte[] content) {
+    return content == null ? null : Digest.ofContent(content, 0, content.length).toHex();
+  }
+
+  private List<String> sites(Submission request) {
+    topics.membership().refresh();
+    List<String> requested = Objects.requireNonNullElse(request.sites(), List.of());
+    List<String> enrolled =
+        topics.membership().sites().stream()
+            .filter(site -> researcher == null || researcher.sees(site))
+            .toList();
+    require(
+        !enrolled.isEmpty(),
+        researcher == null
+            ? "no site is enrolled: add one with 'anabranch invite NAME'"
+            : "none of your sites is enrolled: ask the operator");
+    // Even statistics of an evaluator's data would leak into the training that it is to validate.
+    List<String> all =
+        enrolled.stream()
+            .filter(
+                site ->
+                    request.task().equals(RunDefinition.EVALUATION)
+                        || !topics.membership().isEvaluator(site))
+            .toList();
+    List<String> sites = requested.isEmpty() ? all : List.copyOf(new TreeSet<>(requested));
+    require(
+        sites.size() <= MAX_SITES,
+        "a run has at most %d sites: choose some with --sites",
+        MAX_SITES);
+    require(!sites.isEmpty(), "all sites are evaluators: invite one that trains");
+    for (String site : sites) {
+      require(
+          enrolled.contains(site),
+          researcher == null
+              ? "'%s' is not an enrolled site. The sites are %s"
+              : "'%s' is not one of your sites, which are %s",
+          site,
+          String.join(", ", enrolled));
+      require(
+          !request.task().equals(RunDefinition.TRAINING) || !topics.membership().isEvaluator(site),
+          "%s is an evaluator, so it cannot train: choose other sites",
+          site);
+      requireLogin(site, Role.SITE);
+    }
+    return sites;
+  }
+
+  private List<String> openers(List<String> sites) {
+    require(
+        sites.size() >= Masks.FEWEST_CONTRIBUTORS,
+        "a masked run needs at least %d sites, and this one has %d",
+        Masks.FEWEST_CONTRIBUTORS,
+        sites.size());
+    List<String> openers = topics.membership().openers();
+    require(
+        !openers.isEmpty() && openers.size() <= Openers.MOST,
+        "a masked run needs 1 to %d unmasking servers, and there are %d. Under 'serve --address', add each with 'anabranch invite NAME --role opener'. On a cluster, name them with 'run-manager --openers'",
+        Openers.MOST,
+        openers.size());
+    for (String opener : openers) {
+      require(
+          !topics.membership().isSite(opener),
+          "%s is a site: give the unmasking server another name",
+          opener);
+      requireLogin(opener, Role.OPENER);
+    }
+    return openers;
+  }
+
+  /**
+   * Refuses to leave out sites that the run does not have, or that it cannot do without.
+   *
+   * @param current the run's {@link Run#current}, so that this needs no lock
+   */
+  public static void requireViableWithout(
+      Run run, RunDefinition current, List<String> absent, RunSettings settings)
+      throws ConfigException, IOException {
+    for (String site : absent) {
+      require(
+          run.definition().sites().contains(site),
+          "'%s' is not a site of run %d. Its sites are %s",
+          site,
+          run.id(),
+          String.join(", ", run.definition().sites()));
+    }
+    require(
+        !run.definition().task().equals(RunDefinition.ANALYSIS) || !run.hasCompletedRound(),
+        "run %d has sums of all its sites, and a sum without some would reveal their values: bring them back, or submit the analysis again with --sites",
+        run.id());
+    RunDefinition rest = current.without(absent);
+    int fewest = rest.openers().isEmpty() ? 1 : Masks.FEWEST_CONTRIBUTORS;
+    require(
+        rest.sites().size() >= fewest,
+        "run %d needs at least %d of its sites, and %d would be left",
+        run.id(),
+        fewest,
+        rest.sites().size());
+    settings.validate(RunSettings.usable(rest), rest.sites().size());
+  }
+
+  private void requireLogin(String name, Role role) {
+    require(
+        !topics.membership().hasAcls() || !topics.membership().principals(name, role).isEmpty(),
+        "%s has no login. Under serve, run 'anabranch invite %1$s --force'. On a cluster, its principal must be User:%1$s and be listed in kafka.users.clients",
+        name);
+  }
+}

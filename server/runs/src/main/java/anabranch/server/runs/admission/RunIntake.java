@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.server.runs.admission;
+
+import anabranch.job.config.ConfigException;
+import anabranch.protocol.Internal;
+import anabranch.server.runs.RunManager;
+import anabranch.server.runs.host.RunHost;
+import anabranch.server.runs.host.RunSettings;
+import anabranch.server.runs.sites.FeatureQueries;
+import anabranch.server.runs.sites.RunTopics;
+import anabranch.server.runs.store.Labels;
+import anabranch.server.runs.store.Researcher;
+import anabranch.server.runs.store.Run;
+import anabranch.server.runs.store.RunDefinition;
+import anabranch.server.runs.store.RunStore;
+import anabranch.server.runs.store.Submission;
+import java.io.IOException;
+import java.util.Map;
+import java.util.concurrent.locks.Lock;
+import java.util.concurrent.locks.ReentrantLock;
+
+/**
+ * Takes submissions. They wait for the brokers and for the files of the server's configuration, so
+ * they take turns outside the manager's lock, with Kafka clients of their own. In each method, the
+ * researcher is null for the operator.
+ */
+@Internal
+public final class RunIntake implements AutoCloseable {
+  private interface Step<T> {
+    T apply(RunAdmission admission) throws ConfigException, IOException;
+  }
+
+  private final RunManager manager;
+  private final RunStore store;
+  private final RunSettings settings;
+  private final RunHost host;
+
+  /** Taken before the manager's lock. */
+  private final Lock turn = new ReentrantLock();
+
+  /** Null until it is needed. */
+  private RunTopics topics;
+
+  public RunIntake(RunManager manager, RunStore store, RunSettings settings, RunHost host) {
+    this.manager = manager;
+    this.store = store;
+    this.settings = settings;
+    this.host = host;
+  }
+
+  /**
+   * Creates a run and its topics. The caller publishes the model, and then calls {@link
+   * RunManager#enqueue}.
+   *
+   * @param upload null for the operator
+   */
+  public RunAdmission.Admitted submit(
+      Submission request, Labels labels, Researcher researcher, String upload)
+      throws ConfigException, IOException {
+    labels.check();
+    return inTurn(
+        researcher,
+        admission -> {
+          RunAdmission.Admitted admitted =
+              admission.admit(request, check(admission, request), upload);
+          create(admitted, request, labels);
+          admitted.warnings().addAll(manager.warnings(researcher));
+          return admitted;
+        });
+  }
+
+  private void create(RunAdmission.Admitted admitted, Submission request, Labels labels)
+      throws IOException {
+    RunDefinition definition = admitted.run();
+    Run run = manager.create(definition, request);
+    boolean isWhole = false;
+    try {
+      manager.audit().record(definition.submitter(), "submitted", run.id(), definition.summary());
+      run.status().name = labels.name();
+      run.status().tags = labels.tags();
+      run.save();
+      topics.create(run, admitted.config(), request);
+      isWhole = true;
+    } finally {
+      manager.activate(run, isWhole);
+    }
+  }
+
+  public RunAdmission.Draft preview(Submission request, Researcher researcher)
+      throws ConfigException, IOException {
+    return inTurn(researcher, admission -> check(admission, request));
+  }
+
+  private RunAdmission.Draft check(RunAdmission admission, Submission request)
+      throws ConfigException, IOException {
+    manager.inspect(admission::requireRoom);
+    return admission.check(request);
+  }
+
+  /**
+   * Returns the features of this server, the unmasking servers and the sites that a submission
+   * would select, or null for a member that has never reported. Such a site gets its mailbox now,
+   * so a later call may have its answer.
+   */
+  public Map<String, Object> features(Submission request, Researcher researcher)
+      throws ConfigException, IOException {
+    FeatureQueries.Query query = inTurn(researcher, admission -> admission.members(request));
+    manager.ask(query);
+    return query.await();
+  }
+
+  private <T> T inTurn(Researcher researcher, Step<T> step) throws ConfigException, IOException {
+    turn.lock();
+    try {
+      manager.requireOpen();
+      if (topics == null) {
+        topics = new RunTopics(settings.server(), host);
+      }
+      return step.apply(new RunAdmission(store, settings, topics, manager::report, researcher));
+    } finally {
+      turn.unlock();
+      if (manager.isClosed()) {
+        close();
+      }
+    }
+  }
+
+  /** A submission that is under way closes the clients when it ends. */
+  @Override
+  public void close() {
+    if (turn.tryLock()) {
+      try {
+        RunTopics open = topics;
+        topics = null;
+        if (open != null) {
+          open.close();
+        }
+      } finally {
+        turn.unlock();
+      }
+    }
+  }
+}

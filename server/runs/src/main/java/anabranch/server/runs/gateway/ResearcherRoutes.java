@@ -1,0 +1,273 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.server.runs.gateway;
+
+import anabranch.job.config.ConfigException;
+import anabranch.kafka.security.Role;
+import anabranch.protocol.Internal;
+import anabranch.server.dashboard.Dashboard;
+import anabranch.server.runs.RunManager;
+import anabranch.server.runs.host.RunHost;
+import anabranch.server.runs.routes.RunRoutes;
+import anabranch.server.runs.store.Documents;
+import anabranch.server.runs.store.Problems;
+import anabranch.server.runs.store.Researcher;
+import anabranch.server.runs.store.Run;
+import anabranch.server.runs.store.RunStore;
+import anabranch.server.runs.store.Submission;
+import com.fasterxml.jackson.databind.node.ObjectNode;
+import java.io.IOException;
+import java.net.HttpURLConnection;
+import java.net.URI;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+
+/** Everything that researchers and viewers may ask for. Any other request is refused. */
+@Internal
+public final class ResearcherRoutes {
+  static final String UPLOAD_ID = "[0-9a-f]{32}";
+
+  private static final String GET = "GET";
+  private static final String POST = "POST";
+  private static final String RUN = "(?<run>\\d{1,9})";
+
+  /** One download takes many requests, and gets one entry in the audit record. */
+  private static final Duration SAME_EXPORT = Duration.ofMinutes(10);
+
+  /** Who may use a route. One that names a run also requires that they see it. */
+  private enum Right {
+    READ,
+    SUBMIT,
+    OWN
+  }
+
+  /**
+   * @param run the one that the path names, or null
+   */
+  private record Call(
+      Researcher who, RemoteRequest request, Matcher path, Run run, RemoteResponse response) {}
+
+  private interface Handler {
+    /** Returns the content of a JSON response, or null if it has responded. */
+    Object handle(Call call) throws IOException, ConfigException;
+  }
+
+  private record Route(String method, String path, Right right, Handler handler) {}
+
+  private static final class ForbiddenException extends Exception {
+    private static final long serialVersionUID = 1L;
+
+    ForbiddenException(String message, Object... values) {
+      super(message.formatted(values));
+    }
+  }
+
+  private final RunManager manager;
+  private final RunStore store;
+  private final RunRoutes operator;
+  private final Dashboard page;
+  private final Uploads uploads;
+  private final Map<List<Object>, Instant> exports = new HashMap<>();
+  private final List<Route> routes;
+
+  public ResearcherRoutes(
+      RunManager manager, RunStore store, RunHost host, RunRoutes operator, Dashboard page) {
+    this.manager = manager;
+    this.store = store;
+    this.operator = operator;
+    this.page = page;
+    this.uploads = new Uploads(store.folder().resolve("uploads"));
+    RemoteSubmissions submissions = new RemoteSubmissions(manager, store, uploads, host);
+    String range = "/(?<name>[\\w.]+)/(?<offset>\\d{1,15})/(?<length>\\d{1,9})";
+    routes =
+        List.of(
+            new Route(GET, "/|/runs", Right.READ, call -> relay(call, "/runs")),
+            // The federation of publish and join belongs to the operator.
+            new Route(GET, "/state/\\d+", Right.READ, call -> Map.of()),
+            new Route(GET, "/runs/overview", Right.READ, this::overview),
+            new Route(GET, "/runs/index", Right.READ, this::index),
+            new Route(GET, "/runs/" + RUN + "/index", Right.READ, c -> new RunFiles(c.run).index()),
+            new Route(GET, "/runs/" + RUN + "/(metrics|result)", Right.READ, this::read),
+            new Route(GET, "/runs/" + RUN + "/summary", Right.READ, this::summary),
+            new Route(GET, "/runs/" + RUN + "/file" + range, Right.READ, this::file),
+            new Route(
+                GET,
+                "/run/" + RUN + "/(state/\\d{1,18}(\\?site=[\\w.%~*()!'-]*)?)?",
+                Right.READ,
+                this::relay),
+            new Route(POST, "/run/" + RUN + "/model(/\\w+)?", Right.READ, this::relay),
+            new Route(POST, "/runs/" + RUN + "/exported", Right.READ, this::exported),
+            new Route(POST, "/runs/features", Right.SUBMIT, this::features),
+            new Route(
+                POST,
+                "/runs/preview",
+                Right.SUBMIT,
+                c -> submissions.preview(c.who, c.request.body())),
+            new Route(
+                POST,
+                "/runs/upload/(?<id>" + UPLOAD_ID + ")/(?<offset>\\d{1,15})",
+                Right.SUBMIT,
+                this::upload),
+            new Route(
+                POST,
+                "/runs/submit",
+                Right.SUBMIT,
+                c -> submissions.submit(c.who, c.request.body())),
+            new Route(POST, "/runs?/" + RUN + "/stop", Right.OWN, this::stop),
+            new Route(POST, "/runs?/" + RUN + "/resume", Right.OWN, this::resume),
+            new Route(POST, "/runs/" + RUN + "/delete", Right.OWN, this::delete));
+  }
+
+  void expireUploads() throws IOException {
+    uploads.expire(Instant.now());
+  }
+
+  void answer(Researcher who, RemoteRequest request, RemoteResponse response) throws IOException {
+    try {
+      Object content = route(who, request, response);
+      if (content != null) {
+        response.json(HttpURLConnection.HTTP_OK, content);
+      }
+    } catch (ForbiddenException e) {
+      response.json(HttpURLConnection.HTTP_FORBIDDEN, Map.of("error", e.getMessage()));
+    } catch (ConfigException | IllegalArgumentException e) {
+      response.json(HttpURLConnection.HTTP_BAD_REQUEST, Map.of("error", Problems.message(e)));
+    } catch (IOException | RuntimeException e) {
+      if (manager.isClosed()) {
+        // Without an answer, the request is repeated after the restart.
+        throw e;
+      }
+      response.json(HttpURLConnection.HTTP_CONFLICT, Map.of("error", Problems.message(e)));
+    }
+  }
+
+  private Object route(Researcher who, RemoteRequest request, RemoteResponse response)
+      throws IOException, ConfigException, ForbiddenException {
+    for (Route route : routes) {
+      Matcher path = Pattern.compile(route.path()).matcher(request.path());
+      if (route.method().equals(request.method()) && path.matches()) {
+        Run run = route.path().contains(RUN) ? visible(who, path.group("run")) : null;
+        if (route.right() != Right.READ && who.role() != Role.RESEARCHER) {
+          throw new ForbiddenException("%s is a viewer, and can only read", who.name());
+        }
+        if (route.right() == Right.OWN && !who.owns(run)) {
+          throw new ForbiddenException(
+              "run %d was submitted by %s, and you can change only your own runs",
+              run.id(), run.definition().submitter());
+        }
+        return route.handler().handle(new Call(who, request, path, run, response));
+      }
+    }
+    throw new ForbiddenException("only the operator can do this");
+  }
+
+  /** A run outside the researcher's sites looks like one that does not exist. */
+  private Run visible(Researcher who, String id) throws IOException {
+    Run run = store.get(Integer.parseInt(id));
+    if (!who.sees(run)) {
+      throw RunStore.missing(run.id());
+    }
+    return run;
+  }
+
+  private List<Run> visible(Researcher who) throws IOException {
+    return store.all(warning -> {}).stream().filter(who::sees).toList();
+  }
+
+  private Object index(Call call) throws IOException {
+    return Map.of(
+        "runs", visible(call.who).stream().map(run -> new RunFiles(run).index()).toList());
+  }
+
+  private Object overview(Call call) throws IOException {
+    return operator.overview(call.who::sees, call.who::sees);
+  }
+
+  private Object read(Call call) throws IOException {
+    return operator.read(call.request.path().substring("/runs/".length()));
+  }
+
+  /** The page shows only the buttons that the researcher can use. */
+  private Object summary(Call call) throws IOException {
+    return ((ObjectNode) read(call)).put("isOwn", call.who.owns(call.run));
+  }
+
+  private Object relay(Call call) throws IOException {
+    return relay(call, call.request.path());
+  }
+
+  private Object relay(Call call, String path) throws IOException {
+    page.relay(call.who.name(), call.request.method(), URI.create(path), call.response);
+    return null;
+  }
+
+  private Object file(Call call) throws IOException {
+    RunFiles files = new RunFiles(call.run);
+    String name = call.path.group("name");
+    files.require(name);
+    if (RunFiles.isResult(name)) {
+      recordDownload(call, name);
+    }
+    files.send(
+        name,
+        Long.parseLong(call.path.group("offset")),
+        Integer.parseInt(call.path.group("length")),
+        call.response);
+    return null;
+  }
+
+  private synchronized void recordDownload(Call call, String name) throws IOException {
+    Instant now = Instant.now();
+    exports.values().removeIf(at -> at.plus(SAME_EXPORT).isBefore(now));
+    List<Object> export = List.of(call.who.name(), call.run.id(), name);
+    if (!exports.containsKey(export)) {
+      manager.audit().record(call.who.name(), "downloaded", call.run.id(), name);
+      exports.put(export, now);
+    }
+  }
+
+  private Object exported(Call call) throws IOException {
+    record Export(String what) {}
+    String what = Documents.decode("the request", call.request.body(), Export.class).what();
+    Problems.require(String.valueOf(what).matches("[\\w ,.]{1,100}"), "unknown kind of export");
+    manager.audit().record(call.who.name(), "exported", call.run.id(), what);
+    return Map.of();
+  }
+
+  private Object features(Call call) throws IOException, ConfigException {
+    return manager
+        .intake()
+        .features(Documents.decode("the request", call.request.body(), Submission.class), call.who);
+  }
+
+  private Object upload(Call call) throws IOException {
+    long offset = Long.parseLong(call.path.group("offset"));
+    return Map.of(
+        "size", uploads.append(call.who, call.path.group("id"), offset, call.request.body()));
+  }
+
+  private Object stop(Call call) throws IOException {
+    manager.stop(call.run.id(), call.who.name());
+    return Map.of("id", call.run.id());
+  }
+
+  private Object resume(Call call) throws IOException, ConfigException {
+    RunRoutes.Resumption how =
+        call.request.path().startsWith("/run/")
+            ? new RunRoutes.Resumption(null, null)
+            : Documents.decode("the request", call.request.body(), RunRoutes.Resumption.class);
+    // It could be the state of another run.
+    Problems.require(how.savepoint() == null, "only the operator can name a savepoint");
+    manager.resume(call.run.id(), how.without(), null, call.who.name());
+    return Map.of("id", call.run.id());
+  }
+
+  private Object delete(Call call) throws IOException {
+    manager.delete(call.run.id(), call.who.name());
+    return Map.of("id", call.run.id());
+  }
+}

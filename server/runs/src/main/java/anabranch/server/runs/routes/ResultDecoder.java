@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.server.runs.routes;
+
+import anabranch.protocol.Internal;
+import anabranch.server.runs.store.Documents;
+import anabranch.server.runs.store.Run;
+import anabranch.server.runs.store.RunDefinition;
+import anabranch.server.runs.store.RunStatus;
+import anabranch.server.runs.store.RunStore;
+import com.fasterxml.jackson.databind.JsonNode;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.time.Duration;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.ThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
+
+/**
+ * Has the Python package decode the totals of statistics and evaluation runs, one run at a time.
+ * Only that package knows their layouts.
+ */
+@Internal
+public final class ResultDecoder {
+  /** Tells a submitter that this release's Python package replays version 2 of analyses. */
+  public static final String FEATURE = "analyses-2";
+
+  /** The system property with the interpreter, which the package's launcher sets. */
+  private static final String PYTHON = "anabranch.python";
+
+  private static final Duration TIMEOUT = Duration.ofMinutes(5);
+  private static final Duration RETRY = Duration.ofMinutes(1);
+
+  /**
+   * @param problem null while it is being decoded
+   */
+  private record Attempt(String problem, long endedAt) {}
+
+  private final RunStore store;
+  private final Map<Integer, Attempt> attempts = new ConcurrentHashMap<>();
+  private final ExecutorService thread = oneThread("result-decoder");
+
+  ResultDecoder(RunStore store) {
+    this.store = store;
+  }
+
+  /** Runs tasks in their order, on a thread that exists only while there are any. */
+  public static ExecutorService oneThread(String name) {
+    ClassLoader plugins = Thread.currentThread().getContextClassLoader();
+    return new ThreadPoolExecutor(
+        0,
+        1,
+        1,
+        TimeUnit.SECONDS,
+        new LinkedBlockingQueue<>(),
+        task -> {
+          Thread worker = new Thread(task, name);
+          worker.setDaemon(true);
+          worker.setContextClassLoader(plugins);
+          return worker;
+        });
+  }
+
+  /** Returns the result if there is one yet, or else nothing but any {@code problem}. */
+  synchronized Object resultOf(Run run) throws IOException {
+    if (Files.exists(run.result())) {
+      return Documents.read(run.result(), JsonNode.class);
+    }
+    if (run.trains() || run.status().state != RunStatus.State.FINISHED) {
+      return Map.of();
+    }
+    if (run.definition().task().equals(RunDefinition.ANALYSIS)
+        && Files.size(run.folder().resolve("app.tar")) > 0) {
+      return Map.of("problem", "that takes the app's code, which the server never runs");
+    }
+    Attempt last = attempts.get(run.id());
+    if (last == null
+        || last.problem() != null && System.nanoTime() - last.endedAt() > RETRY.toNanos()) {
+      attempts.put(run.id(), new Attempt(null, 0));
+      thread.execute(() -> decode(run));
+    }
+    return last == null || last.problem() == null ? Map.of() : Map.of("problem", last.problem());
+  }
+
+  private void decode(Run run) {
+    String python = System.getProperty(PYTHON, "python3");
+    String problem = "'%s -m anabranch run show %d' has failed".formatted(python, run.id());
+    try {
+      // The working directory is on Python's path, and this one has no modules.
+      Process process =
+          new ProcessBuilder(
+                  python,
+                  "-m",
+                  "anabranch",
+                  "run",
+                  "show",
+                  "" + run.id(),
+                  "--state",
+                  store.folder().toAbsolutePath().getParent().toString())
+              .directory(store.folder().toFile())
+              .redirectErrorStream(true)
+              .redirectOutput(ProcessBuilder.Redirect.DISCARD)
+              .start();
+      process.getOutputStream().close();
+      if (!process.waitFor(TIMEOUT.toSeconds(), TimeUnit.SECONDS)) {
+        process.destroyForcibly();
+      }
+    } catch (IOException e) {
+      problem = "the server cannot start " + python;
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    }
+    if (Files.exists(run.result())) {
+      attempts.remove(run.id());
+    } else {
+      attempts.put(run.id(), new Attempt(problem, System.nanoTime()));
+    }
+  }
+}

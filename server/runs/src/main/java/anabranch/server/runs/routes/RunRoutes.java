@@ -1,0 +1,244 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.server.runs.routes;
+
+import anabranch.client.invitation.KafkaAccess;
+import anabranch.client.invitation.LocalLogin;
+import anabranch.client.topic.KafkaConnection;
+import anabranch.job.config.ConfigException;
+import anabranch.kafka.security.Logins;
+import anabranch.protocol.Internal;
+import anabranch.server.dashboard.RunSource;
+import anabranch.server.runs.RunManager;
+import anabranch.server.runs.admission.RunAdmission;
+import anabranch.server.runs.sites.SiteList;
+import anabranch.server.runs.store.Documents;
+import anabranch.server.runs.store.Labels;
+import anabranch.server.runs.store.Problems;
+import anabranch.server.runs.store.Researcher;
+import anabranch.server.runs.store.Run;
+import anabranch.server.runs.store.RunStatus;
+import anabranch.server.runs.store.RunStore;
+import anabranch.server.runs.store.Submission;
+import com.fasterxml.jackson.databind.JsonNode;
+import com.fasterxml.jackson.databind.node.ObjectNode;
+import com.sun.net.httpserver.HttpExchange;
+import java.io.IOException;
+import java.net.HttpURLConnection;
+import java.net.URI;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.security.MessageDigest;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.function.Predicate;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import java.util.stream.Collectors;
+
+/**
+ * The routes below {@code /runs/} on the dashboard's port. The dashboard authorizes reading.
+ * Commands need a token that is only in the server's folder, and not in the dashboard's URL.
+ */
+@Internal
+public final class RunRoutes implements RunSource {
+  public static final String ENDPOINT = "manager.json";
+
+  private static final Pattern COMMAND = Pattern.compile("(\\d{1,9})/(enqueue|stop|resume|delete)");
+  private static final Pattern CURVE = Pattern.compile("(\\d{1,9})/(metrics|result|summary)");
+  public static final int MAX_REQUEST_BYTES = 3 * RunAdmission.MAX_ARCHIVE_BYTES;
+
+  public record Resumption(List<String> without, String savepoint) {
+    public Resumption {
+      without = without == null ? List.of() : List.copyOf(without);
+    }
+  }
+
+  private final String token = Logins.newPassword();
+  private final RunManager manager;
+  private final RunStore store;
+  private final SiteList sites;
+  private final RunSummaries summaries;
+  private final ResultDecoder decoder;
+  private volatile KafkaConnection admin;
+
+  public RunRoutes(RunManager manager, RunStore store, SiteList sites) {
+    this.sites = sites;
+    this.summaries = new RunSummaries(store);
+    this.decoder = new ResultDecoder(store);
+    this.manager = manager;
+    this.store = store;
+  }
+
+  /** Writes the file by which the operator's commands reach the manager and the brokers. */
+  public void publish(URI address, KafkaConnection admin) throws IOException {
+    this.admin = admin;
+    Map<String, Object> endpoint = new TreeMap<>();
+    endpoint.put("url", address.toString());
+    endpoint.put("token", token);
+    endpoint.put("pid", ProcessHandle.current().pid());
+    endpoint.put("brokers", List.of(admin.bootstrapServers().split(",")));
+    // A login from the configuration stays out of the store. That of serve is in its folder anyway.
+    if (admin.properties().isEmpty() || LocalLogin.find(admin.bootstrapServers()).isPresent()) {
+      endpoint.put("kafka", login());
+    }
+    Documents.write(store.folder().resolve(ENDPOINT), endpoint);
+  }
+
+  private Map<String, String> login() {
+    return KafkaAccess.ofJavaClient(admin.properties()).settings();
+  }
+
+  @Override
+  public boolean isInUse() {
+    return manager.isInUse();
+  }
+
+  @Override
+  public Location locate(int id) throws IOException {
+    Run run = store.get(id);
+    boolean isLive = !run.status().hasEnded() && run.status().state != RunStatus.State.SUBMITTING;
+    return new Location(run.topics(), isLive, run.trains(), run.reports(), run.models());
+  }
+
+  @Override
+  public void stop(int id) throws IOException {
+    manager.stop(id, Researcher.OPERATOR);
+  }
+
+  @Override
+  public void recordDownload(int id, String model, String researcher) throws IOException {
+    String who = Objects.requireNonNullElse(researcher, Researcher.OPERATOR);
+    manager.audit().record(who, "downloaded", id, model + ", from the dashboard");
+  }
+
+  @Override
+  public void resume(int id) throws IOException {
+    try {
+      manager.resume(id, List.of(), null, Researcher.OPERATOR);
+    } catch (ConfigException e) {
+      throw new IllegalArgumentException(e.getMessage(), e);
+    }
+  }
+
+  @Override
+  public Answer answer(String route, HttpExchange request) {
+    try {
+      if (!request.getRequestMethod().equals("POST")) {
+        return new Answer(HttpURLConnection.HTTP_OK, Documents.encode(read(route)));
+      }
+      if (!isOperator(request)) {
+        return error(
+            HttpURLConnection.HTTP_FORBIDDEN,
+            "this action requires the token in the server's folder");
+      }
+      return new Answer(
+          HttpURLConnection.HTTP_OK,
+          Documents.encode(execute(route, request.getRequestBody().readNBytes(MAX_REQUEST_BYTES))));
+    } catch (ConfigException | IllegalArgumentException e) {
+      return error(HttpURLConnection.HTTP_BAD_REQUEST, e.getMessage());
+    } catch (IOException | RuntimeException e) {
+      return error(HttpURLConnection.HTTP_CONFLICT, Problems.message(e));
+    }
+  }
+
+  @Override
+  public boolean isOperator(HttpExchange request) {
+    String shown = String.valueOf(request.getRequestHeaders().getFirst("Authorization"));
+    return MessageDigest.isEqual(
+        ("Bearer " + token).getBytes(StandardCharsets.UTF_8),
+        shown.getBytes(StandardCharsets.UTF_8));
+  }
+
+  private static Answer error(int status, String message) {
+    return new Answer(status, Documents.encode(Map.of("error", message)));
+  }
+
+  private Object execute(String route, byte[] body) throws IOException, ConfigException {
+    if (route.equals("login")) {
+      return Map.of("kafka", login());
+    }
+    if (route.equals("submit")) {
+      Labels labels = Documents.decode("the request", body, Labels.class);
+      RunAdmission.Admitted admitted =
+          manager
+              .intake()
+              .submit(Documents.decode("the request", body, Submission.class), labels, null, null);
+      ObjectNode answer = Documents.JSON.valueToTree(labels);
+      return answer.put("id", admitted.run().id()).putPOJO("warnings", admitted.warnings());
+    }
+    if (route.equals("features")) {
+      return manager
+          .intake()
+          .features(Documents.decode("the request", body, Submission.class), null);
+    }
+    if (route.equals("drain") || route.equals("undrain")) {
+      return Map.of("busy", manager.drain(route.equals("drain")));
+    }
+    Matcher command = COMMAND.matcher(route);
+    Problems.require(command.matches(), "unknown command");
+    int id = Integer.parseInt(command.group(1));
+    switch (command.group(2)) {
+      case "enqueue" -> manager.enqueue(id);
+      case "stop" -> manager.stop(id, Researcher.OPERATOR);
+      case "resume" -> {
+        Resumption how = Documents.decode("the request", body, Resumption.class);
+        manager.resume(id, how.without(), how.savepoint(), Researcher.OPERATOR);
+      }
+      default -> manager.delete(id, Researcher.OPERATOR);
+    }
+    return Map.of("id", id);
+  }
+
+  /** The home page for somebody who sees only some runs and sites. */
+  public Object overview(Predicate<Run> seesRun, Predicate<String> seesSite) throws IOException {
+    List<JsonNode> runs = summaries.all(seesRun);
+    Set<Integer> ids = runs.stream().map(run -> run.get("id").asInt()).collect(Collectors.toSet());
+    List<SiteList.Row> rows =
+        sites.rows().stream()
+            .filter(row -> seesSite.test(row.name()))
+            .map(row -> row.within(ids))
+            .toList();
+    return Map.of("runs", runs, "sites", rows, "sitesProblem", sites.problem());
+  }
+
+  public Object read(String route) throws IOException {
+    if (route.equals("list")) {
+      return Map.of("runs", store.all(warning -> {}).stream().map(RunSummaries::full).toList());
+    }
+    if (route.equals("overview")) {
+      return Map.of(
+          "runs",
+          summaries.all(run -> true),
+          "sites",
+          sites.rows(),
+          "sitesProblem",
+          sites.problem());
+    }
+    Matcher curve = CURVE.matcher(route);
+    Problems.require(curve.matches(), "not found");
+    Run run = store.get(Integer.parseInt(curve.group(1)));
+    if (curve.group(2).equals("result")) {
+      return decoder.resultOf(run);
+    }
+    if (curve.group(2).equals("summary")) {
+      return RunSummaries.full(run).putPOJO("models", run.models().keySet());
+    }
+    Path file = run.reports();
+    String text =
+        Files.exists(file) ? new String(Files.readAllBytes(file), StandardCharsets.UTF_8) : "";
+    List<JsonNode> rounds = new ArrayList<>();
+    // The last line may be being written.
+    for (String line : text.substring(0, text.lastIndexOf('\n') + 1).lines().toList()) {
+      ObjectNode report = (ObjectNode) Documents.JSON.readTree(line);
+      boolean isPartial = report.at("/plan/partialNetwork").asBoolean();
+      report.retain("round", "outcome", "modelVersion", "metrics");
+      rounds.add(isPartial ? report.put("partialNetwork", true) : report);
+    }
+    return Map.of("rounds", rounds);
+  }
+}

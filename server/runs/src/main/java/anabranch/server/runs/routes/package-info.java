@@ -1,0 +1,3 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The operator's HTTP routes for runs. */
+package anabranch.server.runs.routes;

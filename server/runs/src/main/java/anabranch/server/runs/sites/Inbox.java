@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.server.runs.sites;
+
+import anabranch.protocol.Internal;
+import anabranch.protocol.privacy.KeyGroup;
+import anabranch.server.runs.store.Run;
+import anabranch.server.runs.store.RunDefinition;
+import anabranch.server.runs.store.RunStatus;
+import com.fasterxml.jackson.annotation.JsonInclude;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+
+/**
+ * Everything that the server currently asks of one site or unmasking server.
+ *
+ * @param groups the key groups of its masked runs, by id
+ * @param suspended the uids of the runs that may come back; null if read from an inbox without any
+ */
+@Internal
+public record Inbox(
+    List<Offer> runs,
+    Map<String, Group> groups,
+    @JsonInclude(JsonInclude.Include.NON_EMPTY) List<String> suspended) {
+  static final String RUNNING = "running";
+
+  public static Inbox empty() {
+    return new Inbox(new ArrayList<>(), new HashMap<>(), new ArrayList<>());
+  }
+
+  /**
+   * Adds what a member needs to know of one of its runs.
+   *
+   * @param report the member's newest
+   * @param group the run's keys, if it has any
+   */
+  public void add(Run run, String member, Outbox report, Optional<Group> group) {
+    RunStatus status = run.status();
+    boolean isOffered = status.outcome == null || status.outcome == RunStatus.State.FINISHED;
+    if (status.resumableUntil != null) {
+      suspended.add(run.definition().uid());
+      // A site of release 0.3 deletes its pending update when a run leaves the list, and then
+      // cannot open its state again. For such a site the run only waits.
+      isOffered = !report.keepsSuspended() && run.definition().sites().contains(member);
+    } else if (status.outcome == null && status.outdated.contains(member)) {
+      suspended.add(run.definition().uid());
+      isOffered = false;
+    }
+    if (isOffered) {
+      runs.add(Offer.of(run));
+      group.ifPresent(keys -> groups.put(status.group, keys));
+    }
+  }
+
+  /**
+   * @param state {@code waiting}, {@code running} or {@code finished}
+   * @param group the id of the key group, or null
+   * @param attempt how often the run has been resumed
+   * @param submitter a researcher's name, or {@code operator}
+   */
+  public record Offer(
+      int id,
+      String uid,
+      String state,
+      String task,
+      String input,
+      String app,
+      String code,
+      List<String> signatures,
+      Map<String, String> extra,
+      String protection,
+      String noise,
+      long seed,
+      String group,
+      @JsonInclude(JsonInclude.Include.NON_DEFAULT) int attempt,
+      String submitter) {
+    static Offer of(Run run) {
+      RunDefinition fixed = run.definition();
+      String state = run.status().state == RunStatus.State.RUNNING ? RUNNING : "waiting";
+      return new Offer(
+          fixed.id(),
+          fixed.uid(),
+          run.status().outcome == RunStatus.State.FINISHED ? "finished" : state,
+          fixed.task(),
+          fixed.input(),
+          fixed.app(),
+          fixed.code(),
+          fixed.signatures(),
+          fixed.extra(),
+          fixed.effective().get("protection.kind"),
+          fixed.effective().get("noise.by"),
+          Long.parseLong(fixed.effective().get("seed")),
+          run.status().group,
+          run.status().attempt,
+          fixed.submitter());
+    }
+  }
+
+  /**
+   * @param openers the agreed public keys; null until every server has contributed
+   */
+  public record Group(String members, Map<String, String> deals, String openers) {
+    static Group of(KeyGroup group) {
+      return new Group(
+          group.members(),
+          group.deals(),
+          group.awaited().isEmpty() ? group.openers().toString() : null);
+    }
+
+    public KeyGroup keys() {
+      return new KeyGroup(members, deals);
+    }
+  }
+}

@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.server.runs.sites;
+
+import anabranch.protocol.Internal;
+import anabranch.protocol.message.Openers;
+import anabranch.protocol.privacy.KeyGroup;
+import anabranch.server.runs.host.RunSettings;
+import anabranch.server.runs.store.Documents;
+import anabranch.server.runs.store.Run;
+import anabranch.server.runs.store.RunDefinition;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.HashMap;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+
+/** Relays and stores the key agreements of the unmasking servers. It holds no private key. */
+@Internal
+public final class KeyGroups {
+  /** Oldest first. */
+  private record Stored(List<Inbox.Group> groups) {}
+
+  private final Path file;
+  private final RunSettings settings;
+  private final Map<String, Inbox.Group> groups = new LinkedHashMap<>();
+
+  public KeyGroups(Path file, RunSettings settings) throws IOException {
+    this.file = file;
+    this.settings = settings;
+    if (!Files.notExists(file)) {
+      Documents.read(file, Stored.class)
+          .groups()
+          .forEach(each -> groups.put(each.keys().id(), each));
+    }
+  }
+
+  public Optional<Inbox.Group> find(String id) {
+    return Optional.ofNullable(groups.get(id));
+  }
+
+  private Inbox.Group get(String id) {
+    return find(id)
+        .orElseThrow(
+            () ->
+                new IllegalStateException(
+                    "the run's keys are not in %s: restore that file".formatted(file)));
+  }
+
+  /** Null unless the run is masked. */
+  public Openers openers(Run run) {
+    return run.status().group == null ? null : Openers.parse(get(run.status().group).openers());
+  }
+
+  /** Advances a masked run's key agreement. Returns what the run still waits for. */
+  public Optional<String> advance(Run run, RunTopics topics) throws IOException {
+    List<String> openers = run.definition().openers();
+    if (openers.isEmpty()) {
+      return Optional.empty();
+    }
+    Mailboxes mailboxes = topics.mailboxes();
+    if (run.status().group == null) {
+      List<String> silent =
+          run.current().members().stream()
+              .filter(
+                  name ->
+                      openers.contains(name)
+                          ? mailboxes.report(name).key().isEmpty()
+                          : topics.enrolment(name).isEmpty())
+              .toList();
+      if (!silent.isEmpty()) {
+        return Optional.of("waiting for the keys of " + String.join(", ", silent));
+      }
+      run.status().group = choose(run.current(), topics);
+    }
+    KeyGroup group = get(run.status().group).keys();
+    for (String opener : group.awaited()) {
+      String deal = mailboxes.report(opener).deals().get(group.id());
+      if (deal != null) {
+        group = store(group.withDeal(opener, deal));
+      }
+    }
+    List<String> absent =
+        openers.stream()
+            .filter(name -> !topics.stateOf(name, run).state().equals(Outbox.Entry.READY))
+            .map(name -> "%s (%s)".formatted(name, topics.stateOf(name, run)))
+            .toList();
+    return group.awaited().isEmpty() && openers.size() - absent.size() >= group.threshold()
+        ? Optional.empty()
+        : Optional.of("waiting for the unmasking servers " + String.join(", ", absent));
+  }
+
+  /** Every site must confirm a new group, so an earlier one is used for as long as it fits. */
+  private String choose(RunDefinition run, RunTopics topics) throws IOException {
+    Map<String, String> openers = new HashMap<>();
+    run.openers().forEach(name -> openers.put(name, topics.mailboxes().report(name).key()));
+    Map<String, String> sites = new HashMap<>();
+    groups.values().forEach(earlier -> sites.putAll(earlier.keys().sites()));
+    sites.keySet().retainAll(topics.membership().sites());
+    for (String site : topics.membership().sites()) {
+      topics.enrolment(site).ifPresent(enrolled -> sites.put(site, enrolled.key().toHex()));
+    }
+    for (Inbox.Group earlier : groups.values()) {
+      Map<String, String> listed = earlier.keys().sites();
+      if (listed.keySet().containsAll(run.sites())
+          && sites.entrySet().containsAll(listed.entrySet())
+          && KeyGroup.propose(settings.jobKey(), openers, listed)
+              .members()
+              .equals(earlier.members())) {
+        return earlier.keys().id();
+      }
+    }
+    KeyGroup proposed = KeyGroup.propose(settings.jobKey(), openers, sites);
+    // Refuses sites that share a key, before the group is stored.
+    proposed.sites();
+    return store(proposed).id();
+  }
+
+  private KeyGroup store(KeyGroup group) throws IOException {
+    Map<String, Inbox.Group> next = new LinkedHashMap<>(groups);
+    next.put(group.id(), Inbox.Group.of(group));
+    Documents.write(file, new Stored(List.copyOf(next.values())));
+    groups.putAll(next);
+    return group;
+  }
+}

@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.server.runs.sites;
+
+import anabranch.protocol.Internal;
+import anabranch.server.runs.store.Provenance;
+import com.fasterxml.jackson.annotation.JsonInclude;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+
+/**
+ * The newest report of a site or unmasking server. Its content is untrusted.
+ *
+ * @param key a site's own public key, signed with its enrolled key; or a server's identity
+ * @param maxRuns how many runs the site takes at a time
+ * @param runs by the run's uid
+ * @param deals an unmasking server's contributions, by key group
+ * @param features what a site can do beyond release 0.3
+ * @param release of a site's package; null for release 0.3 and for unmasking servers
+ * @param heartbeatSeconds after which a site repeats its report even without runs; 0 if it does not
+ * @param downloadedBytes what a site has downloaded for each run, by uid
+ * @param provenance what a site has used in each run, by uid
+ */
+@Internal
+public record Outbox(
+    String key,
+    int maxRuns,
+    Map<String, Entry> runs,
+    Map<String, String> deals,
+    List<String> features,
+    @JsonInclude(JsonInclude.Include.NON_NULL) String release,
+    @JsonInclude(JsonInclude.Include.NON_DEFAULT) int heartbeatSeconds,
+    @JsonInclude(JsonInclude.Include.NON_EMPTY) Map<String, Long> downloadedBytes,
+    @JsonInclude(JsonInclude.Include.NON_EMPTY) Map<String, Provenance> provenance) {
+  public static final Outbox EMPTY = new Outbox(null, 0, null, null, null);
+
+  /** A member repeats its report at this interval while it has runs. */
+  static final Duration HEARTBEAT = Duration.ofSeconds(20);
+
+  private static final int MAX_RELEASE_LENGTH = 64;
+
+  public Outbox {
+    key = Objects.requireNonNullElse(key, "");
+    runs = runs == null ? Map.of() : Map.copyOf(runs);
+    deals = deals == null ? Map.of() : Map.copyOf(deals);
+    features = features == null ? List.of() : List.copyOf(features);
+    downloadedBytes = downloadedBytes == null ? Map.of() : Map.copyOf(downloadedBytes);
+    provenance = provenance == null ? Map.of() : Map.copyOf(provenance);
+    release =
+        release == null
+            ? null
+            : Entry.printable(release.substring(0, Math.min(release.length(), MAX_RELEASE_LENGTH)));
+  }
+
+  /** A report without the fields that only sites have. */
+  Outbox(
+      String key,
+      int maxRuns,
+      Map<String, Entry> runs,
+      Map<String, String> deals,
+      List<String> features) {
+    this(key, maxRuns, runs, deals, features, null, 0, null, null);
+  }
+
+  /** Every release that reports features keeps the state of the runs listed as suspended. */
+  boolean keepsSuspended() {
+    return !features.isEmpty();
+  }
+
+  /** A member's state in one run. */
+  public record Entry(String state, String detail) {
+    public static final String READY = "ready";
+    public static final String RUNNING = "running";
+    public static final String FINISHED = "finished";
+    public static final String FAILED = "failed";
+    public static final String REFUSED = "refused";
+    public static final String OFFLINE = "offline";
+    public static final String REVOKED = "revoked";
+
+    private static final int MAX_LENGTH = 500;
+
+    public static final Entry UNANSWERED = new Entry("no answer yet", "");
+
+    public Entry {
+      state = printable(state);
+      detail = printable(detail);
+    }
+
+    private static String printable(String text) {
+      return text == null
+          ? ""
+          : text.substring(0, Math.min(text.length(), MAX_LENGTH)).replaceAll("\\p{C}", " ");
+    }
+
+    @Override
+    public String toString() {
+      return detail.isEmpty() ? state : state + ", " + detail;
+    }
+  }
+}

@@ -1,0 +1,234 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.server.runs.sites;
+
+import anabranch.protocol.Internal;
+import anabranch.server.runs.store.Documents;
+import anabranch.server.runs.store.Run;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.function.Function;
+import java.util.stream.Collectors;
+
+/**
+ * The operator's list of sites, which is also the content of {@code sites.json}. The manager's
+ * thread updates it, and any thread may read it.
+ */
+@Internal
+public final class SiteList {
+  public static final String FILE = "sites.json";
+
+  /** What every release reports for a run whose code it may not start yet. */
+  private static final Outbox.Entry UNAPPROVED =
+      new Outbox.Entry("waiting", "the code awaits approval");
+
+  private static final String SETBACK = "(retrying|restarting) after: ";
+
+  /** A site's newest report, and when it was sent. */
+  public record Heard(Outbox report, Instant at) {}
+
+  /** A site's state in an unfinished or suspended run. */
+  record Part(int id, String state, String detail) {}
+
+  /** Code that a site has yet to approve. */
+  record Request(int run, String app, String code) {}
+
+  /** A failure, or an error after which the site has tried again. */
+  record Fault(int run, String at, String message) {}
+
+  /**
+   * @param state {@code online}, {@code offline}, {@code never connected}, {@code revoked}, or
+   *     {@code unknown} for an idle site that sends no heartbeat
+   */
+  public record Row(
+      String name,
+      String state,
+      String lastSeen,
+      String release,
+      List<Part> runs,
+      List<Request> awaitingApproval,
+      Fault lastError) {
+
+    /** The same without any mention of other runs. */
+    public Row within(Set<Integer> ids) {
+      return new Row(
+          name,
+          state,
+          lastSeen,
+          release,
+          runs.stream().filter(part -> ids.contains(part.id())).toList(),
+          awaitingApproval.stream().filter(request -> ids.contains(request.run())).toList(),
+          lastError != null && ids.contains(lastError.run()) ? lastError : null);
+    }
+
+    private Row withoutTime() {
+      return new Row(name, state, null, release, runs, awaitingApproval, lastError);
+    }
+  }
+
+  private record Stored(List<Row> sites) {
+    Stored {
+      sites = List.copyOf(sites);
+    }
+  }
+
+  private final Path file;
+  private final Map<String, Fault> faults = new HashMap<>();
+
+  /** The site, run and message of each error that is still being reported. */
+  private Set<List<Object>> current = new HashSet<>();
+
+  private List<Row> stored;
+  private Instant storedAt = Instant.EPOCH;
+  private volatile List<Row> rows;
+  private volatile String problem = "";
+
+  public SiteList(Path file) {
+    this.file = file;
+    try {
+      stored = Files.exists(file) ? Documents.read(file, Stored.class).sites() : List.of();
+    } catch (IOException e) {
+      // The sites report nearly all of it again.
+      stored = List.of();
+    }
+    rows = stored;
+    for (Row row : rows) {
+      if (row.lastError() != null) {
+        faults.put(row.name(), row.lastError());
+        current.add(List.of(row.name(), row.lastError().run(), row.lastError().message()));
+      }
+    }
+  }
+
+  public List<Row> rows() {
+    return rows;
+  }
+
+  public boolean has(String site) {
+    return rows.stream().anyMatch(row -> row.name().equals(site));
+  }
+
+  public boolean hasStandingSite() {
+    return rows.stream().anyMatch(row -> row.lastSeen() != null);
+  }
+
+  /** Why the list is not current; empty if it is. */
+  public String problem() {
+    return problem;
+  }
+
+  public void setProblem(String text) {
+    problem = text;
+  }
+
+  /** A run may be gone by the next update, so call this at each of its steps. */
+  public void noteErrors(List<Run> runs, Instant now) {
+    Set<List<Object>> reported = new HashSet<>();
+    for (Run run : runs) {
+      run.status()
+          .sites
+          .forEach(
+              (site, entry) -> {
+                String message = entry.detail().replaceFirst("^" + SETBACK, "");
+                if (entry.state().equals(Outbox.Entry.FAILED) || !message.equals(entry.detail())) {
+                  List<Object> key = List.of(site, run.id(), message);
+                  reported.add(key);
+                  if (!current.contains(key)) {
+                    faults.put(site, new Fault(run.id(), now.toString(), message));
+                  }
+                }
+              });
+    }
+    current = reported;
+  }
+
+  /**
+   * @param runs those that still have topics
+   */
+  public void update(
+      List<String> enrolled, Function<String, Optional<Heard>> reports, List<Run> runs, Instant now)
+      throws IOException {
+    Map<String, Row> before = rows.stream().collect(Collectors.toMap(Row::name, row -> row));
+    Set<String> members = new HashSet<>(enrolled);
+    Set<String> names = new TreeSet<>(enrolled);
+    names.addAll(before.keySet());
+    List<Row> next = new ArrayList<>();
+    for (String name : names) {
+      Optional<Heard> heard = reports.apply(name);
+      Optional<Row> old = Optional.ofNullable(before.get(name));
+      // A report expires with its topic's retention.
+      String lastSeen =
+          heard.map(each -> each.at().toString()).or(() -> old.map(Row::lastSeen)).orElse(null);
+      String release =
+          heard
+              .map(each -> Objects.requireNonNullElse(each.report().release(), "0.3"))
+              .or(() -> old.map(Row::release))
+              .orElse(null);
+      List<Run> own = runs.stream().filter(run -> takesPart(name, run)).toList();
+      next.add(
+          new Row(
+              name,
+              !members.contains(name)
+                  ? "revoked"
+                  : heard
+                      .map(each -> stateOf(each, now))
+                      .orElse(lastSeen == null ? "never connected" : "offline"),
+              lastSeen,
+              release,
+              own.stream().map(run -> partOf(name, run)).toList(),
+              own.stream()
+                  .filter(run -> UNAPPROVED.equals(run.status().sites.get(name)))
+                  .map(
+                      run -> new Request(run.id(), run.definition().app(), run.definition().code()))
+                  .toList(),
+              faults.get(name)));
+    }
+    rows = List.copyOf(next);
+    store(now);
+    problem = "";
+  }
+
+  private static boolean takesPart(String site, Run run) {
+    return (!run.status().hasEnded() || run.status().isSuspended())
+        && run.status().sites.containsKey(site)
+        && !run.status().leftOut.contains(site);
+  }
+
+  private static Part partOf(String site, Run run) {
+    Outbox.Entry entry = run.status().sites.get(site);
+    return new Part(run.id(), entry.state(), entry.detail());
+  }
+
+  private static String stateOf(Heard heard, Instant now) {
+    if (Duration.between(heard.at(), now).compareTo(Mailboxes.SILENCE) < 0) {
+      return "online";
+    }
+    boolean wouldRepeat = heard.report().heartbeatSeconds() > 0 || !heard.report().runs().isEmpty();
+    return wouldRepeat ? "offline" : "unknown";
+  }
+
+  /** Each write is synced, so heartbeats alone cause only one in their period. */
+  private void store(Instant now) throws IOException {
+    boolean isDue = Duration.between(storedAt, now).abs().compareTo(Outbox.HEARTBEAT) > 0;
+    if (isDue ? !rows.equals(stored) : !withoutTimes(rows).equals(withoutTimes(stored))) {
+      Documents.write(file, new Stored(rows));
+      stored = rows;
+      storedAt = now;
+    }
+  }
+
+  private static List<Row> withoutTimes(List<Row> rows) {
+    return rows.stream().map(Row::withoutTime).toList();
+  }
+}

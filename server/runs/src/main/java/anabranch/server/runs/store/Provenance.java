@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.server.runs.store;
+
+import anabranch.protocol.Internal;
+import anabranch.server.runs.sites.Mailboxes;
+import anabranch.server.runs.sites.Outbox;
+import com.fasterxml.jackson.annotation.JsonInclude;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.regex.Pattern;
+import java.util.stream.Collectors;
+
+/**
+ * What a site has used in a run, as it reports that. Its content is untrusted.
+ *
+ * @param release of the site's package
+ * @param packages the versions of the training framework, by name
+ * @param rows null if the site withholds them
+ * @param data a keyed digest of the files that the run has read; null if the site withholds it
+ * @param dataChanged whether those files have changed during the run
+ */
+@JsonInclude(JsonInclude.Include.NON_DEFAULT)
+@Internal
+public record Provenance(
+    String release,
+    Map<String, String> packages,
+    @JsonInclude(JsonInclude.Include.NON_NULL) Long rows,
+    String data,
+    boolean dataChanged) {
+
+  private static final int MAX_PACKAGES = 8;
+  private static final Pattern VERSION = Pattern.compile("[\\w.+!-]{1,64}");
+
+  public Provenance {
+    release = release != null && VERSION.matcher(release).matches() ? release : null;
+    packages =
+        Objects.requireNonNullElse(packages, Map.<String, String>of()).entrySet().stream()
+            .filter(each -> VERSION.matcher(each.getKey()).matches())
+            .filter(each -> each.getValue() != null && VERSION.matcher(each.getValue()).matches())
+            .limit(MAX_PACKAGES)
+            .collect(Collectors.toUnmodifiableMap(Map.Entry::getKey, Map.Entry::getValue));
+    data = data != null && data.matches("[0-9a-f]{32}") ? data : null;
+  }
+
+  /** Adds what the sites of a run have reported about their downloads and inputs to its status. */
+  public static void collect(Run run, Mailboxes mailboxes) {
+    String uid = run.definition().uid();
+    for (String site : run.definition().sites()) {
+      Outbox report = mailboxes.report(site);
+      long bytes = report.downloadedBytes().getOrDefault(uid, -1L);
+      if (bytes >= 0) {
+        run.status().downloadedBytes.merge(site, bytes, Math::max);
+      }
+      Provenance own = report.provenance().get(uid);
+      Outbox.Entry state = report.runs().get(uid);
+      if (own != null) {
+        run.status().provenance.merge(site, own, Provenance::followedBy);
+      } else if (report.release() == null
+          && state != null
+          && List.of(Outbox.Entry.RUNNING, Outbox.Entry.FINISHED).contains(state.state())) {
+        run.status().provenance.putIfAbsent(site, new Provenance("0.3", null, null, null, false));
+      }
+    }
+  }
+
+  /** A site that has lost its folder does not know of its first digest, but the server does. */
+  private Provenance followedBy(Provenance newer) {
+    boolean differs = data != null && newer.data != null && !data.equals(newer.data);
+    return new Provenance(
+        newer.release,
+        newer.packages.isEmpty() ? packages : newer.packages,
+        newer.rows == null ? rows : newer.rows,
+        data == null ? newer.data : data,
+        dataChanged || newer.dataChanged || differs);
+  }
+}

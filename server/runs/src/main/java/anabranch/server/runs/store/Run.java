@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.server.runs.store;
+
+import anabranch.protocol.Internal;
+import anabranch.protocol.Topics;
+import anabranch.server.runs.host.RunJobs;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Instant;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.stream.Stream;
+
+/** A stored run. */
+@Internal
+public record Run(Path folder, RunDefinition definition, RunStatus status) {
+  public static final String DEFINITION = "run.json";
+  public static final String STATUS = "status.json";
+  static final String INPUT = "input.json";
+  public static final String RESULT = "result.json";
+
+  public static Run read(Path folder) throws IOException {
+    return new Run(
+        folder,
+        Documents.read(folder.resolve(DEFINITION), RunDefinition.class),
+        Documents.read(folder.resolve(STATUS), RunStatus.class));
+  }
+
+  public int id() {
+    return definition.id();
+  }
+
+  /** The definition without the sites that the operator has left out since. */
+  public RunDefinition current() {
+    return definition.without(status.leftOut);
+  }
+
+  public Topics topics() {
+    return new Topics(definition.federation());
+  }
+
+  public Path input() {
+    return folder.resolve(INPUT);
+  }
+
+  public Path reports() {
+    return folder.resolve("reports.jsonl");
+  }
+
+  /** The decoded totals of a statistics or evaluation run, which the Python package writes. */
+  public Path result() {
+    return folder.resolve(RESULT);
+  }
+
+  /** The stored models, by name. */
+  public Map<String, Path> models() {
+    Map<String, Path> models = new LinkedHashMap<>();
+    if (trains() && status.hasEnded()) {
+      for (String name : List.of("final", "best", "average")) {
+        models.put(name, folder.resolve(name + ".safetensors"));
+      }
+      models.values().removeIf(Files::notExists);
+    }
+    return models;
+  }
+
+  /** Whether it is a researcher's run that the server has not queued yet, or is discarding. */
+  public boolean isTentative() {
+    return definition.origin() != null
+        && definition.origin().upload() != null
+        && status.queuedAt == 0;
+  }
+
+  public boolean trains() {
+    return definition.task().equals(RunDefinition.TRAINING);
+  }
+
+  public boolean hasCompletedRound() throws IOException {
+    if (Files.notExists(reports())) {
+      return false;
+    }
+    try (Stream<String> lines = Files.lines(reports())) {
+      return lines.anyMatch(line -> line.contains("\"outcome\":\"COMPLETED\""));
+    }
+  }
+
+  public Path checkpoints() {
+    return folder.resolve("checkpoints");
+  }
+
+  /**
+   * @param brokers the server's {@code kafka.bootstrap-servers}
+   */
+  public RunJobs.Owner owner(String brokers) {
+    boolean isLegacy = status.startedAt != null && !status.jobsHaveUid;
+    return new RunJobs.Owner(
+        definition.federation(),
+        definition.uid(),
+        checkpoints(),
+        isLegacy ? new RunJobs.Legacy(brokers, Instant.parse(definition.submittedAt())) : null);
+  }
+
+  /** The sites that are in one of these states. */
+  public List<String> sitesIn(String... states) {
+    return status.sites.keySet().stream()
+        .filter(site -> List.of(states).contains(status.sites.get(site).state()))
+        .toList();
+  }
+
+  public void save() throws IOException {
+    Documents.write(folder.resolve(STATUS), status);
+  }
+}

@@ -1,0 +1,175 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.server.runs.store;
+
+import anabranch.protocol.Internal;
+import anabranch.protocol.model.Digest;
+import com.fasterxml.jackson.annotation.JsonInclude;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+
+/**
+ * What is fixed when a run is submitted: the content of {@code run.json}.
+ *
+ * @param uid random; it tells runs apart if a restored backup repeats an id
+ * @param input the SHA-256 of the data that the sites get with the run, or null
+ * @param code the SHA-256 of the app's archive
+ * @param openers the unmasking servers of a masked run
+ * @param settings the keys that the run sets or has inherited
+ * @param effective every key with its value, without secrets
+ * @param origin null for a run of release 0.3
+ * @param lineage null unless it {@link #hasSources}. Releases 0.3 and 0.4 have stored none
+ */
+@Internal
+public record RunDefinition(
+    int id,
+    String uid,
+    String federation,
+    String task,
+    String input,
+    String app,
+    String code,
+    List<String> signatures,
+    List<String> sites,
+    List<String> openers,
+    Map<String, String> settings,
+    Map<String, String> effective,
+    String from,
+    String submittedAt,
+    @JsonInclude(JsonInclude.Include.NON_NULL) Origin origin,
+    @JsonInclude(JsonInclude.Include.NON_NULL) Lineage lineage) {
+
+  /**
+   * @param upload the id that a researcher's command has chosen, or null for the operator's run
+   * @param statistics the run whose result the app gets, or null
+   */
+  @JsonInclude(JsonInclude.Include.NON_NULL)
+  public record Origin(String submitter, String upload, Integer statistics) {}
+
+  public static final String TRAINING = "training";
+  public static final String STATISTICS = "statistics";
+  public static final String EVALUATION = "evaluation";
+
+  public static final String ANALYSIS = "analysis";
+
+  /** The keys that count sites. */
+  public static final List<String> SITE_COUNTS =
+      List.of("cohort.size", "cohort.min-available", "round.quorum");
+
+  private static final String EXTRA = "training.extra.";
+
+  public RunDefinition {
+    task = Objects.requireNonNullElse(task, TRAINING);
+    signatures = List.copyOf(signatures);
+    sites = List.copyOf(sites);
+    openers = List.copyOf(openers);
+    settings = Map.copyOf(settings);
+    effective = Map.copyOf(effective);
+  }
+
+  public String submitter() {
+    return origin == null ? Researcher.OPERATOR : origin.submitter();
+  }
+
+  private boolean hasApp() {
+    return !code.equals(Digest.ofContent(new byte[0], 0, 0).toHex());
+  }
+
+  /** The run whose weights or fitted model it was given. An app may also evaluate a file. */
+  public Optional<Integer> modelRun() {
+    return Optional.ofNullable(from)
+        .filter(label -> label.matches(hasApp() ? "\\d{1,9}:\\w+" : "\\d{1,9}"))
+        .map(label -> Integer.valueOf(label.split(":")[0]));
+  }
+
+  /** Whether its input is the result of a statistics run. */
+  public boolean hasStatistics() {
+    return input != null && (task.equals(TRAINING) || task.equals(EVALUATION) && hasApp());
+  }
+
+  /** Empty also if release 0.3 has submitted it. */
+  public Optional<Integer> statisticsRun() {
+    return Optional.ofNullable(origin).map(Origin::statistics);
+  }
+
+  public boolean hasSources() {
+    return modelRun().isPresent() || hasStatistics();
+  }
+
+  /** Its own sites, and those of its sources. */
+  public Lineage allSites() {
+    return Lineage.of(sites)
+        .plus(Objects.requireNonNullElse(lineage, hasSources() ? Lineage.UNKNOWN : Lineage.NONE));
+  }
+
+  public RunDefinition with(Lineage traced) {
+    return copy(sites, settings, effective, traced);
+  }
+
+  /** For the audit record. */
+  public String summary() {
+    return "%s, %s, %sat %s"
+        .formatted(task, app, hasApp() ? "code " + code + ", " : "", String.join(", ", sites));
+  }
+
+  public List<String> members() {
+    return Stream.concat(sites.stream(), openers.stream()).toList();
+  }
+
+  /** The sites without which no round opens. */
+  public int neededSites() {
+    return Integer.parseInt(effective.get("cohort.min-available"));
+  }
+
+  /** Rounds then wait for no more sites than are left. */
+  public RunDefinition without(Collection<String> absent) {
+    if (absent.isEmpty()) {
+      return this;
+    }
+    List<String> left = sites.stream().filter(site -> !absent.contains(site)).toList();
+    Map<String, String> own = new HashMap<>(settings);
+    Map<String, String> all = new HashMap<>(effective);
+    for (String key : SITE_COUNTS) {
+      all.put(key, Integer.toString(Math.min(left.size(), Integer.parseInt(all.get(key)))));
+      own.put(key, all.get(key));
+    }
+    return copy(left, own, all, lineage);
+  }
+
+  private RunDefinition copy(
+      List<String> left, Map<String, String> own, Map<String, String> all, Lineage traced) {
+    return new RunDefinition(
+        id,
+        uid,
+        federation,
+        task,
+        input,
+        app,
+        code,
+        signatures,
+        left,
+        openers,
+        own,
+        all,
+        from,
+        submittedAt,
+        origin,
+        traced);
+  }
+
+  /** The app's own settings. */
+  public Map<String, String> extra() {
+    return extraOf(settings);
+  }
+
+  public static Map<String, String> extraOf(Map<String, String> settings) {
+    return settings.keySet().stream()
+        .filter(key -> key.startsWith(EXTRA))
+        .collect(Collectors.toMap(key -> key.substring(EXTRA.length()), settings::get));
+  }
+}
