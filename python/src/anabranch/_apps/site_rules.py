@@ -98,12 +98,15 @@ def fitting(config: SiteConfig, use: Use, submitter: str | None) -> list[Permiss
 
 
 def conflicts(config: SiteConfig) -> Iterator[str]:
-    """Yields what a permission states in vain, because it has ended or another key forbids it."""
+    """Yields what a permission states in vain, because it has ended, or another entry overrides it."""
     for each in config.permissions:
         start = f"the permission {each.name}"
         if each.has_ended:
             yield f"{start} has ended, at {each.end}: extend it, or remove it"
             continue
+        for other in config.permissions:
+            if other is not each and not other.has_ended and _includes(other, each):
+                yield f"{start} limits nothing while {other.name} lasts, which covers the same runs"
         if config.researchers is not None and (others := lacking(each.researchers, config.researchers)):
             yield f"{start} does not apply to {', '.join(others)}: add them to researchers too"
         if config.privacy["noise"] and (exact := [kind for kind in each.kinds if kind != TRAINING]):
@@ -140,6 +143,12 @@ def _covers(permission: Permission, use: Use) -> bool:
     if use.dataset is None:
         return permission.columns is None
     return use.dataset in permission.datasets and not permission.lacking(use.columns)
+
+
+def _includes(wide: Permission, narrow: Permission) -> bool:
+    has_columns = not wide.lacking(narrow.columns) if narrow.columns else wide.columns is None
+    return (has_columns and set(narrow.researchers) <= set(wide.researchers)
+            and set(narrow.datasets) <= set(wide.datasets) and set(narrow.kinds) <= set(wide.kinds))
 
 
 def _without_permission(config: SiteConfig, use: Use, submitter: str | None) -> RefusalError | None:

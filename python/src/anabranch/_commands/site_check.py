@@ -7,9 +7,12 @@ import codecs
 import difflib
 import pathlib
 import sys
+import time
 from collections.abc import Mapping, Sequence
 
+from anabranch._apps.permissions import KINDS, Permission
 from anabranch._apps.site_config import SiteConfig
+from anabranch._apps.site_rules import conflicts
 from anabranch._base.printable import printable
 from anabranch._commands.output import print_table
 from anabranch._totals.cells import exact_number
@@ -47,9 +50,11 @@ def check(config: SiteConfig) -> None:
             print(f"\ndata.{printable(name)}: {printable(path)}")
             try:
                 _check_dataset(report, path, config.statistics.get(name, []), str(path) in config.tables)
-                _check_analyses(report, path, config.analyses.get(name, {}))
+                _check_analyses(report, path, config.analyses.get(name, {}), bool(config.permissions))
             except (AnabranchError, OSError) as problem:
                 report.fail(problem)
+        _check_permissions(report, config)
+    _explain_rules(config)
     if report.problems:
         raise AnabranchError(f"found {_plural(report.problems, 'problem')}")
     print("\nFound no problem.")
@@ -88,13 +93,61 @@ def _check_dataset(report: _Report, path: pathlib.Path, listed: Sequence[str], i
         print("not a table in CSV or Parquet, so only an app can read it")
 
 
-def _check_analyses(report: _Report, path: pathlib.Path, permitted: Mapping[str, Sequence[str]]) -> None:
+def _check_analyses(report: _Report, path: pathlib.Path, permitted: Mapping[str, Sequence[str]],
+                    has_permissions: bool) -> None:
     for kind, columns in permitted.items() if path.exists() else ():
         try:
             open_table(path, columns).places(columns)
-            print(f"permits {kind} on {printable(', '.join(columns)) or 'no column'}")
+            print(f"permits {kind} on {printable(', '.join(columns)) or 'no column'}"
+                  + ", if a permission covers the run" * has_permissions)
         except AnabranchError as problem:
             report.fail(f"analyses of the kind {kind}: {problem}")
+
+
+def _check_permissions(report: _Report, config: SiteConfig) -> None:
+    if not config.permissions:
+        return
+    print("\nEvery run must fit one of these permissions:")
+    for permission in config.permissions:
+        print(printable(f"  {permission.name}: {permission}"))
+    print(f"Local time is now {time.strftime('%Y-%m-%d %H:%M (UTC%z)')}.")
+    current = [each for each in config.permissions if not each.has_ended]
+    if others := [kind for kind in KINDS if not any(kind in each.kinds for each in current)]:
+        print(f"No current permission covers {', '.join(others)}.")
+    for conflict in conflicts(config):
+        report.warn(conflict)
+    for permission in current:
+        _check_permitted_columns(report, permission, config)
+
+
+def _check_permitted_columns(report: _Report, permission: Permission, config: SiteConfig) -> None:
+    """Its datasets may have different columns, so a column must be in only one of them."""
+    faults: dict[str, list[Exception]] = {name: [] for name in permission.columns or ()}
+    for dataset in permission.datasets if faults else ():
+        try:
+            table = open_table(config.data[dataset], list(faults))
+        except (AnabranchError, OSError) as problem:
+            report.fail(f"permissions.{permission.name} lists columns of data.{dataset}: {problem}")
+            return
+        for name, found in faults.items():
+            try:
+                table.places([name])
+            except AnabranchError as problem:
+                found.append(problem)
+    for found in faults.values():
+        if len(found) == len(permission.datasets):
+            report.fail(f"permissions.{permission.name}.columns: {found[0]}")
+
+
+def _explain_rules(config: SiteConfig) -> None:
+    if config.analyses_need_approval:
+        print("\nEach analysis, statistics run and evaluation of a fitted model waits for 'site approve'. "
+              "Training and evaluations with an app need only approved code.")
+    if config.min_pooled_cell:
+        print(f"\nprivacy.min_pooled_cell is {config.min_pooled_cell}. It applies to the rows of all sites "
+              "in masked analyses, and to this site's own rows in other analyses, statistics and "
+              "evaluations. It does not limit training or an app's analysis, and survival curves stay exact, "
+              "with each event's time. To group those times, set privacy.min_cell instead.")
 
 
 def _check_folder(report: _Report, folder: pathlib.Path) -> None:
