@@ -57,6 +57,7 @@ class Supervisor:
         self._archives: dict[str, Archive] = {}
         self._inputs: dict[str | None, Document] = {}
         self._printed: dict[str, str] = {}
+        self._states: dict[str, str] = {}
         self._noted: dict[str, Document] = {}
         self._warned: list[str] = []
         self._config: SiteConfig | None = None
@@ -100,7 +101,7 @@ class Supervisor:
                 status, hint = Status("waiting", detail), f" ({problem})"
                 if os_error_in(problem):
                     process.retry_later(detail)
-            statuses[offer.uid] = status
+            statuses[offer.uid], self._states[offer.uid] = status, status.state
             name = self._folder.name_of(offer)
             if name != str(offer.id) and offer.uid not in self._printed:
                 self._say(f"the server uses the id {offer.id} again, as it does when it was restored from a "
@@ -122,12 +123,13 @@ class Supervisor:
             return
         process, title = self._processes[uid], self._printed.pop(uid, "").partition(" (")[0]
         self._noted.pop(uid, None)
+        was_refused = self._states.pop(uid, None) == "refused"
         if is_suspended:
             process.stop()
             process.forgive()
         else:
             self._processes.pop(uid).retire()
-        if title and process.result is None:
+        if title and process.result is None and not was_refused:
             self._say(f"{title} is suspended" if is_suspended else f"{title} has ended")
 
     def _advance(self, offer: Offer, config: SiteConfig, process: RunProcess, may_start: bool,
