@@ -162,6 +162,7 @@ def test_distant_dates_work(read, until, has_ended):
     (permission(datasets="[trian]"), "sepsis.datasets has 'trian', but data has train, labs"),
     (permission(kinds="[logistic]"), "sepsis.kinds has the unknown kind 'logistic': choose from statistics"),
     (permission(researchers="[Alice Smith]"), "cannot be a researcher's name"),
+    (permission(researchers="all"), "cannot be a researcher's name"),
     (permission(columns="[age, sex, age]"), "sepsis.columns has 'age' twice"),
     (permission(columns="age,,sex"), "sepsis.columns has an empty name"),
     (permission(kinds="[glm, training]"), "sepsis.columns cannot limit training"),

@@ -98,7 +98,7 @@ def _permission(name: str, fields: Entries, data: Collection[str]) -> Permission
     researchers, datasets, columns, kinds = (
         _names(f"{name}.{key}", fields[key]) for key in ("researchers", "datasets", "columns", "kinds"))
     for each in researchers:
-        if not re.fullmatch(_RESEARCHER, each):
+        if not re.fullmatch(_RESEARCHER, each) or each.lower() == ALL:
             raise ValueError(f"{name}.researchers has {each!r}, which cannot be a researcher's name: list "
                              "the names under which the operator has invited them, separated by commas")
     for each in datasets:
