@@ -162,8 +162,8 @@ def test_the_operator_sees_why_a_site_stays_out_of_a_run_that_continues(store):
     refusal = {"state": "refused", "detail": "the site has declined this run: no consent"}
     store.change("10/status.json", sites={"north": refusal}, paused=True,
                  reason="by an operator, until './anabranch resume'")
-    assert store.rows("list")["10"]["note"] == ("paused by an operator, until 'anabranch resume --run 10'; "
-                                                "north refused: the site has declined this run: no consent")
+    assert ("paused: by an operator, until 'anabranch run resume 10'; north refused: the site has declined "
+            "this run: no consent\n") in store.command("show", 10)
 
 
 def test_names_and_tags_stay_text(store):

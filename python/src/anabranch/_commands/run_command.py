@@ -83,7 +83,7 @@ def _parser() -> argparse.ArgumentParser:
                         help="start from the final or best model of this run")
     add(_list, "list all runs, and whom each waits for", takes_run=False)
     add(_sites, "list the sites with their connection, release, runs and last error", takes_run=False)
-    resume = add(_resume, "continue a suspended run from its checkpoint")
+    resume = add(_resume, "continue a paused, suspended or refused run")
     resume.add_argument("--without", metavar="NAME", nargs="+", action="extend",
                         help="sites that will not return, separated by commas or spaces")
     resume.add_argument("--savepoint", metavar="PATH",

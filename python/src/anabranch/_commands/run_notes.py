@@ -8,15 +8,15 @@ import re
 import time
 
 from anabranch._runs.provenance import changed_sites
-from anabranch._runs.run import Run
+from anabranch._runs.run import Run, explanation
 
 MAX_NAMES = 5
-# A server of release 0.3 leaves out the run.
-_RESUME = re.compile(r"'(?:\./)?anabranch resume'")
+# As servers of releases 0.3 and 0.4 name the command.
+_RESUME = re.compile(r"'(?:\./)?anabranch resume(?: --run \d+)?'")
 
 
 def state_of(run: Run, with_round: bool = True) -> str:
-    return ": ".join(filter(None, (run.state, note_of(run, with_round) or run.reason)))
+    return ": ".join(filter(None, (run.phase, note_of(run, with_round) or run.reason)))
 
 
 def note_of(run: Run, with_round: bool = True) -> str:
@@ -25,12 +25,12 @@ def note_of(run: Run, with_round: bool = True) -> str:
     alike: dict[str, list[str]] = {}
     for name, site in run.sites.items():
         verb = {"failed": "failed with", "refused": "refused:"}.get(site["state"])
-        if verb and run.state != "failed" and not (name in named and site["detail"] in run.reason):
+        is_explained = name in named and (run.reason_code or site["detail"] in run.reason)
+        if verb and run.state != "failed" and not is_explained:
             alike.setdefault(f"{verb} {site['detail']}", []).append(name)
     lost = [f"{', '.join(names)} {what}" for what, names in alike.items()]
-    reason = _RESUME.sub(f"'anabranch resume --run {run.id}'", run.reason if run.state != "finished" else "")
-    if run.paused and run.state == "running":
-        reason = f"paused {reason}".strip() if reason.startswith("by ") or not reason else f"paused, {reason}"
+    reason = "" if run.state == "finished" else explanation(run)
+    reason = _RESUME.sub(f"'anabranch run resume {run.id}'", reason)
     if changed := changed_sites(run):
         lost.append(f"the data changed during the run at {', '.join(changed)}")
     return "; ".join(filter(None, [reason, waiting(run) if with_round else "", *lost]))

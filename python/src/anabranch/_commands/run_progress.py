@@ -16,7 +16,7 @@ from anabranch._base.printable import printable
 from anabranch._commands.run_notes import duration, epoch_seconds, round_age, state_of, waiting
 from anabranch._runs.client import Runs
 from anabranch._runs.run import ENDED, REPORTS, Run
-from anabranch._runs.scores import metrics_of, partial_network
+from anabranch._runs.scores import metrics_of, partial_network, score_text
 from anabranch._transport.console import measured
 
 POLL_SECONDS = 0.5
@@ -42,11 +42,13 @@ def follow(runs: Runs, run: Run, for_result: bool = False) -> Run:
                 news = [run._report(line) for line in run._report_lines()[len(reports):]]
                 lines, reports = [*map(_round_line, news)], reports + news
             # The reason of a run's end is printed once: here, or as the error of a missing result.
-            is_repeated = run.state == "ending" and not run.reason.endswith("; retrying") or (
+            is_repeated = run.state == "ending" and not run.problem or (
                 for_result and run.state in ("stopped", "failed"))
             # Sites that stay out are named when the run starts, or when it is suspended for that.
             is_undecided = run.state in ("submitting", "queued") and not run.reason
-            shown = run.state if is_undecided else state_of(run, with_round=False)
+            shown = run.phase if is_undecided else state_of(run, with_round=False)
+            if run.state in ENDED and run.score:
+                lines.append(f"mean of site scores: {score_text(run)}")
             if status != (status := shown) and not is_repeated:
                 lines.append(f"run {run.id} {status}")
             if run.open_round and waiting(run) and round_age(run) >= SLOW_ROUND_SECONDS:
@@ -74,19 +76,17 @@ def progress(run: Run, reports: Sequence[Document], now: float) -> str:
     completed = [report for report in reports if report["outcome"] == "COMPLETED"]
     done, limit = len(completed), int(run.effective_settings.get("round.limit", 0))
     if run.task != "training":
-        parts = [f"run {run.id} {run.state}"]
+        parts = [f"run {run.id} {run.phase}"]
         parts += [f"{len(run._report_lines())} rounds"] if run.task == "analysis" else []
     elif 0 < limit >= done:  # `limit --run` may have raised it since the submission
         parts = [f"[{'#' * (BAR_WIDTH * done // limit):-<{BAR_WIDTH}}] {done}/{limit} rounds"]
     else:
         parts, limit = [f"{done} round{'s' * (done != 1)}"], 0
     if run.task == "training":
-        is_moving = run.state == "running" and not run.paused
-        parts.append(_time_left(run, completed, limit, now) if is_moving
-                     else "paused" if run.paused else run.state)
+        parts.append(_time_left(run, completed, limit, now) if run.phase == "running" else run.phase)
     if run.open_round and run.open_round["waiting_for"]:
         parts.append(f"waiting for {', '.join(run.open_round['waiting_for'])}")
-    return ", ".join(filter(None, parts))
+    return ", ".join(filter(None, [*parts, score_text(run)]))
 
 
 def _time_left(run: Run, completed: Sequence[Document], limit: int, now: float) -> str:

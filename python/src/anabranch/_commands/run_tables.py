@@ -15,6 +15,7 @@ from anabranch._commands.run_progress import say
 from anabranch._runs import comparison, provenance, scores
 from anabranch._runs.comparison import Row
 from anabranch._runs.run import FETCHERS, OPERATOR, Run
+from anabranch._runs.scores import with_version
 
 LAST_ROUNDS = 10
 NOT_POOLED = ("A mean of site scores differs from the score of the pooled data. 'anabranch run evaluate RUN' "
@@ -29,15 +30,17 @@ def _summary(run: Run) -> Row:
             "submitted": f"{run.submitted_at[:19]}Z", "note": note_of(run),
             "metric_version": score and score.version, "name": run.name, "tags": run.tags,
             "waiting_for": list(run.open_round["waiting_for"]) if run.open_round else [],
-            "submitter": run.submitter}
+            "submitter": run.submitter, "phase": run.phase, "reason_code": run.reason_code,
+            "remedy": run.remedy}
 
 
 def print_runs(runs: Sequence[Run], style: str) -> None:
     rows = [_summary(run) for run in runs]
     if style == "table":
         for row in rows:
-            row["value"] = _with_version(row["value"], row.pop("metric_version"))
-            del row["waiting_for"]  # the note has them
+            row["value"] = with_version(row["value"], row.pop("metric_version"))
+            row["state"] = row.pop("phase")
+            del row["waiting_for"], row["reason_code"], row["remedy"]  # the note has them
             if all(run.submitter == OPERATOR for run in runs):
                 del row["submitter"]
         rows = [{key: row[key] for key in sorted(row, key="note".__eq__)} for row in rows]
@@ -51,17 +54,14 @@ def print_comparison(rows: list[Row], style: str) -> None:
         means = [key.removesuffix(comparison.VERSION) for key in later if key.endswith(comparison.VERSION)]
         for row in rows:
             del row["averaging"]
+            row["state"] = row.pop("phase")
             for name in means:
-                row[name] = _with_version(row[name], row.pop(f"{name}{comparison.VERSION}"))
+                row[name] = with_version(row[name], row.pop(f"{name}{comparison.VERSION}"))
         _print(_renamed(rows, {name: f"mean of site {name}" for name in means}), style)
         if any(name.startswith("heldOut") for name in means):
             say(NOT_POOLED)
     else:
         _print(rows, style)
-
-
-def _with_version(value: float | None, version: int | None) -> str:
-    return table_cell(value) + ("" if version is None else f" (version {version})")
 
 
 def _renamed(rows: Sequence[Row], names: Mapping[str, str]) -> list[Row]:
@@ -101,7 +101,8 @@ def describe(run: Run) -> None:
              "statistics": run.statistics and f"run {run.statistics}", "state": state_of(run),
              "deadline": run.open_round and run.open_round["deadline"], "from": run.start_from,
              "newest version" if run.resumable_until else "final version": run.version,
-             "best version": run.best_version, "digest": run.digest,
+             "best version": run.best_version, "mean of site scores": scores.score_text(run),
+             "digest": run.digest,
              "Flink job": run.flink and run.flink["state"], "server release": ", ".join(run.server_releases)
              or None,
              "folder": None if run.folder.parent in FETCHERS else run.folder}
@@ -109,7 +110,7 @@ def describe(run: Run) -> None:
     for rows in ([{"setting": key, "value": value} for key, value in run.settings.items()],
                  [{"site": name, "state": site["state"], **provenance.of_site(run, name), **site}
                   for name, site in run.sites.items()],
-                 [_round(report) for report in run.reports()[-LAST_ROUNDS:]]):
+                 [_round(run, report) for report in run.reports()[-LAST_ROUNDS:]]):
         print()
         print_rows(rows, "table")
     if run.flink and run.flink["exception"]:
@@ -117,11 +118,11 @@ def describe(run: Run) -> None:
         print(*map(printable, run.flink["exception"].expandtabs(4).splitlines()), sep="\n")
 
 
-def _round(report: Row) -> Row:
+def _round(run: Run, report: Row) -> Row:
     metrics, partial = scores.metrics_of(report), scores.partial_network(report)
     cells = {name: f"{table_cell(metrics[name])} ({partial})" if partial
-             else _with_version(metrics[name], scores.version_scored(report, name))
-             for name in scores.SCORES if name in metrics}
+             else with_version(metrics[name], scores.version_scored(report, name))
+             for name in scores.main_metrics(run) if name in metrics}
     return {"round": report["round"], "outcome": report["outcome"], "version": report["modelVersion"],
             **{f"mean of site {name}": cell for name, cell in cells.items()},
             **({} if report.get("epsilon") is None else {"epsilon": report["epsilon"]})}

@@ -34,7 +34,7 @@ from anabranch._runs.manager import Manager, find_store, is_serving
 from anabranch._runs.provenance import changed_sites
 from anabranch._runs.remote import Remote, remote_of
 from anabranch._runs.results import result_of
-from anabranch._runs.run import ENDED, OPERATOR, Run, read_run
+from anabranch._runs.run import ENDED, OPERATOR, Run, explanation, read_run
 from anabranch._runs.sites import FILE as SITES
 from anabranch._runs.sites import rows_of, sites_of_runs, stored_sites
 from anabranch._runs.submission import App, Submission, Weights
@@ -355,8 +355,8 @@ class Runs:
     def wait(self, run: Run | int, timeout: float = math.inf) -> Run:
         """Returns a run once it has finished, stopped or failed. It waits through restarts of the server.
 
-        A run that cannot continue, for example because too many sites have refused it, is returned as failed.
-        Its `reason` says why, and `Runs.resume` can continue it.
+        A run that cannot continue is returned as failed, with the `phase` "suspended" or "refused". Its
+        `reason` and `remedy` say why and what to do, and `Runs.resume` can continue it.
 
         Args:
             run: The run or its id.
@@ -365,8 +365,8 @@ class Runs:
         deadline = time.monotonic() + timeout
         while (current := self._current(run, deadline)).state not in ENDED:
             if time.monotonic() > deadline:
-                raise TimeoutError(": ".join(filter(None, [f"run {current.id} is still {current.state}",
-                                                           current.reason])))
+                raise TimeoutError(": ".join(filter(None, [f"run {current.id} is still {current.phase}",
+                                                           explanation(current)])))
             time.sleep(REMOTE_POLL_SECONDS if self._remote else POLL_SECONDS)
         return current
 
@@ -381,7 +381,7 @@ class Runs:
         Args:
             runs: The runs or their ids. The default is all training runs.
             metrics: The names of the metrics to show. The default is the scores and losses that the sites
-                have reported.
+                have reported, and the metric of each run's `score`.
         """
         chosen = ([run for run in self.list() if run.task == "training"] if runs is None
                   else [self.show(run) for run in runs])
@@ -397,7 +397,7 @@ class Runs:
         return self.wait(run, COMMAND_SECONDS)
 
     def resume(self, run: Run | int, *, without: Iterable[str] = (), savepoint: str | None = None) -> Run:
-        """Queues a suspended run again. It continues its open round, with the server optimizer's state.
+        """Continues a paused, suspended or refused run, with its open round and the server optimizer's state.
 
         Args:
             run: The run or its id.
@@ -481,7 +481,7 @@ class Runs:
                 self._remote.fetch_all(found)
             export_folder(found, result, target)
             if found.state not in ENDED:
-                warnings.warn(f"run {found.id} is {found.state}, so the folder has no model or result yet",
+                warnings.warn(f"run {found.id} is {found.phase}, so the folder has no model or result yet",
                               AnabranchWarning, stacklevel=2)
         if mlflow:
             tracking.to_mlflow(found, mlflow)

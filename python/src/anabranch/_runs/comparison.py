@@ -8,7 +8,7 @@ from typing import Any
 
 from anabranch._runs import provenance
 from anabranch._runs.run import Run
-from anabranch._runs.scores import SCORES, last_score, metrics_of, partial_network
+from anabranch._runs.scores import SCORES, last_score, metrics_of, partial_network, stored_score
 from anabranch.errors import AnabranchError
 
 FIXED = "round", "outcome", "version", "uploaded_bytes", "epsilon"  # the columns that are not site metrics
@@ -53,10 +53,15 @@ def compare(runs: Sequence[Run], metrics: Sequence[str]) -> list[Row]:
         raise AnabranchError(f"none of the runs has the metric {min(unknown)!r}. They have "
                              f"{', '.join(sorted(reported)) or 'no rounds'}")
     shown = metrics or [name for name in (*SCORES, "epsilon") if name in reported]
+    scored = dict.fromkeys(run.score["metric"] for run in runs if run.score and not metrics)
+    added = [name for name in scored if name not in (*shown, *FIXED)]
     table = []
     for run, own, own_reports, history, inputs in zip(runs, facts, reports, histories,
                                                       provenance.differences(runs), strict=True):
         last = newest(history)
+        versions = {name: _version(own_reports, name) for name in (*shown, *added) if name not in FIXED}
+        if (score := stored_score(run)) and score.name in versions:
+            last[score.name], versions[score.name] = score.value, score.version
         row = {
             "run": run.id, "app": run.app, "state": run.state, **{key: own.get(key) for key in differing},
             "rounds": sum(row["outcome"] == "COMPLETED" for row in history),
@@ -64,8 +69,10 @@ def compare(runs: Sequence[Run], metrics: Sequence[str]) -> list[Row]:
             "uploaded_bytes": sum(row["uploaded_bytes"] for row in history)}
         # Later columns follow those of release 0.3, which a program may read by position.
         later = {"downloaded_bytes": _downloaded(run, own_reports), "averaging": AVERAGING,
-                 **{f"{name}{VERSION}": _version(own_reports, name) for name in shown if name not in FIXED},
-                 "name": run.name, "tags": dict(run.tags), **inputs}
+                 **{f"{name}{VERSION}": versions[name] for name in shown if name not in FIXED},
+                 "name": run.name, "tags": dict(run.tags), **inputs, "phase": run.phase}
+        for name in added:
+            later |= {name: last.get(name), f"{name}{VERSION}": versions[name]}
         table.append(row | {key: value for key, value in later.items() if key not in row})
     return table
 

@@ -16,8 +16,8 @@ from anabranch._base.presence import exists
 from anabranch._base.tabulation import Lines, lines_of, table_cell
 from anabranch._runs import comparison, provenance
 from anabranch._runs.comparison import Row
-from anabranch._runs.run import Run
-from anabranch._runs.scores import SCORES
+from anabranch._runs.run import Run, explanation
+from anabranch._runs.scores import main_metrics, score_text
 
 FILE = "report.html"
 MAX_CURVES, MAX_POINTS, MAX_ROWS = 3, 400, 30
@@ -49,7 +49,7 @@ def write_report(folder: pathlib.Path, run: Run, rounds: Sequence[Row], site: st
     parts = [f"<h1>{_text(title)}</h1>", _note(scope) if site else "", _pairs(_facts(run)),
              "<h2>Sites and data</h2>", *_data(run, given),
              "<h2>Protection</h2>", _pairs(_protection(run, rounds, epsilon)),
-             "<h2>Results</h2>", *(_training(rounds, site) if run.task == "training"
+             "<h2>Results</h2>", *(_training(run, rounds, site) if run.task == "training"
                                    else _result(run, result)),
              "<h2>Settings</h2>", _settings(run)]
     page = (f'<!DOCTYPE html>\n<html lang="en">\n<meta charset="utf-8">\n<title>{_text(title)}</title>\n'
@@ -59,14 +59,15 @@ def write_report(folder: pathlib.Path, run: Run, rounds: Sequence[Row], site: st
 
 def _facts(run: Run) -> Iterable[tuple[str, object]]:
     return {
-        "Task": run.task, "State": ": ".join(filter(None, (run.state, run.reason))),
+        "Task": run.task, "State": ": ".join(filter(None, (run.phase, explanation(run)))),
         "Submitted": " ".join(filter(None, (run.submitted_at[:10], f"by {run.submitter}"))),
         "Ended": run.ended_at and f"{run.ended_at[:19]}Z",
         "Tags": ", ".join(f"{key}={value}".rstrip("=") for key, value in run.tags.items()),
         "Code": is_app(run.code) and f"{run.app}, SHA-256 {run.code}", "Initial weights": run.start_from,
         "Final model": run.task == "training" and run.digest
         and f"version {run.version}, digest {run.digest}",
-        "Best version": run.best_version, "Server release": ", ".join(run.server_releases)}.items()
+        "Best version": run.best_version, "Mean of site scores": score_text(run),
+        "Server release": ", ".join(run.server_releases)}.items()
 
 
 def _data(run: Run, given: Document) -> list[str]:
@@ -99,9 +100,9 @@ def _protection(run: Run, rounds: Sequence[Row], epsilon: str | None) -> Iterabl
             ("ε", epsilon or ("none: no differential privacy" if noise == "none" else "not known"))]
 
 
-def _training(rounds: Sequence[Row], site: str | None) -> list[str]:
+def _training(run: Run, rounds: Sequence[Row], site: str | None) -> list[str]:
     last = comparison.newest(rounds)
-    names = [name for name in SCORES if last.get(name) is not None]
+    names = [name for name in main_metrics(run) if last.get(name) is not None]
     if not names:
         return [_note("No scores were reported.")]
     curves = {name: [(row["round"], row[name]) for row in rounds

@@ -11,7 +11,7 @@ from anabranch._base import documents
 from anabranch._base.documents import Document
 from anabranch._base.presence import exists
 from anabranch._runs import analyses
-from anabranch._runs.run import Run
+from anabranch._runs.run import Run, explanation
 from anabranch._runs.scores import SCORES, metrics_of
 from anabranch._runs.weights import open_safetensors
 from anabranch._totals import layout_sums, outcomes, pooled_scores, sum_log
@@ -33,8 +33,8 @@ def result_of(run: Run, task: str) -> Document:
     if run.state != "finished":
         hint = ". A site of release 0.3 was offline at submission: submit the run again" * (
             OTHER_LAYOUT in run.reason)
-        reason = run.reason or f"wait for it with 'anabranch run show {run.id} --wait'"
-        raise AnabranchError(f"run {run.id} has no result ({run.state}): {reason}{hint}")
+        reason = explanation(run) or f"wait for it with 'anabranch run show {run.id} --wait'"
+        raise AnabranchError(f"run {run.id} has no result ({run.phase}): {reason}{hint}")
     file = run._file("result.json")
     if exists(file):
         stored = documents.read(file)

@@ -29,8 +29,8 @@ class Run:
         id: The run's number on its server.
         app: The app's name.
         code: The SHA-256 of the app's code.
-        state: "submitting", "queued", "running", "ending", "finished", "stopped" or "failed". A suspended run
-            is "failed", and has `resumable_until`.
+        state: "submitting", "queued", "running", "ending", "finished", "stopped" or "failed". A suspended or
+            refused run is "failed", and has `resumable_until`. `phase` tells them apart.
         reason: What the run is waiting for, or why it has ended.
         sites: A dict with the "state" and "detail" of each site, by site name.
         settings: The keys that the run sets or has inherited from the server.
@@ -46,8 +46,8 @@ class Run:
         folder: Where the server keeps the run. For a researcher, it is a temporary folder with the files that
             have been read so far.
         task: "training", "statistics", "evaluation" or "analysis".
-        resumable_until: Until when `Runs.resume` can continue a suspended run, in ISO 8601 format. It is None
-            for any other run.
+        resumable_until: Until when `Runs.resume` can continue a suspended or refused run, in ISO 8601 format.
+            It is None for any other run.
         flink: A dict with the "state" of the run's job in Flink, and its newest "exception" with the stack
             trace and the time, "exception_at". It is None if there is neither a job nor an exception.
         name: The name that it was submitted with, or None.
@@ -64,6 +64,16 @@ class Run:
         provenance: By site name, a dict with the site's "release", the versions of its "packages", its
             "rows", a keyed digest of its "data", and "data_changed" if that has changed during the run. The
             rows and the digest are None if the site withholds them.
+        phase: Like `state`, but it can also be "paused", "suspended" or "refused".
+        reason_code: The kind of `reason`, such as "awaiting-sites", or None; see docs/runs.md. Later releases
+            may add codes.
+        remedy: What to do about `reason`, or None.
+        problem: An error after which the server is trying again, or None.
+        completed_rounds: The number of completed rounds. This and the `score` are None until a server newer
+            than release 0.4 has opened the run.
+        score: For training, a dict with the "metric", whether "lower_is_better", and the "best" and "last"
+            mean of the sites' scores. Each of those has a "value", and the "version" that it describes, which
+            is None for the sites' own models or several versions. It is None until a site reports a score.
     """
 
     id: int
@@ -95,6 +105,12 @@ class Run:
     statistics: int | None = dataclasses.field(default=None, repr=False)
     server_releases: list[str] = dataclasses.field(default_factory=list, repr=False)
     provenance: dict[str, dict[str, Any]] = dataclasses.field(default_factory=dict, repr=False)
+    phase: str = ""
+    reason_code: str | None = dataclasses.field(default=None, repr=False)
+    remedy: str | None = None
+    problem: str | None = dataclasses.field(default=None, repr=False)
+    completed_rounds: int | None = dataclasses.field(default=None, repr=False)
+    score: dict[str, Any] | None = dataclasses.field(default=None, repr=False)
 
     def _file(self, name: str) -> pathlib.Path:
         """The path of one of the run's files, which need not exist."""
@@ -129,7 +145,7 @@ class Run:
         if version not in VERSIONS:
             raise AnabranchError(f"a run keeps the models {', '.join(VERSIONS)}, but not {version!r}")
         if self.state not in ENDED:
-            raise AnabranchError(f"run {self.id} is {self.state}, and its models are stored when it ends: "
+            raise AnabranchError(f"run {self.id} is {self.phase}, and its models are stored when it ends: "
                                  f"wait for it, or run 'anabranch run stop {self.id}'")
         file = self._file(f"{version}.safetensors")
         if not file.exists():
@@ -141,6 +157,13 @@ class Run:
         return file
 
 
+def explanation(run: Run) -> str:
+    """The reason with its remedy. A refusal is no fault, so what to change comes first."""
+    if not run.remedy:
+        return run.reason
+    return f"{run.remedy}; cause: {run.reason}" if run.phase == "refused" else f"{run.reason}; {run.remedy}"
+
+
 def read_run(folder: pathlib.Path) -> Run:
     fixed, status = documents.read(folder / "run.json"), documents.read(folder / "status.json")
     try:
@@ -150,11 +173,21 @@ def read_run(folder: pathlib.Path) -> Run:
         effective |= {key: value for key, value in fixed["settings"].items() if ".extra." in key}
         reason = f"{status['problem']}; retrying" if status["problem"] else status["reason"]
         until = status.get("resumableUntil") if status["state"] == "FAILED" else None
-        if until:
+        is_running = status["state"] == "RUNNING"
+        is_paused = is_running and bool(status.get("paused"))
+        # Servers up to release 0.4 store no phase.
+        phase = status.get("phase") or (
+            "suspended" if until else "paused" if is_paused else status["state"].lower())
+        if until and phase != "refused":
             reason += f"; the run is suspended, and 'anabranch run resume {fixed['id']}' works until {until}"
         if job := status.get("flink"):
             job = {"state": job["state"], "exception": job["exception"], "exception_at": job["exceptionAt"]}
-        is_running = status["state"] == "RUNNING"
+        if score := status.get("score"):
+            score = {"metric": score["metric"], "lower_is_better": score["lowerIsBetter"],
+                     **{which: {"value": score[which]["value"], "version": score[which].get("version")}
+                        for which in ("best", "last")}}
+        sites = {site: {key: status["sites"].get(site, unknown)[key] for key in unknown}
+                 for site in fixed["sites"]}
         if opened := status.get("round") if is_running else None:
             opened = {"number": opened["number"], "opened_at": opened["openedAt"],
                       "deadline": opened.get("deadline"), "waiting": opened.get("waiting", 0),
@@ -165,13 +198,14 @@ def read_run(folder: pathlib.Path) -> Run:
                        "data_changed": bool(own.get("dataChanged"))}
                 for site, own in status.get("provenance", {}).items()}
         return Run(
-            fixed["id"], fixed["app"], fixed["code"], status["state"].lower(), reason,
-            {site: status["sites"].get(site, unknown) for site in fixed["sites"]}, fixed["settings"],
+            fixed["id"], fixed["app"], fixed["code"], status["state"].lower(), reason, sites, fixed["settings"],
             effective, fixed["from"], fixed["federation"], fixed["submittedAt"], status["startedAt"],
             status["endedAt"], result.get("version"), result.get("digest"), result.get("bestVersion"), folder,
             fixed.get("task", "training"), until, job, status.get("name") or None, status.get("tags") or {},
-            is_running and bool(status.get("paused")), opened, status.get("downloadedBytes") or {},
+            is_paused, opened, status.get("downloadedBytes") or {},
             origin.get("submitter", OPERATOR), origin.get("statistics"), status.get("serverReleases", []),
-            used)
+            used, phase=phase, reason_code=status.get("reasonCode"), remedy=status.get("remedy") or None,
+            problem=status["problem"] or None, score=score,
+            completed_rounds=status.get("rounds", 0) if "phase" in status else None)
     except (KeyError, TypeError, AttributeError) as problem:
         raise AnabranchError(f"{folder} is damaged ({problem!r}): restore it from a backup") from None

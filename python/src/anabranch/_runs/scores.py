@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from anabranch._base.documents import Document
+from anabranch._base.tabulation import table_cell
 from anabranch._runs.run import Run
 
 SCORES = "heldOutAuc", "heldOutAccuracy", "heldOutScore", "heldOutLoss", "accuracy", "loss"
@@ -56,11 +57,37 @@ def last_score(reports: Sequence[Document], name: str) -> Score | None:
     return None if report is None else Score(name, report["metrics"][name], version_scored(report, name))
 
 
-def overview(run: Run) -> tuple[int, Score | None]:
-    """Returns the number of completed rounds and the last of the main scores.
+def stored_score(run: Run, which: str = "last") -> Score | None:
+    """The last or the best score as the server has computed it."""
+    return Score(run.score["metric"], **run.score[which]) if run.score else None
 
-    It parses as few reports as it can, because a list of runs would otherwise read their whole history.
-    """
+
+def with_version(value: float | None, version: int | None) -> str:
+    return table_cell(value) + ("" if version is None else f" (version {version})")
+
+
+def score_text(run: Run) -> str | None:
+    last, best = stored_score(run), stored_score(run, "best")
+    if not (last and best):
+        return None
+    return (f"{last.name} {with_version(last.value, last.version)}, "
+            f"best {with_version(best.value, best.version)}")
+
+
+def main_metrics(run: Run) -> list[str]:
+    """The metric of the run's score, and then the usual ones."""
+    return list(dict.fromkeys([run.score["metric"], *SCORES] if run.score else SCORES))
+
+
+def overview(run: Run) -> tuple[int, Score | None]:
+    """Returns the number of completed rounds and the last score."""
+    if run.completed_rounds is None:
+        return _overview_of_reports(run)
+    return run.completed_rounds, stored_score(run)
+
+
+def _overview_of_reports(run: Run) -> tuple[int, Score | None]:
+    """For a server up to release 0.4. It parses few reports, because a list of runs calls it for each."""
     lines = run._report_lines()
     completed = sum(found[1] == b"COMPLETED" for found in map(_OUTCOME.search, lines) if found)
     # The rounds of an evaluation have a mean of site scores, which would be taken for its pooled score.
