@@ -64,7 +64,8 @@ def test_text_stays_text_in_tables_and_csv(state, capsys):
 
 def test_an_ending_run_states_the_error_of_its_site_once(runs):
     sites = {name: {"state": "failed", "detail": "KeyError"} for name in ("site-1", "site-10")}
-    run = dataclasses.replace(runs.list()[0], state="ending", phase="ending", reason="site-10: KeyError", sites=sites)
+    run = dataclasses.replace(runs.list()[0], state="ending", phase="ending", reason="site-10: KeyError",
+                              sites=sites)
     assert state_of(run) == "ending: site-10: KeyError; site-1 failed with KeyError"
 
 

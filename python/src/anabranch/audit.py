@@ -29,6 +29,7 @@ from anabranch._audit.audit_step import ARRAYS, Mixing, State, Step
 from anabranch._audit.bands import Doubles
 from anabranch._base.printable import encodable
 from anabranch._runs.audited import invitation_to
+from anabranch._transport.access import AccessDenied
 from anabranch._transport.cluster import Record
 from anabranch.codec import Transform, UpdateEncoder, changed
 from anabranch.codec._directions import inflated
@@ -234,11 +235,12 @@ class Auditor:
             return "the job reports that it left segments unchanged, after a wrong mask or a lost record"
         if not report["contributions"]:
             return "its report omits the list of updates to limit its size"
-        if missing := self.missing(report):
-            if self._sealed and missing.startswith("the update") and kind_of(plan) != "plain":
+        if found := self._missing(report):
+            kind, missing = found
+            if self._sealed and kind == "update" and kind_of(plan) != "plain":
                 return f"updates are {kind_of(plan)}: pass the job's private key with --key"
-            if not missing.startswith("the update"):
-                return f"{missing} {'are' if 'directions' in missing else 'is'} no longer available"
+            if kind != "update":
+                return f"{missing} {'are' if kind == 'directions' else 'is'} no longer available"
             return (f"{missing} is not on the topic, or {self._unreadable}" if self._unreadable
                     else f"{missing} was deleted: set kafka.keep-updates to true to keep updates")
         if self._uses_updates(report):
@@ -306,26 +308,31 @@ class Auditor:
 
     def missing(self, report: Fields) -> str | None:
         """What a round needs and the topics do not hold."""
+        found = self._missing(report)
+        return found[1] if found else None
+
+    def _missing(self, report: Fields) -> tuple[str, str] | None:
+        """Returns the kind of record, and its description."""
         plan = plan_id(report)
         if plan not in self.opened or plan not in self.closed:
-            return "an announcement"
+            return "announcement", "an announcement"
         noise = self.opened[plan]["plan"]["training"]["noise"]
         if noise and noise["by"] == "JOB":
-            return "the job's noise"
+            return "noise", "the job's noise"
         for segment in self.trained(report):
             index, (old, new) = segment["index"], self.versions(report, segment)
             if (index, old) not in self.model:
-                return f"version {old} of block {segment['block']}"
+                return "model", f"version {old} of block {segment['block']}"
             if self.is_encoded(report, segment) and (index, old, new) not in self.changes:
-                return f"the delta from version {old} of block {segment['block']} to version {new}"
+                return "delta", f"the delta from version {old} of block {segment['block']} to version {new}"
         if (block := self._directions.first_missing(self.opened[plan], self.manifest)) is not None:
-            return f"the directions of block {block}"
+            return "directions", f"the directions of block {block}"
         if self._uses_updates(report) or Terms.of(self.opened[plan]["plan"]):
             for contribution in report["contributions"] + _unselected(report):
                 if answer(report, contribution) not in self.updates:
-                    return f"the update of {contribution['clientId']}"
+                    return "update", f"the update of {contribution['clientId']}"
             if kind_of(self.opened[plan]["plan"]) == "masked" and self._lacks_answers(report):
-                return "the answer of an unmasking server"
+                return "answer", "the answer of an unmasking server"
         return None
 
     def _lacks_answers(self, report: Fields) -> bool:
@@ -544,9 +551,7 @@ def main() -> None:
     try:
         auditor = Auditor(Topics(options.invitation), key=key, expected_rule=options.rule,
                           expected_optimizer=options.optimizer)
-    except AnabranchError as problem:
-        if "denies access" not in str(problem):
-            raise
+    except AccessDenied:
         print("the brokers deny access. The auditor reads updates and reports, which a site's invitation does "
               "not permit: pass the operator's, such as operator.invite in the folder of 'serve'",
               file=sys.stderr)

@@ -38,10 +38,9 @@ from anabranch.join import Result, join
 from anabranch._server.jvm import Jvm
 from anabranch.methods import ClientMethod, by_name
 from anabranch._model.model import model_of
-from anabranch._wire.notices import Notice
+from anabranch._wire.notices import Notice, SiteNotice
 from anabranch.privacy.floor import PrivacyFloor
 from anabranch.privacy.model_key import ModelKey
-from anabranch.privacy.update import CLIPPED_AT_SITE
 from anabranch.simulation.progress import Watchdog
 from anabranch.publish import describe, write
 from anabranch._base.randomness import exclusive, secret, seeded
@@ -232,7 +231,7 @@ def site_samples(samples: Mapping[str, int] | Sequence[int] | None, sites: Colle
 
 def say_if_local(notice: Notice, console: Console) -> None:
     """Prints a notice that the job does not know of. Commentary prints the others."""
-    if notice.message.startswith(CLIPPED_AT_SITE):
+    if isinstance(notice, SiteNotice):
         console.say(str(notice))
 
 

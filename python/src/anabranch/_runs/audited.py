@@ -14,10 +14,10 @@ def invitation_to(name: str, state: str | None) -> Invitation:
     """Raises AnabranchError unless the run has had a job, and still has its topics with its updates."""
     run = Runs(state).show(name)
     if run.state in ENDED and not run.resumable_until:
-        raise AnabranchError(f"run {run.id} has ended ({run.state}), and the server does not keep its "
+        raise AnabranchError(f"run {run.id} has ended ({run.phase}), and the server does not keep its "
                              "topics: audit a run while it is running or paused")
     if not run.started_at:
-        raise AnabranchError(f"run {run.id} has not started ({run.state}): "
+        raise AnabranchError(f"run {run.id} has not started ({run.phase}): "
                              f"'anabranch run show {run.id}' says what it waits for")
     if run.effective_settings.get("kafka.keep-updates") == "false":
         raise AnabranchError(f"run {run.id} deletes its updates after each round: to audit a run, submit it "

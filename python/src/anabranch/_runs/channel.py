@@ -5,7 +5,6 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
-import re
 import secrets
 import threading
 import time
@@ -17,6 +16,7 @@ from confluent_kafka import KafkaError, KafkaException
 
 from anabranch._base import documents
 from anabranch._base.documents import Document
+from anabranch._transport.access import AccessDenied, TopicMissing
 from anabranch._transport.cluster import MAX_TRANSFER_SECONDS, Cluster, Record
 from anabranch._wire.signature import HEADER, Signer
 from anabranch.errors import AnabranchError, Away
@@ -84,8 +84,7 @@ class Channel:
                 raise Unanswered(f"the server does not answer, so it may not be running: {away}") from None
             except BaseException as problem:
                 self.close()
-                if isinstance(problem, AnabranchError) and re.search("has no topic|denies access",
-                                                                     str(problem)):
+                if isinstance(problem, (AccessDenied, TopicMissing)):
                     raise AnabranchError(
                         f"the server does not know {self._invitation.client} as a researcher or viewer: the "
                         "invitation has been revoked or is a site's, or run-manager has not been "

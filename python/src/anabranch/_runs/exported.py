@@ -29,7 +29,7 @@ from anabranch._model.model import model_of
 from anabranch._model.wrappers import unwrap
 from anabranch._runs.app_predictions import matched
 from anabranch._runs.run import ENDED, Run, read_run
-from anabranch._runs.weights import load_weights, open_safetensors
+from anabranch._runs.weights import MissingTensors, load_weights, open_safetensors
 from anabranch._totals.scored_table import Predictions
 from anabranch._totals.summary import as_frame
 from anabranch.errors import AnabranchError
@@ -176,8 +176,8 @@ def _statistics_of(run: Run) -> documents.Document | None:
 def _load(model: Any, file: pathlib.Path, code: AppCode) -> None:
     try:
         load_weights(model, file, str(file), (), whole=True)
-    except AnabranchError as problem:
-        if " lacks " in str(problem) and code.publish_options().get("local"):
+    except MissingTensors as problem:
+        if code.publish_options().get("local"):
             raise AnabranchError(f"{problem}. The app keeps them at each site, so use a folder from "
                                  "'anabranch site export'") from None
         raise

@@ -198,9 +198,10 @@ def read_run(folder: pathlib.Path) -> Run:
                        "data_changed": bool(own.get("dataChanged"))}
                 for site, own in status.get("provenance", {}).items()}
         return Run(
-            fixed["id"], fixed["app"], fixed["code"], status["state"].lower(), reason, sites, fixed["settings"],
-            effective, fixed["from"], fixed["federation"], fixed["submittedAt"], status["startedAt"],
-            status["endedAt"], result.get("version"), result.get("digest"), result.get("bestVersion"), folder,
+            fixed["id"], fixed["app"], fixed["code"], status["state"].lower(), reason, sites,
+            fixed["settings"], effective, fixed["from"], fixed["federation"], fixed["submittedAt"],
+            status["startedAt"], status["endedAt"], result.get("version"), result.get("digest"),
+            result.get("bestVersion"), folder,
             fixed.get("task", "training"), until, job, status.get("name") or None, status.get("tags") or {},
             is_paused, opened, status.get("downloadedBytes") or {},
             origin.get("submitter", OPERATOR), origin.get("statistics"), status.get("serverReleases", []),

@@ -16,6 +16,10 @@ from anabranch._model.views import as_array
 from anabranch.errors import AnabranchError, AnabranchWarning
 
 
+class MissingTensors(AnabranchError):
+    """A file lacks tensors that the model trains."""
+
+
 def open_safetensors(file: pathlib.Path, framework: str) -> Any:
     safetensors = importlib.import_module("safetensors")
     try:
@@ -51,6 +55,6 @@ def load_weights(module: Any, file: pathlib.Path, source: str, local: Collection
     trained = {name for name, kind in model.types().items() if kind in AVERAGED}
     if fresh := trained - loaded - model.frozen() - matching(model, local):
         if whole:
-            raise AnabranchError(f"{source} lacks {some(sorted(fresh))}, which the app's model trains")
+            raise MissingTensors(f"{source} lacks {some(sorted(fresh))}, which the app's model trains")
         warnings.warn(f"{source} lacks {some(sorted(fresh))}, so they start from the app's initial values",
                       AnabranchWarning, stacklevel=4)

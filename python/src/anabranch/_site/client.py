@@ -23,7 +23,7 @@ from anabranch._methods.method_run import MethodRun, needs_run, requested
 from anabranch._methods.method_store import MethodStore
 from anabranch.methods import ClientMethod, by_name
 from anabranch._transport.model_wait import ModelWait
-from anabranch._wire.notices import Notice
+from anabranch._wire.notices import Notice, SiteNotice
 from anabranch._site.outbox import each_record
 from anabranch.privacy.floor import PrivacyFloor
 from anabranch.privacy.protector import Protector
@@ -543,7 +543,7 @@ class Client:
         clipped = self._writer.write(announcement, plan, encoder, trained, received, run, tensors)
         if clipped:  # the job cannot see this in a masked or encrypted update
             self.listener.say(f"round {plan['round']}: {clipped}")
-            self._note(Notice(plan["round"], self.me, "CLIPPED", clipped))
+            self._note(SiteNotice(plan["round"], self.me, "CLIPPED", clipped))
 
     def close(self) -> None:
         """Ends what goes on in the background."""

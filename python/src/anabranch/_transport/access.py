@@ -9,6 +9,7 @@ from confluent_kafka import KafkaError
 
 from anabranch._transport.local_login import local_login
 from anabranch._transport.tokens import Tokens
+from anabranch.errors import AnabranchError
 from anabranch.invitation import TOKEN_ENDPOINT, Invitation
 
 NOT_PERMITTED = {KafkaError.TOPIC_AUTHORIZATION_FAILED, KafkaError.CLUSTER_AUTHORIZATION_FAILED,
@@ -17,6 +18,14 @@ NO_TOKEN = "Failed to acquire SASL OAUTHBEARER token"
 # librdkafka reports the body of the response, not its status. These are OAuth's error codes.
 TOKEN_REFUSED = re.compile(
     "invalid_(client|grant|request|scope)|unauthorized_client|unsupported_grant_type|access_denied")
+
+
+class AccessDenied(AnabranchError):
+    """The brokers accept the login, but do not permit the request."""
+
+
+class TopicMissing(AnabranchError):
+    """The brokers do not know a topic, and are not just starting."""
 
 
 def kafka_settings(invitation: Invitation) -> dict[str, str]:

@@ -14,7 +14,8 @@ from confluent_kafka import (
     OFFSET_BEGINNING, OFFSET_END, Consumer, KafkaError, KafkaException, Message, Producer, TopicPartition)
 
 from anabranch._transport.access import (
-    callback_settings, is_rejected_login, is_token_outage, kafka_settings, refusal_message)
+    NOT_PERMITTED, AccessDenied, TopicMissing, callback_settings, is_rejected_login, is_token_outage,
+    kafka_settings, refusal_message)
 from anabranch._transport.renewal import Renewal, replacement_settings
 from anabranch._transport.token_source import callback_for
 from anabranch._transport.tokens import tokens_of
@@ -142,7 +143,8 @@ class Cluster:
         """AnabranchError if the brokers have refused to let this client in."""
         self._route.require_access()
         if self._refusal:
-            raise AnabranchError(refusal_message(self._refusal, self.brokers, self._settings))
+            kind = AccessDenied if self._refusal.code() in NOT_PERMITTED else AnabranchError
+            raise kind(refusal_message(self._refusal, self.brokers, self._settings))
 
     def away(self, what: str = "") -> Exception:
         """What to raise where no answer has come."""
@@ -167,7 +169,7 @@ class Cluster:
             self._refusal = error
             self.require_access()
         if error.code() in UNKNOWN and not self._may_be_starting():
-            return AnabranchError(
+            return TopicMissing(
                 f"the cluster at {self.brokers} has no topic {topic or error.str()}: the federation is "
                 "not set up there yet (anabranch topics create), or has another name")
         if error.code() not in NO_ANSWER or not self._trouble:

@@ -32,6 +32,12 @@ class Notice(NamedTuple):
         return f"round {self.round}, {self.site}: {self.message}"
 
 
+class SiteNotice(Notice):
+    """A notice that the site has written itself, and that the job does not know of."""
+
+    __slots__ = ()
+
+
 class Inbox:
     """Collects the notices in announcement headers. Announcements repeat them, so it filters those."""
 
