@@ -12,6 +12,7 @@ import anabranch.protocol.codec.MalformedUpdateException;
 import anabranch.protocol.json.JsonRecords;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.ClientCheckIn;
+import anabranch.protocol.message.Deliveries;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.RoundProgress;
 import anabranch.protocol.message.RoundReport;
@@ -141,7 +142,7 @@ final class FederationView {
     sites.take(report);
     try {
       ObjectNode read = (ObjectNode) JSON.readTree(JsonRecords.encode(report));
-      abridge(read.path("deliveries"));
+      abridge(read.path("deliveries"), report.deliveries());
       read.remove("aggregation");
       read.put("advice", report.advice())
           .put("counted", report.contributions().size())
@@ -161,14 +162,14 @@ final class FederationView {
   static String abridged(RoundProgress progress) {
     try {
       JsonNode read = JSON.readTree(JsonRecords.encode(progress));
-      abridge(read.path("deliveries"));
+      abridge(read.path("deliveries"), progress.deliveries());
       return read.toString();
     } catch (IOException e) {
       throw new UncheckedIOException(e);
     }
   }
 
-  private static void abridge(JsonNode deliveries) {
+  private static void abridge(JsonNode deliveries, Deliveries source) {
     List<String> shown = new ArrayList<>();
     for (JsonNode group : deliveries) {
       if (group.path("clientIds") instanceof ArrayNode names) {
@@ -180,6 +181,9 @@ final class FederationView {
     }
     if (deliveries.path("details") instanceof ObjectNode details) {
       details.retain(shown);
+    }
+    if (deliveries instanceof ObjectNode all) {
+      all.putPOJO("revokedIds", source.revoked().stream().filter(shown::contains).toList());
     }
   }
 

@@ -103,6 +103,13 @@ final class SiteDirectory {
 
     /** Why it did not deliver in the last round that selected it; null if it did. */
     private Answer problem;
+
+    private long problemRound;
+
+    void setProblem(long round, Status status, String detail) {
+      problem = new Answer(status, "round " + round + ": " + detail);
+      problemRound = round;
+    }
   }
 
   private final Map<String, Site> sites = new HashMap<>();
@@ -268,8 +275,9 @@ final class SiteDirectory {
       boolean hadTime = deadline != null && !report.timing().closedAt().isBefore(deadline);
       answersOf(report.deliveries())
           .forEach((name, answer) -> closed(name, answer, report.round(), hadTime, earliest));
-      Answer left = new Answer(Status.MISSING, "round " + report.round() + ": " + Deliveries.LEFT);
-      report.deliveries().left().forEach(name -> site(name).problem = left);
+      for (String name : report.deliveries().left()) {
+        site(name).setProblem(report.round(), Status.MISSING, Deliveries.LEFT);
+      }
     }
     boolean trained =
         report.outcome() == RoundOutcome.COMPLETED && !report.contributions().isEmpty();
@@ -288,14 +296,13 @@ final class SiteDirectory {
 
   private void closed(String name, Answer answer, long round, boolean hadTime, long time) {
     Site site = answer.status() == Status.SELECTED ? site(name) : seen(name, time);
-    String prefix = "round " + round + ": ";
     if (answer.status() == Status.DELIVERED) {
       site.problem = null;
     } else if (answer.status() == Status.REJECTED || answer.status() == Status.SKIPPED) {
-      site.problem = new Answer(answer.status(), prefix + answer.detail());
+      site.setProblem(round, answer.status(), answer.detail());
     } else if (hadTime) {
       String arrived = answer.status() == Status.SELECTED ? "no update" : answer.detail();
-      site.problem = new Answer(Status.MISSING, prefix + arrived + " by the deadline");
+      site.setProblem(round, Status.MISSING, arrived + " by the deadline");
     }
   }
 
@@ -407,9 +414,7 @@ final class SiteDirectory {
       return new Answer(Status.LEFT, site.problem == null ? "" : site.problem.detail());
     }
     if (site.problem != null) {
-      boolean explained =
-          site.missed != null
-              && site.problem.detail().startsWith("round " + site.missed.round() + ":");
+      boolean explained = site.missed != null && site.missed.round() == site.problemRound;
       return explained
           ? new Answer(site.problem.status(), site.problem.detail() + " · " + site.missed.message())
           : site.problem;

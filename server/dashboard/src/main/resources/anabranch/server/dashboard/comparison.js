@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Overlays the curves of the selected runs, and shows what differs. Names and metrics are only ever set as text.
 
-const PREFERRED = ["heldOutAuc", "heldOutAccuracy", "heldOutScore", "heldOutLoss", "accuracy", "loss"];
 const MOST_METRICS = 100;
 
 let chosenMetric = null;
@@ -47,7 +46,8 @@ function drawDifferences(shown) {
 
 function drawCurves(shown) {
   const reported = new Set(shown.flatMap(roundsOf).flatMap(round => Object.keys(round.metrics)));
-  const names = [...new Set([...PREFERRED.filter(name => reported.has(name)), ...reported])].slice(0, MOST_METRICS);
+  const preferred = [...shown.map(run => run.score?.metric), ...MEASURES.keys()];
+  const names = [...new Set([...preferred.filter(name => reported.has(name)), ...reported])].slice(0, MOST_METRICS);
   const metric = names.includes(chosenMetric) ? chosenMetric : names[0];
   d3.select("#metrics").selectAll("button").data(names).join("button").text(name => name)
     .attr("aria-pressed", name => name === metric).on("click", (_, name) => { chosenMetric = name; draw(); });

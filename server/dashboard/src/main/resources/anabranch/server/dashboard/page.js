@@ -1,10 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Names and notes come from clients: they are only ever set as text.
 
-const MEASURES = [
-  ["heldOutAuc", "AUC"], ["heldOutAccuracy", "accuracy"], ["heldOutScore", "score"], ["heldOutLoss", "loss"],
-  ["accuracy", "training accuracy"], ["loss", "training loss"],
-];
 const ENDS = ["folded", "late", "surplus", "duplicate", "rejected", "expired", "open"];
 const ALONE = "Thin lines: local-only training. Shaded: mean gain from federating.";
 const LOOK_MILLIS = 700;
@@ -58,10 +54,10 @@ function plot(id, height, lines, format, gain = []) {
 }
 
 const has = (report, metric) => Object.hasOwn(report.metrics, metric);
-const metricName = key => new Map(MEASURES).get(key) ?? key;
+const metricName = key => MEASURES.get(key) ?? key;
 
 function metricFormat(key) {
-  const known = key === undefined || new Map(MEASURES).has(key);
+  const known = key === undefined || MEASURES.has(key);
   const name = key === undefined ? view.tested.name : metricName(key);
   return d3.format(!known ? ".4~g" : name.endsWith("accuracy") ? ".1%" : ".3f");
 }
@@ -97,8 +93,8 @@ function learning() {
   }
   // By a third of the updates at least, so that no single one decides.
   const reported = view.rounds.flatMap(round => round.contributions.length ? round.contributions : round.counted ? [round] : []);
-  const key = chosenMetric ?? [...MEASURES.map(([each]) => each), ...latestMetrics().keys()]
-    .find(each => !BOOKKEEPING.test(each) && d3.mean(reported, one => has(one, each)) >= 1 / 3) ?? MEASURES[1][0];
+  const key = chosenMetric ?? globalThis.runPage?.run?.score?.metric ?? [...MEASURES.keys(), ...latestMetrics().keys()]
+    .find(each => !BOOKKEEPING.test(each) && d3.mean(reported, one => has(one, each)) >= 1 / 3) ?? "heldOutAccuracy";
   const name = metricName(key);
   const version = round => round.modelVersion - (round.outcome === "COMPLETED");
   // An evaluation has asked more clients than the round that trains on from the same version.

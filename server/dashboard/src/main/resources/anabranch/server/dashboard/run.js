@@ -68,11 +68,12 @@ globalThis.runPage = {
   drawButtons(run) {
     const isRunning = run.state === "RUNNING", trains = run.task === "training";
     // A paused run may have given its slot to another, and then waits in the queue.
-    const isPaused = !hasEnded(run) && view.now?.state === "PAUSED", isEnding = Boolean(this.outlook(run));
+    const isPaused = stateOf(run) === "paused" || !hasEnded(run) && view.now?.state === "PAUSED";
+    const isEnding = Boolean(this.outlook(run));
     d3.select("#pause").property("disabled", !isRunning || view.now?.state !== "RUNNING" || isEnding);
-    d3.select("#resume").property("disabled", !isPaused && !isEnding && !isSuspended(run));
+    d3.select("#resume").property("disabled", !isPaused && !isEnding && !isResumable(run));
     d3.selectAll("#rollback, #finish").property("hidden", !trains).property("disabled", !isRunning);
-    d3.select("#stop").property("hidden", false).property("disabled", hasEnded(run) && !isSuspended(run));
+    d3.select("#stop").property("hidden", false).property("disabled", hasEnded(run) && !isResumable(run));
     d3.select("#download").property("hidden", !trains)
       .property("disabled", hasEnded(run) ? !run.models.includes("final") : !view.download?.available);
     d3.select("#download-best").property("hidden", !run.models.includes("best"));
@@ -82,7 +83,7 @@ globalThis.runPage = {
     if ("isOwn" in run) {
       d3.selectAll("#pause, #rollback, #finish").property("hidden", true);
       d3.selectAll("#stop, #resume").property("hidden", !run.isOwn);
-      d3.select("#resume").property("disabled", !isSuspended(run));
+      d3.select("#resume").property("disabled", !isPaused && !isResumable(run));
     }
   },
 };

@@ -13,7 +13,7 @@ function scoreColumn(title, which) {
   return {
     title, minor: which === "last", descending: true,
     text: run => metricOf(run) && formatScore(scoreOf(run, which)),
-    note: run => run.score ? `${run.score.metric}, version ${run.score[which].version}` : metricOf(run),
+    note: run => run.score?.[which].version == null ? metricOf(run) : `${run.score.metric}, version ${run.score[which].version}`,
     // Scores of different metrics cannot be compared. Within a metric, descending puts the best first.
     group: metricOf,
     key: run => metricOf(run) && scoreOf(run, which) * (run.score?.lowerIsBetter ? -1 : 1),

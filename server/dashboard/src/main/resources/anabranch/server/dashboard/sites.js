@@ -4,6 +4,8 @@
 const SLOW_ROUND_MILLIS = 5000;
 const MOST_WAITING = 8;
 const SITE_ORDER = ["offline", "never connected", "unknown", "online", "revoked"];
+/** Replaces the reasons that name the same sites as the list below them, by reason code. */
+const WITHOUT_SITES = new Map([["awaiting-sites", ""], ["sites-lost", "too few sites are left"]]);
 
 /** Lower for a run that needs the operator more; null for one that needs nothing. */
 function urgency(run) {
@@ -20,9 +22,8 @@ function drawWaiting(runs) {
     .join(enter => enter.append("li").html("<a></a><span></span><dl></dl>"))
     .attr("class", run => isSuspended(run) || run.problem ? "rejected" : urgency(run) < 3 ? "missing" : null);
   setText(items.select("a").attr("href", run => pageOf(run.id)), titleOf);
-  // The reason names the same sites as the list below it.
   setText(items.select("span"), run => run.round ? openRoundOf(run) : [stateOf(run),
-    run.problem || (obstacles(run).length ? run.reason.replace(/^waiting for .*\(.*|(?<=^too \w+ sites [\w ]+):.*/, "") : run.reason),
+    run.problem || (obstacles(run).length && WITHOUT_SITES.has(run.reasonCode) ? WITHOUT_SITES.get(run.reasonCode) : explanation(run)),
   ].filter(Boolean).join(": "));
   const cells = items.select("dl").selectChildren().data(run => {
     const sites = obstacles(run), more = (run.round?.waiting ?? sites.length) - MOST_SITES;

@@ -4,14 +4,13 @@
 
 const FILTER_FROM = 10; // clients
 const SILENT_AFTER = 3; // rounds
-const REVOKED = "its key was revoked during the round"; // Deliveries.REVOKED
 
 const ago = time => frozen ? new Date(time).toLocaleString() : `${duration(-until(time))} ago`;
 
 /** Gives the revoked clients, which the job counts as refused, a group of their own. */
 function withRevoked(deliveries) {
   const { count: refused = 0, clientIds = [] } = deliveries.refused;
-  const revoked = clientIds.filter(name => deliveries.details[name] === REVOKED);
+  const revoked = clientIds.filter(name => deliveries.revokedIds?.includes(name));
   return {
     ...deliveries,
     refused: { count: refused - revoked.length, clientIds: clientIds.filter(name => !revoked.includes(name)) },

@@ -7,9 +7,12 @@ const WILLING = ["ready", "running", "finished", "stopped", "left out"];
 const NO_CODE = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
 
 const color = index => d3.schemeTableau10[index % 10];
-const isSuspended = run => run.state === "FAILED" && Boolean(run.resumableUntil);
+/** Whether it is suspended or refused, and still has its checkpoint. */
+const isResumable = run => run.state === "FAILED" && Boolean(run.resumableUntil);
 const hasEnded = run => ["FINISHED", "STOPPED", "FAILED"].includes(run.state);
-const stateOf = run => isSuspended(run) ? "suspended" : run.paused ? "paused" : run.state.toLowerCase();
+/** A status that release 0.4 or earlier has written has no phase. */
+const stateOf = run => run.phase ?? (isResumable(run) ? "suspended" : run.paused ? "paused" : run.state.toLowerCase());
+const isSuspended = run => stateOf(run) === "suspended";
 const hasCode = run => run.code !== NO_CODE;
 const titleOf = run => run.name ? `Run ${run.id}: ${run.name}` : `Run ${run.id}`;
 const tagsOf = run => Object.entries(run.tags ?? {}).map(([key, value]) => value ? `${key}=${value}` : key);
@@ -26,9 +29,15 @@ function openRoundOf({ round }) {
   return `round ${round.number} has been open for ${since(round.openedAt)}, and ${round.delivered} of ${round.selected} sites have delivered. It waits for:`;
 }
 
+/** The reason with its remedy. A refusal is no fault, so what to change comes first. */
+function explanation(run) {
+  const reason = run.problem ? `${run.problem}; retrying` : run.reason;
+  return !run.remedy ? reason : stateOf(run) === "refused" ? `${run.remedy}; cause: ${reason}` : `${reason}; ${run.remedy}`;
+}
+
 /** What the run waits for, or why it has ended. */
 function details(run) {
-  const reason = run.problem ? `${run.problem}; retrying` : run.reason;
+  const reason = explanation(run);
   const named = obstacles(run).slice(0, MOST_SITES).map(([name, why]) => `${name} (${why})`);
   if (run.round?.waiting > named.length) named.push(`${run.round.waiting - named.length} more`);
   const round = run.round?.waiting && `round ${run.round.number} has waited ${since(run.round.openedAt)} for ${named.join(", ")}`;

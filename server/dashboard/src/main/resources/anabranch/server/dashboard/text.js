@@ -1,6 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Times and text for all pages.
 
+/** The labels of the usual metrics, the preferred one first. */
+const MEASURES = new Map([
+  ["heldOutAuc", "AUC"], ["heldOutAccuracy", "accuracy"], ["heldOutScore", "score"], ["heldOutLoss", "loss"],
+  ["accuracy", "training accuracy"], ["loss", "training loss"],
+]);
+
 let clockOffset = 0;
 
 /** Deadlines and last-seen times are on the server's clock. Its Date header has whole seconds. */
