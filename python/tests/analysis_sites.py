@@ -58,8 +58,9 @@ def defined(given):
 def sums_of(sites, given, limits=None, analyze=None):
     """Returns the outcome, on which the sites and a replay without data must agree, and the sums."""
     analysis, sums = defined(given), []
-    steps = [kinds.start(analysis, kinds.rows_of(each, analysis), limits or Limits(), analyze)
-             for each in sites.values()]
+    by_site = limits if isinstance(limits, dict) else dict.fromkeys(sites, limits or Limits())
+    steps = [kinds.start(analysis, kinds.rows_of(each, analysis), by_site[name], analyze)
+             for name, each in sites.items()]
     while steps[0].request:
         sums.append(added([each.request for each in steps]))
         for each in steps:

@@ -121,7 +121,6 @@ def test_a_few_rows_of_all_sites_stop_the_run_before_their_values_are_sent(sites
     (SHARED, Limits(8), "min_events of at least 8"),
     (SHARED | {"min_events": 2}, Limits(), "min_events of at least 5"),
     (SHARED, Limits(2), "a time with fewer than 2 events or censored rows"),
-    (CURVES, Limits(10), "a time and group with fewer than 10"),
     (TREES, Limits(10), "'died' sets fewer than 10")])
 def test_a_site_keeps_its_own_small_cells(analysis, limits, message):
     asked = Analysis.of(analysis)

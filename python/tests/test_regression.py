@@ -259,7 +259,8 @@ def test_times_that_were_recorded_on_the_grid_need_no_note():
 def test_follow_up_ends_at_the_last_time():
     sites = {"a": pd.DataFrame({"t": [0.3, 0.3, 0.5, 9, 9], "e": ["yes", "no", "yes", "yes", "no"]})}
     found = fitted(sites, {"kind": "kaplan-meier", "time": "t", "event": "e",
-                           "categories": {"e": ["no", "yes"]}, "times": {"every": 0.1, "until": 1}})
+                           "categories": {"e": ["no", "yes"]}, "times": {"every": 0.1, "until": 1}},
+                   NO_LIMITS)
     assert found.table[["time", "events", "censored"]].to_numpy().tolist() == [
         [0.3, 1, 1], [0.5, 1, 0], [1, 0, 2]]
     assert found.logrank is None and found.medians == {"all": None}

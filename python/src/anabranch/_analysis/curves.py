@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 
 import numpy as np
 
+from anabranch._analysis import curve_bounds
 from anabranch._analysis.definition import Analysis
 from anabranch._analysis.distributions import chi2_tail, critical_value
 from anabranch._base.documents import Document
@@ -14,14 +15,20 @@ from anabranch._base.vectors import Array
 
 LARGE_SHARE = 0.2  # of the events, at one time
 LEAST_TIES, LEAST_ERROR = 10, 0.01  # below these, chance outweighs the effect of a grid
+MOST_STEPS = 1000  # of a curve of grouped times, besides those at its counts
 
 
-def report(analysis: Analysis, fit: Document) -> Document:
-    events, censored = np.array(fit["events"], float), np.array(fit["censored"], float)
-    at_risk = np.cumsum((events + censored)[:, ::-1], axis=1)[:, ::-1]
-    table, overview = [], []
-    for group, *own in zip(fit["groups"], at_risk, events, censored, strict=True):
-        curve = _curve(np.array(analysis["times"]), *own)
+def report(analysis: Analysis, fit: Document, grouped_sites: Sequence[str] = ()) -> Document:
+    sent = _with_at_risk(fit["censored"], fit["events"])
+    estimated = _with_at_risk(*fit["grouping"]["spread"]) if "grouping" in fit else sent
+    at_risk, events, censored = estimated
+    grid, table, overview = np.array(analysis["times"]), [], []
+    bounds = curve_bounds.Bounds(grid, fit) if "grouping" in fit else None
+    for index, group in enumerate(fit["groups"]):
+        own = sent[:, index]
+        curve = _curve(grid, own, estimated[:, index], is_spread=bounds is not None)
+        if bounds:
+            curve = bounds.added_to(curve, index)
         table += [{"group": group, **row} for row in curve]
         overview.append({"group": group, "rows": int(own[0][0]), "events": int(own[1].sum()),
                          "median": median(curve), "median low": median(curve, "low"),
@@ -38,8 +45,18 @@ def report(analysis: Analysis, fit: Document) -> Document:
         facts.append(["times", f"rounded up to the grid, so up to {step} later"])
         is_delayed = any(_is_delayed(each, steps) for each in overview)
         notes = _coarse_grid(step, at_risk, events, censored, is_delayed)
-    return {"table": table, "overview": overview, "logrank": test, "facts": facts, "notes": notes,
-            "title": f"Kaplan-Meier estimate of {analysis['event']} by {analysis['time']}"}
+    found = {"table": table, "overview": overview, "logrank": test, "facts": facts, "notes": notes,
+             "title": f"Kaplan-Meier estimate of {analysis['event']} by {analysis['time']}"}
+    if bounds:
+        found |= {"grouped_sites": list(grouped_sites), "bounds": bounds.by_group,
+                  "facts": facts + bounds.facts(), "notes": bounds.notes(grouped_sites, bool(test)) + notes}
+    return found
+
+
+def _with_at_risk(censored: Sequence[Sequence[float]], events: Sequence[Sequence[float]]) -> Array:
+    """Returns the rows at risk, the events and the censored rows, each by group and time."""
+    leaving = np.array([events, censored], float)
+    return np.array([np.cumsum(leaving.sum(axis=0)[:, ::-1], axis=1)[:, ::-1], *leaving])
 
 
 def median(curve: Sequence[Document], column: str = "survival") -> float | None:
@@ -73,23 +90,28 @@ def _coarse_grid(step: str, at_risk: Array, events: Array, censored: Array, is_d
             f"can have delayed a median and its interval by up to {step}{raised}: choose finer times"]
 
 
-def _curve(times: Array, at_risk: Array, events: Array, censored: Array) -> list[Document]:
+def _curve(times: Array, sent: Array, estimated: Array, is_spread: bool) -> list[Document]:
     """The intervals use Greenwood's variance on the log-log scale."""
-    times, at_risk, events, censored = (each[events + censored > 0]
-                                        for each in (times, at_risk, events, censored))
+    is_followed, is_shown = sent[0] > 0, sent[1] + sent[2] > 0
+    if is_spread:  # the curve also falls between the counts
+        is_shown[::-(-len(times) // MOST_STEPS)] = True
+    at_risk, events, _ = estimated[:, is_followed]
     survival = np.cumprod(1 - events / at_risk)
     with np.errstate(all="ignore"):
         spread = np.sqrt(np.cumsum(events / (at_risk * (at_risk - events)))) / -np.log(survival)
+        # A fraction of an event would give an interval that reaches 0.
+        spread = np.where(np.cumsum(events) < 1, np.minimum(spread, 1), spread)
         low, high = (np.where(survival % 1 > 0, survival ** np.exp(sign * critical_value(0.05) * spread),
                               survival) for sign in (1, -1))
-    columns = {"time": times, "at_risk": at_risk.astype(int), "events": events.astype(int),
-               "censored": censored.astype(int), "survival": survival, "low": low, "high": high}
+    shown = np.flatnonzero(is_shown & is_followed)
+    columns = {"time": times, **dict(zip(("at_risk", "events", "censored"), sent.astype(int), strict=True)),
+               "survival": survival, "low": low, "high": high}
     return [dict(zip(columns, row, strict=True))
-            for row in zip(*(each.tolist() for each in columns.values()), strict=True)]
+            for row in zip(*(each[shown].tolist() for each in columns.values()), strict=True)]
 
 
 def _log_rank(at_risk: Array, events: Array) -> Document | None:
-    rows, ended = np.maximum(at_risk.sum(axis=0), 1), events.sum(axis=0)
+    rows, ended = np.where(at_risk.any(axis=0), at_risk.sum(axis=0), 1), events.sum(axis=0)
     share, weight = at_risk / rows, ended * (rows - ended) / np.maximum(rows - 1, 1)
     informative = np.flatnonzero((share * (1 - share)) @ weight > 0)[1:]  # the first follows from the rest
     if not len(informative):

@@ -34,7 +34,8 @@ def report(analysis: Analysis, outcome: Document, sites: Sequence[str]) -> Docum
     if raised := fit.get("dropped", [0, 0])[1]:
         known["notes"].append(f"{raised} of the sites dropped only a few incomplete rows and reported their "
                               "privacy.min_cell instead, so the number of dropped rows is too high")
-    own = _REPORTS[analysis.kind](analysis, fit)
+    own = (_kaplan_meier(analysis, fit, outcome.get("grouped", [])) if analysis.kind == KAPLAN_MEIER
+           else _REPORTS[analysis.kind](analysis, fit))
     return known | {"fit": fit} | own | {"notes": known["notes"] + own.get("notes", [])}
 
 
@@ -144,8 +145,8 @@ def _merged_times(analysis: Analysis, fit: Document) -> tuple[list[list[Any]], l
             ["estimated shift from the exact times", f"{shift:.2f} standard errors"]], notes
 
 
-def _kaplan_meier(analysis: Analysis, fit: Document) -> Document:
-    found = curves.report(analysis, fit)
+def _kaplan_meier(analysis: Analysis, fit: Document, grouped_sites: Sequence[str]) -> Document:
+    found = curves.report(analysis, fit, grouped_sites)
     return found | {"facts": [*_rows(fit), *found["facts"]]}
 
 
@@ -173,4 +174,4 @@ def _app(analysis: Analysis, fit: Document) -> Document:
             "table": [{"name": name, "value": str(each)} for name, each in value.items()]}
 
 
-_REPORTS = {GLM: _glm, COX: _cox, KAPLAN_MEIER: _kaplan_meier, BOOSTING: _boosting, APP: _app}
+_REPORTS = {GLM: _glm, COX: _cox, BOOSTING: _boosting, APP: _app}

@@ -150,11 +150,19 @@ class RegressionResult(AnalysisResult):
 class SurvivalResult(AnalysisResult):
     """The result of `kaplan-meier`. Its `table` has each group's curve with a 95% interval.
 
+    If sites have grouped times, the table also has the columns "exact_min" and "exact_max". The curve of the
+    exact rows is between them at each time of the grid, from that row until the next one.
+
     Attributes:
         medians: The median survival time of each group, or None where the curve stays above one half.
         median_intervals: The limits of each median's 95% interval, with None for one that is not reached.
         logrank: A dict with the "statistic", "df" and "pvalue" of the log-rank test. It is None unless two
             groups can be compared.
+        grouped_sites: The names of the sites that have grouped times to keep their `privacy.min_cell`.
+        error_bounds: For each group that has a curve, the most by which it can differ from that of the exact
+            rows at any time of the grid. It is empty unless sites have grouped times.
+        median_bounds: For the same groups, the earliest and the latest that the median of the exact rows can
+            be, with None for a limit that is not reached.
     """
 
     def __init__(self, document: Document) -> None:
@@ -166,6 +174,11 @@ class SurvivalResult(AnalysisResult):
         self.median_intervals: dict[str, tuple[float | None, float | None]] = {
             group: (median(curve, "low"), median(curve, "high")) for group, curve in curves.items()}
         self.logrank: dict[str, float] | None = document["logrank"]
+        self.grouped_sites: list[str] = document.get("grouped_sites", [])
+        bounds = document.get("bounds", {})
+        self.error_bounds: dict[str, float] = {group: own["error"] for group, own in bounds.items()}
+        self.median_bounds: dict[str, tuple[float | None, float | None]] = {
+            group: (own["earliest median"], own["latest median"]) for group, own in bounds.items()}
 
 
 class BoostingResult(AnalysisResult):
