@@ -12,13 +12,13 @@ import pytest
 from test_site_rules import glm, permission, query
 from test_standing_site import site as supervised  # noqa: F401
 
-from anabranch import AnabranchError
+from anabranch import AnabranchError, PrivacyFloor
 from anabranch._analysis.definition import KINDS, Analysis
 from anabranch._apps import permissions, scaffold
 from anabranch._apps.site_config import SiteConfig
 from anabranch._base import documents
 from anabranch._commands.site_command import site as site_command
-from anabranch._daemon import question_text, run_process
+from anabranch._daemon import analysis_runs, question_text, run_process
 from anabranch._daemon.gate import RUNNING, UNAPPROVED, UNAPPROVED_RUN
 from anabranch._daemon.question_text import words_of
 from anabranch._daemon.supervisor import Supervisor
@@ -322,6 +322,21 @@ def test_a_changed_pooled_limit_restarts_an_analysis_and_statistics(hospital):
         assert hospital.statuses() == [RUNNING] * 3
     assert [(task["task"], task["min_cell"], task["min_pooled_cell"]) for task in hospital.started[3:]] == [
         ("analysis", None, 20), ("statistics", 20, None)]
+
+
+@pytest.mark.parametrize("limit, rows", [("min_cell", None), ("min_pooled_cell", 60)])
+def test_a_site_that_groups_a_curve_keeps_its_row_count(hospital, monkeypatch, limit, rows):
+    """The count minus the curve's rows would be a small group that the site has left out."""
+    (table := hospital.site.home / "train.csv").write_text(
+        "days,relapse\n" + "".join(f"{day},{day % 2}\n" for day in range(1, 61)))
+    hospital.configure(permission(columns="all", kinds="[kaplan-meier]"), more=f"privacy.{limit}: 5")
+    curve = Analysis.of({"kind": "kaplan-meier", **SURVIVAL, "times": range(61)})
+    hospital.ask("analysis", curve.run_input())
+    assert hospital.statuses() == [RUNNING]
+    monkeypatch.setattr(analysis_runs.AnalysisSite, "take_part", lambda *_: 1 / 0)
+    with pytest.raises(ZeroDivisionError):
+        analysis_runs.analyze(None, table.parent, hospital.started[0], {"train": table}, PrivacyFloor(), None)
+    assert documents.read(table.with_name("inputs.json"))["rows"] == rows
 
 
 def test_check_shows_the_permissions_and_their_faults(hospital):

@@ -9,7 +9,7 @@ import time
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
-from anabranch._analysis import kinds
+from anabranch._analysis import kaplan_meier, kinds
 from anabranch._analysis.definition import APP, Analysis
 from anabranch._analysis.limits import Limits
 from anabranch._analysis.own_analysis import Analyze
@@ -56,7 +56,8 @@ def analyze(invitation: Invitation, folder: pathlib.Path, task: Document, paths:
     rows = kinds.rows_of(paths[analysis.dataset], analysis, limit)
     limits = Limits(task["min_cell"], is_masked, task.get("min_pooled_cell"))
     site = AnalysisSite(analysis, rows, limits, floor.min_rows, generator, require_budget)
-    is_secret = is_masked or len(rows) < (limits.min_cell or limits.min_pooled or 1)
+    is_secret = (is_masked or kaplan_meier.is_grouped(analysis, rows, limits)
+                 or len(rows) < (limits.min_cell or limits.min_pooled or 1))
     provenance.note_inputs(folder, [analysis.dataset], read_at, None if is_secret else len(rows))
     outcome = site.take_part(invitation, folder / "state", floor, Console())
     document = report(analysis, outcome, site.cohort)
