@@ -4,13 +4,13 @@ package anabranch.udf.round;
 import anabranch.protocol.message.Assignment;
 import anabranch.protocol.message.Ledger;
 import anabranch.protocol.message.Plan;
+import anabranch.protocol.message.PreferredMetrics;
 import anabranch.protocol.message.StageMovement;
 import anabranch.udf.round.ledger.ReceivedBytes;
 import anabranch.udf.round.lifecycle.OpenRound;
 import anabranch.udf.round.lifecycle.Phase;
 import anabranch.udf.status.RoundProgress;
 import java.util.LinkedHashMap;
-import java.util.List;
 import java.util.Map;
 import java.util.function.Supplier;
 import java.util.function.ToDoubleFunction;
@@ -23,10 +23,6 @@ import java.util.function.ToLongFunction;
  * other threads, so none walks through a collection.
  */
 public final class CoordinatorGauges {
-
-  /** What clients measure of the global model, and of their own while they train. */
-  private static final List<String> MEASURED =
-      List.of("heldOutAccuracy", "heldOutAuc", "heldOutScore", "heldOutLoss", "accuracy", "loss");
 
   private CoordinatorGauges() {}
 
@@ -93,7 +89,7 @@ public final class CoordinatorGauges {
     gauges.put("lambda", () -> ofNewestAssignment(state, Assignment::lambda));
     gauges.put("gamma", () -> ofNewestAssignment(state, Assignment::gamma));
     gauges.put("requiredMemory", () -> ofNewestAssignment(state, Assignment::requiredMemoryBytes));
-    for (String name : MEASURED) {
+    for (String name : PreferredMetrics.NAMES) {
       gauges.put(name, () -> coordinator.newestMetrics().getOrDefault(name, Double.NaN));
     }
     gauges.put("nhsicStage", () -> state.stages().newestNhsicStage());

@@ -2,6 +2,7 @@
 package anabranch.udf.status;
 
 import anabranch.protocol.message.Deliveries;
+import anabranch.protocol.message.PreferredMetrics;
 import anabranch.protocol.message.RoundReport;
 import anabranch.protocol.model.Block;
 import java.math.BigDecimal;
@@ -21,8 +22,6 @@ import java.util.stream.Stream;
  */
 record RoundTexts(List<Block> blocks, int stages, String stopMetric) {
 
-  private static final List<String> SCORES =
-      List.of("heldOutAccuracy", "heldOutAuc", "heldOutScore", "heldOutLoss", "accuracy", "loss");
   private static final MathContext DIGITS = new MathContext(4);
   private static final int MAX_BLOCK_NAMES = 8;
   private static final int MAX_CLIENT_NAMES = 20;
@@ -119,7 +118,8 @@ record RoundTexts(List<Block> blocks, int stages, String stopMetric) {
         metrics.keySet().stream()
             .filter(name -> name.startsWith("heldOut") && !name.equals("heldOutSamples"))
             .sorted();
-    return Stream.concat(Stream.concat(Stream.ofNullable(stopMetric), SCORES.stream()), heldOut)
+    return Stream.of(Stream.ofNullable(stopMetric), PreferredMetrics.NAMES.stream(), heldOut)
+        .flatMap(names -> names)
         .distinct()
         .filter(metrics::containsKey)
         .limit(MAX_SCORES)
