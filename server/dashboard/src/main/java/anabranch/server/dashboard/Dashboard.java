@@ -244,13 +244,12 @@ public final class Dashboard implements AutoCloseable {
     try {
       RunSource.Location run = runs.locate(id);
       if (reads) {
-        sendState(exchange, runViews.of(id, run), path);
+        sendState(exchange, runViews.of(id, runs), path);
       } else if (stops) {
         runs.stop(id);
         send(exchange, HttpURLConnection.HTTP_OK, "text/plain", "stopped");
-      } else if (!run.isLive() && path.equals("/resume")) {
-        runs.resume(id);
-        send(exchange, HttpURLConnection.HTTP_OK, "text/plain", "queued");
+      } else if (path.equals("/resume")) {
+        resume(exchange, id, run);
       } else {
         controlRun(exchange, id, run, path);
       }
@@ -262,9 +261,24 @@ public final class Dashboard implements AutoCloseable {
     }
   }
 
+  /** Only the manager can resume a run that has no job, as a paused one that has given way. */
+  private void resume(HttpExchange exchange, int id, RunSource.Location run) throws IOException {
+    try {
+      runs.resume(id);
+    } catch (IllegalArgumentException e) {
+      if (!run.isLive()) {
+        throw e;
+      }
+      // The job may be about to pause or finish after its open round.
+      control(exchange, run.topics(), "/resume");
+      return;
+    }
+    send(exchange, HttpURLConnection.HTTP_OK, "text/plain", run.isLive() ? "resumed" : "queued");
+  }
+
   private void controlRun(HttpExchange exchange, int id, RunSource.Location run, String path)
       throws IOException {
-    if (!run.trains() && !path.equals("/pause") && !path.equals("/resume")) {
+    if (!run.trains() && !path.equals("/pause")) {
       throw new IllegalArgumentException("run %d trains no model".formatted(id));
     }
     if (run.isLive() && !path.startsWith("/model/")) {

@@ -52,7 +52,7 @@ public interface RunSource {
   void stop(int run) throws IOException;
 
   /**
-   * @throws IllegalArgumentException unless the run is suspended
+   * @throws IllegalArgumentException unless the run is paused, suspended or refused
    */
   void resume(int run) throws IOException;
 }

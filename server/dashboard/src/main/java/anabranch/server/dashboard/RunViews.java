@@ -28,6 +28,9 @@ final class RunViews implements AutoCloseable {
   /** A browser may poll only once a minute in a hidden tab. */
   private static final Duration UNUSED = Duration.ofSeconds(90);
 
+  /** A reader of a deleted topic logs a warning with each fetch, also if no page asks for it. */
+  private static final Duration CHECK = Duration.ofMillis(200);
+
   private static final class Open {
     private FederationView view;
 
@@ -55,7 +58,8 @@ final class RunViews implements AutoCloseable {
     timer = Executors.newSingleThreadScheduledExecutor(factory);
   }
 
-  synchronized FederationView of(int run, RunSource.Location location) throws IOException {
+  synchronized FederationView of(int run, RunSource source) throws IOException {
+    RunSource.Location location = source.locate(run);
     Path reports = location.reports();
     boolean hasFile = !location.isLive() && Files.exists(reports);
     String origin =
@@ -72,7 +76,7 @@ final class RunViews implements AutoCloseable {
         found.followers = found.view.followers().stream().<Future<?>>map(threads::submit).toList();
       }
       open.put(run, found);
-      closeLater(run, found);
+      checkLater(run, found, source);
     }
     found.usedAt = System.nanoTime();
     if (open.size() > MAX_VIEWS) {
@@ -91,15 +95,30 @@ final class RunViews implements AutoCloseable {
     }
   }
 
-  private void closeLater(int run, Open view) {
-    timer.schedule(() -> closeIfUnused(run, view), UNUSED.toSeconds(), TimeUnit.SECONDS);
+  private void checkLater(int run, Open view, RunSource source) {
+    Duration delay = view.followers.isEmpty() ? UNUSED : CHECK;
+    timer.schedule(() -> check(run, view, source), delay.toMillis(), TimeUnit.MILLISECONDS);
   }
 
-  private synchronized void closeIfUnused(int run, Open view) {
-    if (System.nanoTime() - view.usedAt < UNUSED.toNanos()) {
-      closeLater(run, view);
-    } else if (open.remove(run, view)) {
-      view.close();
+  private synchronized void check(int run, Open view, RunSource source) {
+    // Unlike a lookup by key, this does not count as a use.
+    if (!open.containsValue(view)) {
+      return;
+    }
+    boolean isUsed = System.nanoTime() - view.usedAt < UNUSED.toNanos();
+    if (isUsed && (view.followers.isEmpty() || isLive(run, source))) {
+      checkLater(run, view, source);
+    } else {
+      close(run);
+    }
+  }
+
+  private static boolean isLive(int run, RunSource source) {
+    try {
+      return source.locate(run).isLive();
+    } catch (IOException | IllegalArgumentException e) {
+      // It is deleted or damaged, which its page reports.
+      return false;
     }
   }
 
