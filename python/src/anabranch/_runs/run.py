@@ -159,8 +159,8 @@ class Run:
 
 def explanation(run: Run) -> str:
     """The reason with its remedy. A refusal is no fault, so what to change comes first."""
-    if not run.remedy:
-        return run.reason
+    if not (run.reason and run.remedy):
+        return run.reason or run.remedy or ""
     return f"{run.remedy}; cause: {run.reason}" if run.phase == "refused" else f"{run.reason}; {run.remedy}"
 
 

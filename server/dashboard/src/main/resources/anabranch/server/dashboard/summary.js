@@ -32,7 +32,7 @@ function openRoundOf({ round }) {
 /** The reason with its remedy. A refusal is no fault, so what to change comes first. */
 function explanation(run) {
   const reason = run.problem ? `${run.problem}; retrying` : run.reason;
-  return !run.remedy ? reason : stateOf(run) === "refused" ? `${run.remedy}; cause: ${reason}` : `${reason}; ${run.remedy}`;
+  return stateOf(run) === "refused" ? [run.remedy, reason].filter(Boolean).join("; cause: ") : [reason, run.remedy].filter(Boolean).join("; ");
 }
 
 /** What the run waits for, or why it has ended. */
