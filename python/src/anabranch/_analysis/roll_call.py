@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The first sum of a run from version 2 on. It tells which sites have no complete row, and nothing else."""
+"""The first sum of a run from version 2 on. It tells which sites have no complete row, or group times."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from anabranch._base.shareable import ShareableError
 from anabranch._totals.digits import FEWEST_MASKED
 from anabranch.privacy.exact_sums import Runs, integers
 
-HAS_ROWS, IS_EMPTY = 1, 2
+HAS_ROWS, IS_EMPTY, IS_GROUPED = 1, 2, 3  # the last from version 3 on
 
 
 def sums_of(analysis: Analysis) -> int:
@@ -19,17 +19,25 @@ def sums_of(analysis: Analysis) -> int:
     return int(analysis.version > 1)
 
 
-def request(cohort: Sequence[str], site: str, has_rows: bool) -> Request:
-    own = HAS_ROWS if has_rows else IS_EMPTY
+def request(cohort: Sequence[str], site: str, has_rows: bool, is_grouped: bool = False) -> Request:
+    own = IS_GROUPED if is_grouped else HAS_ROWS if has_rows else IS_EMPTY
     return Request("whether the site has a complete row",
                    [counts([own * (name == site) for name in sorted(cohort)])])
 
 
 def empty_sites(runs: Runs, cohort: Sequence[str]) -> list[str]:
+    return _answering(IS_EMPTY, runs, cohort)
+
+
+def grouped_sites(runs: Runs, cohort: Sequence[str]) -> list[str]:
+    return _answering(IS_GROUPED, runs, cohort)
+
+
+def _answering(wanted: int, runs: Runs, cohort: Sequence[str]) -> list[str]:
     answers, = integers(runs, [counts([0] * len(cohort))])
-    if not set(answers.tolist()) <= {HAS_ROWS, IS_EMPTY}:
+    if not set(answers.tolist()) <= {HAS_ROWS, IS_EMPTY, IS_GROUPED}:
         raise ShareableError("a sum lacks some of the run's sites: submit the analysis again")
-    return [name for name, answer in zip(sorted(cohort), answers, strict=True) if answer == IS_EMPTY]
+    return [name for name, answer in zip(sorted(cohort), answers, strict=True) if answer == wanted]
 
 
 def require_enough(empty: Sequence[str], cohort: Sequence[str], is_masked: bool) -> None:

@@ -7,7 +7,7 @@ import functools
 import pathlib
 from collections.abc import Callable, Mapping
 
-from anabranch._analysis import kinds, roll_call
+from anabranch._analysis import kaplan_meier, kinds, roll_call
 from anabranch._analysis.definition import Analysis
 from anabranch._analysis.limits import Limits
 from anabranch._analysis.own_analysis import Analyze
@@ -62,12 +62,14 @@ class AnalysisSite:
             _require_rows(max(rows.dropped, 1), min_rows, "the table")
         self._has_rows, self._first = bool(len(rows)), roll_call.sums_of(analysis)
         self._empty: list[str] = []
+        self._grouped: list[str] = []
+        self.is_grouped = kaplan_meier.is_grouped(analysis, rows, limits)
         self._start = functools.partial(kinds.start, analysis, rows, limits, analyze)
         self._table, self._replay, self._after_step = rows.digest(), self._start(), after_step
 
     def take_part(self, invitation: Invitation, folder: pathlib.Path, floor: PrivacyFloor, console: Console
                   ) -> Document:
-        """Returns the "result" or the "error" at the end of the run, and the "empty" sites."""
+        """Returns the "result" or the "error" at the end of the run, and the "empty" and "grouped" sites."""
         self._folder, self._name = folder, str(invitation.client)
         self._is_masked = floor.protection == "masked"
         with client_for(invitation, folder, self, of_totals(floor), console) as client:
@@ -77,7 +79,7 @@ class AnalysisSite:
                                      "and resume the run, or submit the analysis again")
             self._follow(client.sums(client.take_part()))
         outcome = self._replay.outcome or {"error": "the run was ended before its sums were complete"}
-        return outcome | {"empty": self._empty}
+        return outcome | {"empty": self._empty, "grouped": self._grouped}
 
     @property
     def cohort(self) -> list[str]:
@@ -94,7 +96,7 @@ class AnalysisSite:
         if self._replay.sites not in (0, len(plan["cohort"])):
             raise ShareableError("a sum lacks some of the run's sites: submit the analysis again")
         is_roll_call = len(sums) < self._first
-        request = (roll_call.request(self.cohort, self._name, self._has_rows) if is_roll_call
+        request = (roll_call.request(self.cohort, self._name, self._has_rows, self.is_grouped) if is_roll_call
                    else self._replay.request)
         if request is None:
             raise SitOut("the analysis is complete")
@@ -115,6 +117,7 @@ class AnalysisSite:
     def _follow(self, sums: Sums) -> None:
         if self._first and len(sums) and self.cohort:
             self._empty = roll_call.empty_sites(sums[0], self.cohort)
+            self._grouped = roll_call.grouped_sites(sums[0], self.cohort)
             roll_call.require_enough(self._empty, self.cohort, self._is_masked)
         count = max(len(sums) - self._first, 0)
         if count < self._replay.sums:  # the server was restored from a backup

@@ -42,11 +42,13 @@ def decode(run: Run) -> Document:
     archive = Archive.read(run._file("app.tar").read_bytes(), run.code) if analysis.kind == APP else None
     completed = [each for each in run.reports() if each["outcome"] == "COMPLETED"]
     sums, cohort = stored_sums(run), completed[-1]["cohort"]["clientIds"] if completed else []
-    empty = [site for runs in itertools.islice(sums, roll_call.sums_of(analysis))
-             for site in roll_call.empty_sites(runs, cohort)]
+    named: Document = {}
+    for runs in itertools.islice(sums, roll_call.sums_of(analysis)):
+        named = {"empty": roll_call.empty_sites(runs, cohort),
+                 "grouped": roll_call.grouped_sites(runs, cohort)}
     with generator_of(archive, extra_of(run.settings)) as analyze:
         outcome = kinds.replay(analysis, sums, analyze)
-    return report(analysis, outcome | {"empty": empty}, cohort)
+    return report(analysis, outcome | named, cohort)
 
 
 def replay_analysis(folder: str | os.PathLike[str]) -> AnalysisResult:
