@@ -5,10 +5,10 @@ import tracemalloc
 
 import numpy as np
 import pytest
-from analysis_sites import CATEGORIES, added, fitted, pd, sums_of, tables
+from analysis_sites import CATEGORIES, added, defined, fitted, pd, sums_of, tables
 
 from anabranch import AnabranchError
-from anabranch._analysis import design, kinds, program
+from anabranch._analysis import design, isolation, kinds, program
 from anabranch._analysis.definition import Analysis
 from anabranch._analysis.limits import Limits
 from anabranch._apps.analyses import read_analysis
@@ -118,12 +118,12 @@ def test_a_few_rows_of_all_sites_stop_the_run_before_their_values_are_sent(sites
     (GLM, PLAIN, "fewer than 12 complete rows, which 4 coefficients need without protection.kind=masked"),
     (GLM | {"terms": ["ward"]}, Limits(10), r"'ward\[T.surgical\]' sets fewer than 10 .*privacy.min_cell"),
     (SHARED, PLAIN, "a shared baseline needs protection.kind=masked"),
-    (SHARED, Limits(8), "min_events of at least 8"),
+    (SHARED, Limits(min_pooled=8), "min_events of at least 8"),
     (SHARED | {"min_events": 2}, Limits(), "min_events of at least 5"),
-    (SHARED, Limits(2), "a time with fewer than 2 events or censored rows"),
+    (SHARED | {"version": 2}, Limits(2), "a time with fewer than 2 events or censored rows"),
     (TREES, Limits(10), "'died' sets fewer than 10")])
 def test_a_site_keeps_its_own_small_cells(analysis, limits, message):
-    asked = Analysis.of(analysis)
+    asked = defined(analysis)
     with pytest.raises(AnabranchError, match=message):
         kinds.start(asked, kinds.rows_of(tables(2)["clinic"], asked), limits)
 
@@ -180,12 +180,12 @@ def test_a_wrong_opt_in_is_explained(config, message, tmp_path):
 
 
 def test_a_diverged_state_and_a_missing_site_are_detected():
-    asked = Analysis.of(GLM)
+    asked = defined(GLM | {"version": 2})
 
     def started():
         return [kinds.start(asked, kinds.rows_of(each, asked), Limits()) for each in tables(4).values()]
 
-    _, sums = sums_of(tables(4), GLM)
+    _, sums = sums_of(tables(4), GLM | {"version": 2})
     steps, changed = started(), [words.copy() for words in sums[1]]
     changed[3][0] ^= 1  # a word of the first column's sum
     for site, each in enumerate(steps):
@@ -237,6 +237,7 @@ def test_text_stays_text_in_a_csv_file_and_a_summary(tmp_path):
              "categories": {"grade": ["low", "middle", "high"]}}])
 def test_the_memory_of_each_row_is_accounted(analysis, monkeypatch):
     monkeypatch.setattr(design, "CHUNK_VALUES", 2000)
+    monkeypatch.setattr(isolation, "CHUNK_VALUES", 2000)
     monkeypatch.setattr(table_reading, "CHUNK_CELLS", 2000)
     rows, asked = tables(8, {"none": 0, "a": 0, "b": 20_000})["b"], Analysis.of(analysis)
     rows["days"] += np.linspace(0, 0.5, len(rows))  # without ties, a stratum has the most times

@@ -15,17 +15,18 @@ from anabranch._analysis.definition import Analysis
 from anabranch._analysis.design import Design
 from anabranch._analysis.limits import Limits
 from anabranch._analysis.program import WIDE_BITS, FitError, as_floats
+from anabranch._analysis.site import AnalysisSite
 
 lifelines = pytest.importorskip("lifelines")
 TERMS = ["arm", "age", "marker"]
 
 
-def shared(rows, every=7, sites=3, terms=TERMS, **more):
+def shared(rows, every=7, sites=3, terms=TERMS, limits=None, **more):
     rows = rows.sample(frac=1, random_state=0)
     cuts = (len(rows) * np.linspace(0, 1, sites + 1) ** 2).astype(int)
     return fitted({f"site-{index}": rows[cuts[index]:cuts[index + 1]] for index in range(sites)}, {
         "kind": "cox", "time": "days", "event": "died", "terms": terms, "baseline": "shared",
-        "times": {"every": every, "until": max(every, rows["days"].max())}, **more})
+        "times": {"every": every, "until": max(every, rows["days"].max())}, **more}, limits)
 
 
 def exact_fit(rows, terms):
@@ -198,3 +199,32 @@ def test_the_estimate_of_the_shift_leaves_out_a_row_that_would_stand_alone():
     rows = cohort(np.random.default_rng(6), 400, 0, resolution=100).query("days <= 400").copy()
     rows.iloc[0, rows.columns.get_loc("days")] = 350
     assert shared(rows, 100, sites=1)._fit["shifts"] == [0, 0, 0]
+
+
+def test_a_site_with_min_cell_groups_its_times_and_sends_no_small_count():
+    rows = cohort(np.random.default_rng(8), 900, 0.3)
+    found = shared(rows, 1, limits=Limits(10))
+    assert found._fit["grouped"] == 3 and distance(found, rows) < 0.5
+    analysis = Analysis.of(found._document["analysis"])
+    cells = next(cox.program(analysis, kinds.rows_of(rows[:100], analysis), Limits(10))).parts[0].values
+    sites = [AnalysisSite(analysis, kinds.rows_of(rows, analysis), each) for each in (Limits(10), Limits())]
+    assert [each.is_grouped for each in sites] == [True, False]
+    assert cells[cells > 0].min() >= 10
+    assert cells.reshape(2, -1).sum(axis=1).tolist() == np.bincount(rows[:100]["died"]).tolist()
+
+
+def test_grouped_times_leave_the_fit_close_to_that_on_the_exact_times_or_it_warns():
+    random, silent = np.random.default_rng(95), []
+    for _ in range(count := size(8, full=150)):
+        rows = cohort(random, random.integers(900, 3000), random.choice([0.3, 0.6]), 1,
+                      random.choice([0, 1, 2.5]), random.choice(["random", "at the end", "early", "by arm"]))
+        every = max(random.choice([1, 7, 30]), np.ceil(rows["days"].max() / 19_000))
+        try:
+            found = shared(rows, every, limits=Limits(random.choice([5, 10, 20])))
+        except AnabranchError as problem:  # the smallest site has too few events
+            assert "sets fewer than" in str(problem)
+            continue
+        if not any("may have moved" in note for note in found.notes):
+            silent.append(distance(found, rows))
+    print(f"{len(silent)} of {count} cases have no warning, and are at most {max(silent):.2f} errors off")
+    assert max(silent) < 0.5

@@ -10,8 +10,10 @@ import numpy as np
 from anabranch._analysis.bins import binned, feature_names, features, find_edges
 from anabranch._analysis.definition import BINARY, MAX_COLUMNS, MULTICLASS, REGRESSION, Analysis
 from anabranch._analysis.design import scales
+from anabranch._analysis.disclosure import Check, column_of
 from anabranch._analysis.limits import Limits
 from anabranch._analysis.program import WIDE_BITS, FitError, Program, Request, as_floats, counts, reals
+from anabranch._analysis.relations import View
 from anabranch._analysis.rows import Memory, Rows
 from anabranch._analysis.tree import Splitter, Tree
 from anabranch._base.documents import Document
@@ -106,8 +108,13 @@ class _Boosting:
         labels = np.bincount(y.astype(np.intp), minlength=classes) if classes else np.zeros(0)
         limits.require_own(name, labels)
         limits.require_own("validation_fraction", len(self._y) - len(y))
-        sizes, labels = yield Request("numbers of rows", [
-            counts([len(y), len(self._y) - len(y), *limits.dropped(self._rows.dropped)]), counts(labels)])
+        # Histograms show single rows of any feature, so the rules protect only the outcome.
+        check = Check(self._analysis, limits)
+        views = [] if classes else [View([], [column_of(name, y.astype(float))], np.arange(len(y)))]
+        check.require_own(*views)
+        sizes, labels, *levels = yield Request("numbers of rows", [
+            counts([len(y), len(self._y) - len(y), *limits.dropped(self._rows.dropped)]), counts(labels),
+            *(check.parts(*views) if views else [])])
         rows, held_out, *self._dropped = sizes.tolist()
         self._pooled_training, self._pooled_held_out = rows, held_out
         limits.require_rows(1, pooled=rows)
@@ -119,6 +126,7 @@ class _Boosting:
             if labels.max() == rows:
                 raise FitError(f"{name} has the same value in all rows, so there is nothing to fit")
             return float(np.float32(labels[1] / rows)) if self._objective == BINARY else 0.5, [unit, unit]
+        yield from check.require_pooled(levels, *views)
         (mean, deviation), = yield from scales(iter([(name, y.astype(float))]), rows)
         # Boosting never raises the sum of squares, which bounds the sum of the gradients' magnitudes.
         bound = 2 * rows * (deviation + abs(mean) * 2.0**-23)

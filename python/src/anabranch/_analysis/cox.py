@@ -3,17 +3,21 @@
 
 from __future__ import annotations
 
+import dataclasses
 from collections.abc import Callable
 
 import numpy as np
 
-from anabranch._analysis.definition import Analysis
+from anabranch._analysis.definition import SHARED_COX, Analysis
 from anabranch._analysis.design import Design, regressors
+from anabranch._analysis.disclosure import column_of
+from anabranch._analysis.grouped_baseline import change_if_ungrouped, grouped
 from anabranch._analysis.kaplan_meier import follow_up, on_grid
 from anabranch._analysis.limits import Limits
 from anabranch._analysis.merged_likelihood import MergedLikelihood
 from anabranch._analysis.newton import Evaluation, newton, product, symmetric, upper
 from anabranch._analysis.program import WIDE_BITS, FitError, Program, add_reals, counts
+from anabranch._analysis.relations import View
 from anabranch._analysis.rounding import Baseline, score_change
 from anabranch._analysis.rows import Memory, Rows
 from anabranch._analysis.shared_times import shared_times
@@ -34,12 +38,23 @@ def memory(analysis: Analysis) -> Memory:
     return Memory(8 * (2 * len(analysis.columns) + 6 * size + 20), 200 * size**2 + 600 * shared)
 
 
+def is_grouped(analysis: Analysis, rows: Rows, limits: Limits) -> bool:
+    """Whether the site groups its times for a shared baseline. It says so in the roll call."""
+    if analysis.permission != SHARED_COX or analysis.version < 3:
+        return False
+    exact, events = on_grid(*follow_up(analysis, rows), np.array(analysis["times"]))
+    return bool((grouped(exact, events, limits.own) != exact).any())
+
+
 def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]:
     design, (times, events) = Design(analysis, rows, limits), follow_up(analysis, rows)
     if analysis["baseline"] == "shared":
         return (yield from _shared(analysis, design, times, events, limits))
     grid = np.unique(times) if len(times) else np.zeros(1)
-    (total,), = yield from design.count({analysis["event"]: events}, [counts([events.sum()])])
+    # A row that leaves before the site's first event is in no risk set.
+    at_risk = np.flatnonzero(times >= times[events > 0].min(initial=np.inf))
+    views = [_whole(analysis, design, times, events), View(design.terms, [], at_risk, within_sites=True)]
+    (total,), = yield from design.count({analysis["event"]: events}, [counts([events.sum()])], views, views)
     yield from _standardize(analysis, design, total)
     likelihood = _PartialLikelihood(design, *on_grid(times, events, grid), len(grid), None)
     fit, _ = yield from _fit(design, likelihood.evaluate, int(total),
@@ -47,11 +62,18 @@ def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]
     return fit
 
 
+def _whole(analysis: Analysis, design: Design, times: Array, events: Array) -> View:
+    return View(design.terms, [column_of(analysis["time"], times), column_of(analysis["event"], events)],
+                np.arange(len(times)))
+
+
 def _shared(analysis: Analysis, design: Design, times: Array, events: Array, limits: Limits
             ) -> Program[Document]:
     grid = np.array(analysis["times"])
-    cells, events = on_grid(times, events, grid)
-    shared = yield from shared_times(analysis, design, cells, events, limits)
+    exact, events = on_grid(times, events, grid)
+    cells = grouped(exact, events, limits.own) if analysis.version > 2 else exact
+    shared = yield from shared_times(analysis, design, cells, _whole(analysis, design, times, events), events,
+                                     limits)
     ties, slots = shared.merged(shared.events), np.searchsorted(shared.ends, cells)
     yield from _standardize(analysis, design, total := int(ties.sum()))
     likelihood = (MergedLikelihood(design, cells, events, shared) if shared.keeps_order
@@ -60,9 +82,17 @@ def _shared(analysis: Analysis, design: Design, times: Array, events: Array, lim
     fit["times"] = grid[shared.ends].tolist()
     if analysis.version == 1:
         return fit
-    changes = [score_change(likelihood.baseline(), shared, analysis, times, events)]
+    is_moved, least = cells != exact, max(analysis["min_events"], limits.own)
+    strict = dataclasses.replace(analysis, options=analysis.options | {"min_events": least})
+    baseline = likelihood.baseline()
+    changes = [score_change(baseline, shared, strict,
+                            np.where(np.isin(cells, cells[is_moved]), grid[cells], times), events)]
+    if is_moved.sum() >= limits.own:  # the sum would show fewer rows
+        changes[0] += change_if_ungrouped(baseline, cells, exact, events)
     changes += likelihood.changes_if_coarser() if isinstance(likelihood, MergedLikelihood) else []
-    scores, = yield from add_reals("the effect of rounded and merged times on the score", [changes])
+    scores, *sites = yield from add_reals("the effect of rounded and merged times on the score",
+                                          [changes, *([is_moved.any()] if analysis.version > 2 else [])])
+    fit |= {"grouped": int(sites[0])} if sites else {}
     rounding, *merging = np.abs(product(covariance, scores.T).T) / np.sqrt(covariance.diagonal())
     shifts = rounding + np.max(merging, axis=0) if merging else rounding
     return fit | {"events_by_time": ties.tolist(), "shifts": shifts.tolist()}

@@ -3,24 +3,26 @@
 
 from __future__ import annotations
 
+import functools
 import itertools
 import math
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 import numpy as np
 
 from anabranch._analysis.coding import codings, require_few
 from anabranch._analysis.definition import Analysis
+from anabranch._analysis.disclosure import Check, require_moderate
+from anabranch._analysis.isolation import Column
 from anabranch._analysis.limits import Limits
 from anabranch._analysis.program import FitError, Program, Request, counts
+from anabranch._analysis.relations import View
 from anabranch._analysis.rows import Rows
 from anabranch._base.vectors import Array
 from anabranch._totals.layout_sums import SITE_BITS
-from anabranch._totals.query import MAX_MAGNITUDE
 from anabranch._totals.statistics_rounds import VALUE_BITS
 from anabranch._totals.table_scan import UNIT_BITS, Moments
-from anabranch._totals.tables import TableError
 from anabranch.privacy.exact_sums import Part
 
 CHUNK_VALUES = 1 << 18
@@ -33,7 +35,7 @@ class Regressor(NamedTuple):
     name: str
     factors: tuple[tuple[str, int | None], ...]
 
-    def values(self, rows: Rows, part: slice = slice(None)) -> Array:
+    def values(self, rows: Rows, part: slice | Array = slice(None)) -> Array:
         product = np.ones(len(rows[self.factors[0][0]][part]))
         for column, category in self.factors:
             product *= rows[column][part] if category is None else rows[column][part] == category
@@ -71,8 +73,7 @@ def scales(columns: Iterator[tuple[str, Array]], rows: int) -> Program[list[Scal
     """Takes one sum, which is exact enough for any mean. rows: of all sites"""
     sums, squares = [], []
     for name, values in columns:
-        if not (np.abs(values) <= MAX_MAGNITUDE).all():
-            raise TableError(f"{name} has a value beyond {MAX_MAGNITUDE:g}: use a larger unit")
+        require_moderate(name, values)
         moments = Moments(np.zeros(0))
         for start in range(0, len(values), CHUNK_VALUES):
             moments.add(values[start:start + CHUNK_VALUES])
@@ -89,10 +90,14 @@ def scales(columns: Iterator[tuple[str, Array]], rows: int) -> Program[list[Scal
 class Design:
     """Standardizes the regressors, so that fixed point and the tolerances suit columns of any scale."""
 
-    def __init__(self, analysis: Analysis, rows: Rows, limits: Limits) -> None:
+    def __init__(self, analysis: Analysis, rows: Rows, limits: Limits, clusters: Array | None = None
+                 ) -> None:
+        """clusters: the rows of each"""
         self._analysis, self._rows, self._limits = analysis, rows, limits
         self._regressors = regressors(analysis)
         self.names = [each.name for each in self._regressors]
+        self.terms = [Column(each.name, functools.partial(each.values, rows)) for each in self._regressors]
+        self.check = Check(analysis, limits, len(self.names) + 1, clusters)
         self.means = self.deviations = np.zeros(0)
         self.rows, self.dropped = 0, [0, 0]
         self._described, self._left_out = rows, 0
@@ -111,11 +116,17 @@ class Design:
             cells.append([int(np.count_nonzero(values != 0)), int(np.count_nonzero(values != 1))])
         return cells
 
-    def count(self, responses: Mapping[str, Array], more: list[Part]) -> Program[list[Array]]:
-        """Checks that no few rows stand out, before a sum has their values. Returns the sums of `more`."""
+    def count(self, responses: Mapping[str, Array], more: list[Part], own: Sequence[View],
+              pooled: Sequence[View]) -> Program[list[Array]]:
+        """Checks that no few rows stand out, before a sum has their values. Returns the sums of `more`.
+
+        own, pooled: what to check among the site's rows, and among those of all sites
+        """
         rows, limits, cells = self._rows, self._limits, self.require_own(responses)
-        sizes, others, *totals = yield Request(
-            "numbers of rows", [counts([len(rows), *limits.dropped(rows.dropped)]), counts(cells), *more])
+        self.check.require_own(*own)
+        sizes, others, *totals = yield Request("numbers of rows", [
+            counts([len(rows), *limits.dropped(rows.dropped)]), counts(cells), *more,
+            *self.check.parts(*pooled)])
         self.rows, *self.dropped = sizes.tolist()
         limits.require_rows(len(self.names) + 1, pooled=self.rows)
         # An indicator that is constant in the described rows may still set some of the others apart.
@@ -123,7 +134,8 @@ class Design:
                               np.maximum(others, self._left_out > 0).reshape(-1, 2))
         if self.rows <= len(self.names) + 1:
             raise FitError(f"{self.rows} complete rows are too few for {len(self.names) + 1} coefficients")
-        return totals
+        yield from self.check.require_pooled(totals[len(more):], *pooled)
+        return totals[:len(more)]
 
     def standardize(self, responses: Mapping[str, Array]) -> Program[list[Scale]]:
         """Returns the scales of the responses."""

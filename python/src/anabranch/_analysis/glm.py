@@ -12,9 +12,11 @@ import numpy as np
 
 from anabranch._analysis.definition import Analysis
 from anabranch._analysis.design import Design, regressors
+from anabranch._analysis.disclosure import column_of
 from anabranch._analysis.limits import Limits
 from anabranch._analysis.newton import Evaluation, Singular, inverse, newton, product, symmetric, upper
 from anabranch._analysis.program import FitError, Program, add_reals, counts
+from anabranch._analysis.relations import View
 from anabranch._analysis.rows import Memory, Rows
 from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
@@ -80,21 +82,24 @@ def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]
 
 class _Glm:
     def __init__(self, analysis: Analysis, rows: Rows, limits: Limits) -> None:
-        self._analysis, self._rows, self._design = analysis, rows, Design(analysis, rows, limits)
+        self._analysis, self._rows = analysis, rows
         self._family, self._y = analysis["family"], outcome_of(analysis, rows)
         self._offset = rows[analysis["offset"]] if analysis["offset"] else np.zeros(len(rows))
         if analysis["offset"] and self._family != "gaussian":
             rows.require(analysis["offset"], np.abs(self._offset) <= MAX_OFFSET,
                          "a logarithm to serve as the offset, such as that of the exposure")
         self._clusters = rows[analysis["cluster"]] if analysis["cluster"] else None
+        self._sizes = np.unique([] if self._clusters is None else self._clusters, return_counts=True)[1]
+        self._design = Design(analysis, rows, limits, self._sizes)
         self._outcome_scale = 0.0, 1.0  # the center and unit in which a Gaussian outcome is fitted
         self._has_dispersion = self._family in ("gaussian", "gamma")
 
     def fit(self) -> Program[Document]:
-        design, own = self._design, 0 if self._clusters is None else len(np.unique(self._clusters))
-        (clusters,), = yield from design.count({self._analysis["outcome"]: self._y}, [counts([own])])
+        design = self._design
+        clusters = yield from self._count()
         if self._clusters is not None and clusters < 2:
             raise FitError(f"clustered errors need two clusters in {self._analysis['cluster']}")
+        design.check.require_clusters(clusters)
         start = yield from self._start()
         center, unit = self._outcome_scale
         names, constant = ["Intercept", *design.names], self._constant()
@@ -117,6 +122,15 @@ class _Glm:
                 "deviance": 2 * last.loss * unit * unit, "pearson_chi2": float(pearson) * unit * unit,
                 "scale": dispersion * unit * unit, "constant": float(constants),
                 "clusters": int(clusters) or None}
+
+    def _count(self) -> Program[int]:
+        """Checks the design. Returns the clusters of all sites."""
+        outcome, offset = self._analysis["outcome"], self._analysis["offset"]
+        views = [View([*self._design.terms, *([column_of(offset, self._offset)] if offset else [])],
+                      [column_of(outcome, self._y)], np.arange(len(self._rows)))]
+        (clusters,), = yield from self._design.count({outcome: self._y}, [counts([len(self._sizes)])], views,
+                                                     views)
+        return int(clusters)
 
     def _start(self) -> Program[Array]:
         """Returns the coefficients of the model without terms, or for counts a better guess."""

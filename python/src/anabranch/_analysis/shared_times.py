@@ -11,6 +11,7 @@ from anabranch._analysis.definition import Analysis
 from anabranch._analysis.design import Design
 from anabranch._analysis.limits import Limits
 from anabranch._analysis.program import FitError, Program, Request, counts
+from anabranch._analysis.relations import View
 from anabranch._base.shareable import RefusalError
 from anabranch._base.vectors import Array
 from anabranch._totals.small_cells import is_small
@@ -36,29 +37,37 @@ class SharedTimes(NamedTuple):
         return np.diff(np.cumsum(values)[self.ends], prepend=0)
 
 
-def shared_times(analysis: Analysis, design: Design, slots: Array, events: Array, limits: Limits
+def shared_times(analysis: Analysis, design: Design, slots: Array, whole: View, events: Array, limits: Limits
                  ) -> Program[SharedTimes]:
-    """Also checks the design. slots: the index of each row's time in the grid"""
+    """Also checks the design. slots: the index of each row's time in the grid
+
+    whole: the terms, the time and the event of all rows
+    """
     if limits.pooled > 1 and not limits.is_masked:
         raise RefusalError("a shared baseline needs protection.kind=masked, because a site's own sums for "
                            "each time show single rows",
                            "set protection.kind=masked, or use baseline: stratified")
-    if (least := analysis["min_events"]) < limits.pooled:
+    # The rows of a time have one weight in every sum, so a site's own limit on its counts protects them.
+    if (least := analysis["min_events"]) < limits.pooled and limits.own < limits.pooled:
         raise RefusalError(f"this site needs min_events of at least {limits.pooled} ({limits.pooled_key})",
                            "raise min_events")
     times = len(analysis["times"])
     cells = np.bincount((events * times + slots).astype(np.intp), minlength=2 * times)
+    design.require_own({analysis["event"]: events})  # before the first sum, while the run can do without it
+    design.check.require_own(whole)
     limits.require_stated_cells(cells, "a time")
     if analysis.version == 1:
-        total, = yield from design.count({analysis["event"]: events}, [counts(cells)])
+        total, = yield from design.count({analysis["event"]: events}, [counts(cells)], [], [])
         censored, observed = total.reshape(2, -1)
         return SharedTimes(censored, observed, np.array(_interval_ends(censored, observed, least)))
-    design.require_own({})  # before the first sum, while the run can still go on without this site
     total, = yield Request("counts by time", [counts(cells)])
     censored, observed = total.reshape(2, -1)
+    summed, event = slots >= np.argmax(observed > 0), whole.responses[1:]  # earlier rows are in no risk set
     if is_small(censored.sum(), least):  # the sums of all rows less those of the events would show them
         design.describe_only(events > 0, int(censored.sum()))
-    yield from design.count({}, [])
+        summed, event = events > 0, []
+    part = View(design.terms, [], np.flatnonzero(summed))
+    yield from design.count({}, [], [part], [whole._replace(responses=event), part])
     return merge(censored, observed, least)
 
 

@@ -7,7 +7,7 @@ import functools
 import pathlib
 from collections.abc import Callable, Mapping
 
-from anabranch._analysis import kaplan_meier, kinds, roll_call
+from anabranch._analysis import cox, kaplan_meier, kinds, roll_call
 from anabranch._analysis.definition import Analysis
 from anabranch._analysis.limits import Limits
 from anabranch._analysis.own_analysis import Analyze
@@ -63,7 +63,7 @@ class AnalysisSite:
         self._has_rows, self._first = bool(len(rows)), roll_call.sums_of(analysis)
         self._empty: list[str] = []
         self._grouped: list[str] = []
-        self.is_grouped = kaplan_meier.is_grouped(analysis, rows, limits)
+        self.is_grouped = any(kind.is_grouped(analysis, rows, limits) for kind in (kaplan_meier, cox))
         self._start = functools.partial(kinds.start, analysis, rows, limits, analyze)
         self._table, self._replay, self._after_step = rows.digest(), self._start(), after_step
 
