@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.server.runs.store;
+
+import anabranch.protocol.Internal;
+import com.fasterxml.jackson.annotation.JsonInclude;
+import java.util.Optional;
+import java.util.regex.Pattern;
+
+/**
+ * A member's state in one run. A site reports most of it, so its content is untrusted.
+ *
+ * @param state the word of a {@link Kind}, or one that a later release has added
+ * @param detail for people. It ends with the remedy, because older servers show only this
+ * @param remedy for a refusal, or null
+ * @param code tells programs what the detail means. Releases 0.3 and 0.4 report none
+ */
+@Internal
+public record SiteState(
+    String state,
+    String detail,
+    @JsonInclude(JsonInclude.Include.NON_NULL) String remedy,
+    @JsonInclude(JsonInclude.Include.NON_NULL) String code) {
+
+  /** The states that this release knows. */
+  public enum Kind {
+    UNANSWERED("no answer yet"),
+    WAITING("waiting"),
+    READY("ready"),
+    NO_SLOT("no free slot yet"),
+    LOADING("loading"),
+    RUNNING("running"),
+    FINISHED("finished"),
+    STOPPED("stopped"),
+    FAILED("failed"),
+    REFUSED("refused"),
+    OFFLINE("offline"),
+    REVOKED("revoked"),
+    LEFT_OUT("left out");
+
+    private final String word;
+
+    Kind(String word) {
+      this.word = word;
+    }
+  }
+
+  private static final int MAX_LENGTH = 500;
+  private static final Pattern SETBACK = Pattern.compile("^(retrying|restarting) after: ");
+
+  public SiteState {
+    state = printable(state);
+    detail = printable(detail);
+    remedy = remedy == null || remedy.isBlank() ? null : printable(remedy);
+    code = code == null || code.isBlank() ? null : printable(code);
+  }
+
+  public static SiteState of(Kind kind) {
+    return of(kind, "");
+  }
+
+  public static SiteState of(Kind kind, String detail) {
+    return new SiteState(kind.word, detail, null, null);
+  }
+
+  /** Shortens a member's text, and replaces its control characters. */
+  public static String printable(String text) {
+    if (text == null) {
+      return "";
+    }
+    String head = text.substring(0, Math.min(text.length(), MAX_LENGTH));
+    return head.chars().allMatch(c -> c >= ' ' && c <= '~') ? head : head.replaceAll("\\p{C}", " ");
+  }
+
+  public boolean is(Kind... kinds) {
+    for (Kind kind : kinds) {
+      if (kind.word.equals(state)) {
+        return true;
+      }
+    }
+    return false;
+  }
+
+  public boolean awaitsCodeApproval() {
+    return code == null
+        ? is(Kind.WAITING) && detail.equals("the code awaits approval")
+        : code.equals("code-approval");
+  }
+
+  /** A failure, or an error after which the site tries again. */
+  public Optional<String> error() {
+    boolean isSetback = code == null ? SETBACK.matcher(detail).find() : code.equals("setback");
+    return isSetback || is(Kind.FAILED)
+        ? Optional.of(SETBACK.matcher(detail).replaceFirst(""))
+        : Optional.empty();
+  }
+
+  /** The detail without the remedy. */
+  public String cause() {
+    return remedy != null && detail.endsWith(": " + remedy)
+        ? detail.substring(0, detail.length() - remedy.length() - ": ".length())
+        : detail;
+  }
+
+  @Override
+  public String toString() {
+    return detail.isEmpty() ? state : state + ", " + detail;
+  }
+}
