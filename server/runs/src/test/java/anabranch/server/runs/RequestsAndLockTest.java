@@ -6,7 +6,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import anabranch.client.topic.KafkaConnection;
 import anabranch.server.runs.host.RunHost;
 import anabranch.server.runs.host.RunJobs;
+import anabranch.server.runs.queue.RunQueue;
 import anabranch.server.runs.store.Labels;
+import anabranch.server.runs.store.Reason;
 import anabranch.server.runs.store.Researcher;
 import anabranch.server.runs.store.Run;
 import anabranch.server.runs.store.RunStatus;
@@ -56,9 +58,7 @@ class RequestsAndLockTest {
     String address = "127.0.0.1:" + silentBroker.getLocalPort();
     store = new RunStore(folder.resolve(RunStore.NAME));
     Run run = TestRuns.store(store, 1, List.of("north", "south"), Map.of());
-    run.status().suspend("a site has failed");
-    run.status().state = run.status().outcome;
-    run.save();
+    store.saveStatus(TestRuns.suspended(run, Reason.Code.SITES_LOST, null));
     Map<String, String> server = new HashMap<>(TestRuns.SERVER);
     server.put("kafka.bootstrap-servers", address);
     Files.writeString(folder.resolve("secret"), "a");
@@ -85,8 +85,8 @@ class RequestsAndLockTest {
 
   @AfterEach
   void stop() throws Exception {
-    manager.close();
     silentBroker.close();
+    manager.close();
   }
 
   private static List<String> locksOf(Thread thread) {
@@ -109,9 +109,9 @@ class RequestsAndLockTest {
     Thread thread = start(request);
     try (Socket unanswered = silentBroker.accept()) {
       assertThat(unanswered.getInputStream().read()).isNotNegative();
-      assertThat(locksOf(thread)).doesNotContain(RunManager.class.getName());
-      manager.stop(1, Researcher.OPERATOR);
-      assertThat(store.get(1).status().state).isEqualTo(RunStatus.State.STOPPED);
+      assertThat(locksOf(thread)).doesNotContain(RunQueue.class.getName());
+      manager.queue().stop(1, Researcher.OPERATOR);
+      assertThat(store.get(1).status().state()).isEqualTo(RunStatus.State.STOPPED);
     } finally {
       thread.interrupt();
       thread.join();
@@ -135,11 +135,16 @@ class RequestsAndLockTest {
   }
 
   @Test
-  void resumptionWaitsForFlinkAlone() throws Exception {
-    manager.resume(1, List.of(), "s3://bucket/savepoint", Researcher.OPERATOR);
+  void stepWaitsForTheBrokerAlone() throws Exception {
+    stopsARunWhileTheBrokerIsSilentTo(() -> manager.queue().step());
+  }
 
-    assertThat(locksWhileAskingFlink).doesNotContain(RunManager.class.getName());
-    assertThat(store.get(1).status().state).isEqualTo(RunStatus.State.QUEUED);
+  @Test
+  void resumptionWaitsForFlinkAlone() throws Exception {
+    manager.queue().resume(1, List.of(), "s3://bucket/savepoint", null);
+
+    assertThat(locksWhileAskingFlink).doesNotContain(RunQueue.class.getName());
+    assertThat(store.get(1).status().state()).isEqualTo(RunStatus.State.QUEUED);
   }
 
   @Test
@@ -151,20 +156,20 @@ class RequestsAndLockTest {
     Thread thread =
         start(
             () -> {
-              manager.resume(1, List.of("south"), null, Researcher.OPERATOR);
+              manager.queue().resume(1, List.of("south"), null, null);
               return null;
             });
     // This returns once the request has opened the pipe.
     try (OutputStream pipe = Files.newOutputStream(secret)) {
-      assertThat(locksOf(thread)).doesNotContain(RunManager.class.getName());
-      manager.stop(1, Researcher.OPERATOR);
+      assertThat(locksOf(thread)).doesNotContain(RunQueue.class.getName());
+      manager.queue().stop(1, Researcher.OPERATOR);
       Files.delete(secret);
       Files.writeString(secret, "a");
       pipe.write('a');
     }
     thread.join();
 
-    assertThat(store.get(1).status().state).isEqualTo(RunStatus.State.STOPPED);
-    assertThat(store.get(1).status().leftOut).isEmpty();
+    assertThat(store.get(1).status().state()).isEqualTo(RunStatus.State.STOPPED);
+    assertThat(store.get(1).status().leftOut()).isEmpty();
   }
 }

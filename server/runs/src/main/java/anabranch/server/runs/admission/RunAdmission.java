@@ -54,7 +54,6 @@ public record RunAdmission(
   public static final int MAX_ARCHIVE_BYTES = 800 << 10;
   private static final int MAX_OFFER_BYTES = 3_000;
   private static final int MAX_SITES = 500;
-  private static final int MAX_UNFINISHED = 200;
 
   private static final List<String> TASKS =
       List.of(
@@ -142,27 +141,6 @@ public record RunAdmission(
     Protection.Kind kind = RunSettings.protection(settings.resolve(asked, sites.size(), false));
     return new FeatureQueries.Query(
         sites, kind == Protection.Kind.MASKED ? topics.membership().openers() : List.of());
-  }
-
-  /**
-   * @param unfinished the runs that still have topics. Hold the manager's lock
-   */
-  void requireRoom(List<Run> unfinished) {
-    require(
-        unfinished.size() < MAX_UNFINISHED,
-        "%d runs are unfinished or suspended, which is the limit: wait for some, or stop or delete them",
-        MAX_UNFINISHED);
-    if (researcher != null) {
-      long own =
-          unfinished.stream()
-              .filter(researcher::owns)
-              .filter(run -> run.status().outcome == null || run.status().resumableUntil != null)
-              .count();
-      require(
-          own < researcher.maxQueued(),
-          "you have %d unfinished or suspended runs, which is your limit: wait for one, stop one, or ask the operator for a larger --max-queued",
-          own);
-    }
   }
 
   /**
@@ -288,13 +266,8 @@ public record RunAdmission(
     return openers;
   }
 
-  /**
-   * Refuses to leave out sites that the run does not have, or that it cannot do without.
-   *
-   * @param current the run's {@link Run#current}, so that this needs no lock
-   */
-  public static void requireViableWithout(
-      Run run, RunDefinition current, List<String> absent, RunSettings settings)
+  /** Refuses to leave out sites that the run does not have, or that it cannot do without. */
+  public static void requireViableWithout(Run run, List<String> absent, RunSettings settings)
       throws ConfigException, IOException {
     for (String site : absent) {
       require(
@@ -308,7 +281,7 @@ public record RunAdmission(
         !run.definition().task().equals(RunDefinition.ANALYSIS) || !run.hasCompletedRound(),
         "run %d has sums of all its sites, and a sum without some would reveal their values: bring them back, or submit the analysis again with --sites",
         run.id());
-    RunDefinition rest = current.without(absent);
+    RunDefinition rest = run.current().without(absent);
     int fewest = rest.openers().isEmpty() ? 1 : Masks.FEWEST_CONTRIBUTORS;
     require(
         rest.sites().size() >= fewest,

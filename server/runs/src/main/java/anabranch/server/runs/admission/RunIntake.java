@@ -3,10 +3,12 @@ package anabranch.server.runs.admission;
 
 import anabranch.job.config.ConfigException;
 import anabranch.protocol.Internal;
-import anabranch.server.runs.RunManager;
+import anabranch.server.runs.audit.AuditLog;
 import anabranch.server.runs.host.RunHost;
 import anabranch.server.runs.host.RunSettings;
+import anabranch.server.runs.queue.RunQueue;
 import anabranch.server.runs.sites.FeatureQueries;
+import anabranch.server.runs.sites.KafkaMembers;
 import anabranch.server.runs.sites.RunTopics;
 import anabranch.server.runs.store.Labels;
 import anabranch.server.runs.store.Researcher;
@@ -21,7 +23,7 @@ import java.util.concurrent.locks.ReentrantLock;
 
 /**
  * Takes submissions. They wait for the brokers and for the files of the server's configuration, so
- * they take turns outside the manager's lock, with Kafka clients of their own. In each method, the
+ * they take turns outside the queue's lock, with Kafka clients of their own. In each method, the
  * researcher is null for the operator.
  */
 @Internal
@@ -30,27 +32,40 @@ public final class RunIntake implements AutoCloseable {
     T apply(RunAdmission admission) throws ConfigException, IOException;
   }
 
-  private final RunManager manager;
+  private final RunQueue queue;
   private final RunStore store;
   private final RunSettings settings;
   private final RunHost host;
+  private final KafkaMembers members;
+  private final FeatureQueries queries;
+  private final AuditLog audit;
 
-  /** Taken before the manager's lock. */
+  /** Taken before the queue's lock. */
   private final Lock turn = new ReentrantLock();
 
   /** Null until it is needed. */
   private RunTopics topics;
 
-  public RunIntake(RunManager manager, RunStore store, RunSettings settings, RunHost host) {
-    this.manager = manager;
+  public RunIntake(
+      RunQueue queue,
+      RunStore store,
+      RunSettings settings,
+      RunHost host,
+      KafkaMembers members,
+      FeatureQueries queries,
+      AuditLog audit) {
+    this.queue = queue;
     this.store = store;
     this.settings = settings;
     this.host = host;
+    this.members = members;
+    this.queries = queries;
+    this.audit = audit;
   }
 
   /**
    * Creates a run and its topics. The caller publishes the model, and then calls {@link
-   * RunManager#enqueue}.
+   * RunQueue#enqueue}.
    *
    * @param upload null for the operator
    */
@@ -64,7 +79,7 @@ public final class RunIntake implements AutoCloseable {
           RunAdmission.Admitted admitted =
               admission.admit(request, check(admission, request), upload);
           create(admitted, request, labels);
-          admitted.warnings().addAll(manager.warnings(researcher));
+          admitted.warnings().addAll(queue.warnings(researcher));
           return admitted;
         });
   }
@@ -72,17 +87,15 @@ public final class RunIntake implements AutoCloseable {
   private void create(RunAdmission.Admitted admitted, Submission request, Labels labels)
       throws IOException {
     RunDefinition definition = admitted.run();
-    Run run = manager.create(definition, request);
+    Run run = queue.create(definition, request, labels);
     boolean isWhole = false;
     try {
-      manager.audit().record(definition.submitter(), "submitted", run.id(), definition.summary());
-      run.status().name = labels.name();
-      run.status().tags = labels.tags();
-      run.save();
+      audit.record(definition.submitter(), "submitted", run.id(), definition.summary());
       topics.create(run, admitted.config(), request);
+      members.adopt(run);
       isWhole = true;
     } finally {
-      manager.activate(run, isWhole);
+      queue.activate(run, isWhole);
     }
   }
 
@@ -93,7 +106,7 @@ public final class RunIntake implements AutoCloseable {
 
   private RunAdmission.Draft check(RunAdmission admission, Submission request)
       throws ConfigException, IOException {
-    manager.inspect(admission::requireRoom);
+    queue.requireRoom(admission.researcher());
     return admission.check(request);
   }
 
@@ -105,21 +118,22 @@ public final class RunIntake implements AutoCloseable {
   public Map<String, Object> features(Submission request, Researcher researcher)
       throws ConfigException, IOException {
     FeatureQueries.Query query = inTurn(researcher, admission -> admission.members(request));
-    manager.ask(query);
+    queries.add(query);
+    queue.wake();
     return query.await();
   }
 
   private <T> T inTurn(Researcher researcher, Step<T> step) throws ConfigException, IOException {
     turn.lock();
     try {
-      manager.requireOpen();
+      queue.requireOpen();
       if (topics == null) {
         topics = new RunTopics(settings.server(), host);
       }
-      return step.apply(new RunAdmission(store, settings, topics, manager::report, researcher));
+      return step.apply(new RunAdmission(store, settings, topics, members::report, researcher));
     } finally {
       turn.unlock();
-      if (manager.isClosed()) {
+      if (queue.isClosed()) {
         close();
       }
     }

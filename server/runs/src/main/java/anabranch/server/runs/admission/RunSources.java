@@ -9,6 +9,7 @@ import anabranch.server.runs.store.Problems;
 import anabranch.server.runs.store.Researcher;
 import anabranch.server.runs.store.Run;
 import anabranch.server.runs.store.RunDefinition;
+import anabranch.server.runs.store.RunStorage;
 import anabranch.server.runs.store.RunStore;
 import com.fasterxml.jackson.databind.JsonNode;
 import java.io.IOException;
@@ -20,7 +21,7 @@ import java.util.function.Consumer;
 
 /** Finds the runs from which a run's statistics and model come, and so its {@link Lineage}. */
 @Internal
-public record RunSources(RunStore store) {
+public record RunSources(RunStorage store) {
 
   /**
    * Returns a new run with its lineage.
@@ -29,7 +30,8 @@ public record RunSources(RunStore store) {
    * @param researcher null for the operator
    * @throws IllegalArgumentException if it names a run that is missing, or hidden from them
    */
-  RunDefinition admit(RunDefinition run, byte[] input, Researcher researcher) throws IOException {
+  public RunDefinition admit(RunDefinition run, byte[] input, Researcher researcher)
+      throws IOException {
     for (int id : namedBy(run)) {
       if (earlier(run, id).filter(each -> researcher == null || researcher.sees(each)).isEmpty()) {
         throw RunStore.missing(id);

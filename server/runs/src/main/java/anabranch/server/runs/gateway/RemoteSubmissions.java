@@ -3,9 +3,10 @@ package anabranch.server.runs.gateway;
 
 import anabranch.job.config.ConfigException;
 import anabranch.protocol.Topics;
-import anabranch.server.runs.RunManager;
 import anabranch.server.runs.admission.RunAdmission;
+import anabranch.server.runs.admission.RunIntake;
 import anabranch.server.runs.host.RunHost;
+import anabranch.server.runs.queue.RunQueue;
 import anabranch.server.runs.store.Documents;
 import anabranch.server.runs.store.Labels;
 import anabranch.server.runs.store.Problems;
@@ -20,7 +21,8 @@ import java.util.List;
 import java.util.Map;
 
 /** Turns a researcher's upload into one queued run, or into none. */
-record RemoteSubmissions(RunManager manager, RunStore store, Uploads uploads, RunHost host) {
+record RemoteSubmissions(
+    RunQueue queue, RunIntake intake, RunStore store, Uploads uploads, RunHost host) {
 
   private record Request(String upload, String sha256) {}
 
@@ -29,9 +31,7 @@ record RemoteSubmissions(RunManager manager, RunStore store, Uploads uploads, Ru
       throws IOException, ConfigException {
     Documents.decode("the request", body, Labels.class).check();
     RunAdmission.Draft draft =
-        manager
-            .intake()
-            .preview(Documents.decode("the request", body, Submission.class), researcher);
+        intake.preview(Documents.decode("the request", body, Submission.class), researcher);
     return Map.of(
         "sites", draft.sites(),
         "settings", draft.settings(),
@@ -55,25 +55,23 @@ record RemoteSubmissions(RunManager manager, RunStore store, Uploads uploads, Ru
     Path file = uploads.complete(researcher, request.upload(), request.sha256());
     try (UploadedRun upload = new UploadedRun(file)) {
       RunAdmission.Admitted admitted =
-          manager
-              .intake()
-              .submit(
-                  upload.request(Submission.class),
-                  upload.request(Labels.class),
-                  researcher,
-                  request.upload());
+          intake.submit(
+              upload.request(Submission.class),
+              upload.request(Labels.class),
+              researcher,
+              request.upload());
       int id = admitted.run().id();
       try {
         upload.publish(host.admin(), new Topics(admitted.run().federation()));
-        manager.enqueue(id);
+        queue.enqueue(id);
       } catch (IOException | RuntimeException e) {
-        manager.delete(id, Researcher.SERVER);
+        queue.delete(id, Researcher.SERVER);
         throw e;
       }
       return Map.of("id", id, "warnings", admitted.warnings());
     } finally {
       // A server that is stopping keeps it for the repeated request.
-      if (!manager.isClosed()) {
+      if (!queue.isClosed()) {
         Files.deleteIfExists(file);
       }
     }

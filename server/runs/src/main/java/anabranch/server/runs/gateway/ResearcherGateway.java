@@ -72,6 +72,7 @@ public final class ResearcherGateway implements AutoCloseable {
 
   private KafkaProducer<byte[], byte[]> producer;
   private long registryEnd = -1;
+  private volatile List<Researcher> researchers;
   private volatile boolean closed;
 
   public ResearcherGateway(
@@ -93,6 +94,11 @@ public final class ResearcherGateway implements AutoCloseable {
     thread.start();
   }
 
+  /** All invitations; null until they have been read. Any thread may call this. */
+  public List<Researcher> researchers() {
+    return researchers;
+  }
+
   private void loop() {
     String warned = "";
     while (!closed) {
@@ -101,6 +107,7 @@ public final class ResearcherGateway implements AutoCloseable {
           registry.admitOperators();
         }
         while (!closed && !registry.exists()) {
+          researchers = List.of();
           LockSupport.parkNanos(POLL.toNanos());
         }
         serve(registry);
@@ -151,11 +158,15 @@ public final class ResearcherGateway implements AutoCloseable {
   private void refresh(ResearcherRegistry registry) throws IOException {
     TopicPartition invitations = new TopicPartition(names.researchers(), 0);
     long end = offsets.endOffsets(List.of(invitations)).get(invitations);
+    if (end == 0) {
+      researchers = List.of();
+    }
     if (end == registryEnd && !provided.isEmpty() || end == 0) {
       return;
     }
     registryEnd = end;
     List<Researcher> all = registry.read();
+    researchers = all;
     all.stream()
         .filter(Researcher::isRevoked)
         .map(each -> sessions.remove(names.requests(each.key())))

@@ -2,11 +2,13 @@
 package anabranch.server.runs.gateway;
 
 import anabranch.job.config.ConfigException;
-import anabranch.kafka.security.Role;
 import anabranch.protocol.Internal;
 import anabranch.server.dashboard.Dashboard;
-import anabranch.server.runs.RunManager;
+import anabranch.server.runs.admission.RunIntake;
+import anabranch.server.runs.audit.AuditLog;
+import anabranch.server.runs.gateway.ResearcherAccess.ForbiddenException;
 import anabranch.server.runs.host.RunHost;
+import anabranch.server.runs.queue.RunQueue;
 import anabranch.server.runs.routes.RunRoutes;
 import anabranch.server.runs.store.Documents;
 import anabranch.server.runs.store.Problems;
@@ -58,16 +60,10 @@ public final class ResearcherRoutes {
 
   private record Route(String method, String path, Right right, Handler handler) {}
 
-  private static final class ForbiddenException extends Exception {
-    private static final long serialVersionUID = 1L;
-
-    ForbiddenException(String message, Object... values) {
-      super(message.formatted(values));
-    }
-  }
-
-  private final RunManager manager;
-  private final RunStore store;
+  private final RunQueue queue;
+  private final RunIntake intake;
+  private final AuditLog audit;
+  private final ResearcherAccess access;
   private final RunRoutes operator;
   private final Dashboard page;
   private final Uploads uploads;
@@ -75,13 +71,21 @@ public final class ResearcherRoutes {
   private final List<Route> routes;
 
   public ResearcherRoutes(
-      RunManager manager, RunStore store, RunHost host, RunRoutes operator, Dashboard page) {
-    this.manager = manager;
-    this.store = store;
+      RunQueue queue,
+      RunIntake intake,
+      RunStore store,
+      AuditLog audit,
+      RunHost host,
+      RunRoutes operator,
+      Dashboard page) {
+    this.queue = queue;
+    this.intake = intake;
+    this.audit = audit;
+    this.access = new ResearcherAccess(store);
     this.operator = operator;
     this.page = page;
     this.uploads = new Uploads(store.folder().resolve("uploads"));
-    RemoteSubmissions submissions = new RemoteSubmissions(manager, store, uploads, host);
+    RemoteSubmissions submissions = new RemoteSubmissions(queue, intake, store, uploads, host);
     String range = "/(?<name>[\\w.]+)/(?<offset>\\d{1,15})/(?<length>\\d{1,9})";
     routes =
         List.of(
@@ -137,7 +141,7 @@ public final class ResearcherRoutes {
     } catch (ConfigException | IllegalArgumentException e) {
       response.json(HttpURLConnection.HTTP_BAD_REQUEST, Map.of("error", Problems.message(e)));
     } catch (IOException | RuntimeException e) {
-      if (manager.isClosed()) {
+      if (queue.isClosed()) {
         // Without an answer, the request is repeated after the restart.
         throw e;
       }
@@ -150,14 +154,13 @@ public final class ResearcherRoutes {
     for (Route route : routes) {
       Matcher path = Pattern.compile(route.path()).matcher(request.path());
       if (route.method().equals(request.method()) && path.matches()) {
-        Run run = route.path().contains(RUN) ? visible(who, path.group("run")) : null;
-        if (route.right() != Right.READ && who.role() != Role.RESEARCHER) {
-          throw new ForbiddenException("%s is a viewer, and can only read", who.name());
+        Run run = null;
+        if (route.path().contains(RUN)) {
+          int id = Integer.parseInt(path.group("run"));
+          run = route.right() == Right.OWN ? access.owned(who, id) : access.visible(who, id);
         }
-        if (route.right() == Right.OWN && !who.owns(run)) {
-          throw new ForbiddenException(
-              "run %d was submitted by %s, and you can change only your own runs",
-              run.id(), run.definition().submitter());
+        if (route.right() == Right.SUBMIT) {
+          ResearcherAccess.requireWriter(who);
         }
         return route.handler().handle(new Call(who, request, path, run, response));
       }
@@ -165,22 +168,9 @@ public final class ResearcherRoutes {
     throw new ForbiddenException("only the operator can do this");
   }
 
-  /** A run outside the researcher's sites looks like one that does not exist. */
-  private Run visible(Researcher who, String id) throws IOException {
-    Run run = store.get(Integer.parseInt(id));
-    if (!who.sees(run)) {
-      throw RunStore.missing(run.id());
-    }
-    return run;
-  }
-
-  private List<Run> visible(Researcher who) throws IOException {
-    return store.all(warning -> {}).stream().filter(who::sees).toList();
-  }
-
   private Object index(Call call) throws IOException {
     return Map.of(
-        "runs", visible(call.who).stream().map(run -> new RunFiles(run).index()).toList());
+        "runs", access.visible(call.who).stream().map(run -> new RunFiles(run).index()).toList());
   }
 
   private Object overview(Call call) throws IOException {
@@ -225,7 +215,7 @@ public final class ResearcherRoutes {
     exports.values().removeIf(at -> at.plus(SAME_EXPORT).isBefore(now));
     List<Object> export = List.of(call.who.name(), call.run.id(), name);
     if (!exports.containsKey(export)) {
-      manager.audit().record(call.who.name(), "downloaded", call.run.id(), name);
+      audit.record(call.who.name(), "downloaded", call.run.id(), name);
       exports.put(export, now);
     }
   }
@@ -234,14 +224,13 @@ public final class ResearcherRoutes {
     record Export(String what) {}
     String what = Documents.decode("the request", call.request.body(), Export.class).what();
     Problems.require(String.valueOf(what).matches("[\\w ,.]{1,100}"), "unknown kind of export");
-    manager.audit().record(call.who.name(), "exported", call.run.id(), what);
+    audit.record(call.who.name(), "exported", call.run.id(), what);
     return Map.of();
   }
 
   private Object features(Call call) throws IOException, ConfigException {
-    return manager
-        .intake()
-        .features(Documents.decode("the request", call.request.body(), Submission.class), call.who);
+    return intake.features(
+        Documents.decode("the request", call.request.body(), Submission.class), call.who);
   }
 
   private Object upload(Call call) throws IOException {
@@ -251,7 +240,7 @@ public final class ResearcherRoutes {
   }
 
   private Object stop(Call call) throws IOException {
-    manager.stop(call.run.id(), call.who.name());
+    queue.stop(call.run.id(), call.who.name());
     return Map.of("id", call.run.id());
   }
 
@@ -262,12 +251,12 @@ public final class ResearcherRoutes {
             : Documents.decode("the request", call.request.body(), RunRoutes.Resumption.class);
     // It could be the state of another run.
     Problems.require(how.savepoint() == null, "only the operator can name a savepoint");
-    manager.resume(call.run.id(), how.without(), null, call.who.name());
+    queue.resume(call.run.id(), how.without(), null, call.who);
     return Map.of("id", call.run.id());
   }
 
   private Object delete(Call call) throws IOException {
-    manager.delete(call.run.id(), call.who.name());
+    queue.delete(call.run.id(), call.who.name());
     return Map.of("id", call.run.id());
   }
 }

@@ -3,6 +3,8 @@ package anabranch.server.runs.host;
 
 import anabranch.protocol.Internal;
 import anabranch.server.runs.store.FlinkStatus;
+import anabranch.server.runs.store.Run;
+import anabranch.server.runs.store.RunDefinition;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Instant;
@@ -21,7 +23,20 @@ public interface RunJobs {
    * @param checkpoints a local folder for the run's checkpoints, or for notes about them
    * @param legacy null unless release 0.3 or 0.4 has started the run
    */
-  record Owner(String federation, String uid, Path checkpoints, Legacy legacy) {}
+  record Owner(String federation, String uid, Path checkpoints, Legacy legacy) {
+    /**
+     * @param brokers the server's {@code kafka.bootstrap-servers}
+     */
+    public static Owner of(Run run, String brokers) {
+      RunDefinition fixed = run.definition();
+      boolean isLegacy = run.status().startedAt() != null && !run.status().jobsHaveUid();
+      return new Owner(
+          fixed.federation(),
+          fixed.uid(),
+          run.checkpoints(),
+          isLegacy ? new Legacy(brokers, Instant.parse(fixed.submittedAt())) : null);
+    }
+  }
 
   /** What identifies a job that does not have its run's uid. */
   record Legacy(String brokers, Instant submittedAt) {}

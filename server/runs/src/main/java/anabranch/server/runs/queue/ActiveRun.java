@@ -2,51 +2,42 @@
 package anabranch.server.runs.queue;
 
 import anabranch.job.config.ConfigException;
-import anabranch.protocol.Internal;
-import anabranch.protocol.message.Announcement;
-import anabranch.server.flink.FlinkRest;
-import anabranch.server.runs.audit.AuditLog;
-import anabranch.server.runs.host.RunHost;
-import anabranch.server.runs.host.RunJobs;
-import anabranch.server.runs.host.RunSettings;
-import anabranch.server.runs.sites.KeyGroups;
-import anabranch.server.runs.sites.Outbox;
-import anabranch.server.runs.sites.RunTopics;
-import anabranch.server.runs.store.Documents;
-import anabranch.server.runs.store.FlinkStatus;
+import anabranch.server.runs.jobs.JobFailure;
+import anabranch.server.runs.sites.Member;
+import anabranch.server.runs.sites.Members;
+import anabranch.server.runs.store.OpenRound;
 import anabranch.server.runs.store.Problems;
+import anabranch.server.runs.store.Provenance;
+import anabranch.server.runs.store.Reason;
 import anabranch.server.runs.store.Run;
-import anabranch.server.runs.store.RunDefinition;
+import anabranch.server.runs.store.RunEvent;
 import anabranch.server.runs.store.RunStatus;
 import anabranch.server.runs.store.RunStatus.State;
-import anabranch.server.runs.watch.JobWatch;
-import anabranch.server.runs.watch.RunArchive;
+import anabranch.server.runs.store.SiteState;
+import anabranch.server.runs.store.SiteState.Kind;
+import anabranch.server.runs.watch.Watch;
 import java.io.IOException;
-import java.io.PrintWriter;
 import java.time.Duration;
 import java.time.Instant;
-import java.util.ArrayList;
-import java.util.Collection;
 import java.util.HashMap;
-import java.util.LinkedHashMap;
+import java.util.HashSet;
 import java.util.List;
-import java.util.Locale;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.ExecutionException;
-import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Future;
 import java.util.stream.Collectors;
-import org.apache.flink.util.ExceptionUtils;
-import org.apache.kafka.common.KafkaException;
-import org.apache.kafka.common.errors.RetriableException;
+import java.util.stream.Stream;
 
 /**
- * Moves a run that still has topics through its states. Each step can be repeated, and a state is
- * stored before anything rests on it, so a restarted manager continues where the last one stopped.
+ * Turns what the members and the job report into the events of a run that still has topics. Each
+ * step can be repeated, and a state is stored before anything rests on it, so a restarted manager
+ * continues where the last one stopped. The queue's lock guards this, and nothing here waits for a
+ * cluster.
  */
-@Internal
-public final class ActiveRun {
+final class ActiveRun {
   private static final Duration RETRY = Duration.ofSeconds(5);
 
   /** For a site to report a decision that it has changed just before a run was resumed. */
@@ -58,441 +49,440 @@ public final class ActiveRun {
   /** Of the job, without a new version in between. */
   private static final int MAX_FAILURES = 3;
 
-  private static final int MAX_NAMES = 5;
+  private static final Reason UNCHECKED =
+      new Reason(Reason.Code.AWAITING_SITES, "waiting for the sites");
 
-  /** What all runs share. */
-  public record Context(
-      RunHost host,
-      RunSettings settings,
-      KeyGroups keys,
-      ExecutorService threads,
-      AuditLog audit,
-      PrintWriter out) {}
-
-  private final Run run;
-  private final RunStatus status;
-  private final Context context;
+  private final QueueContext context;
+  private final RunClock clock;
+  private final RunLog log;
   private final RunProgress progress = new RunProgress();
 
-  private JobWatch watch;
-  private Future<JobWatch.End> watching;
-  private Future<RunArchive.Result> archiving;
-  private String stored;
-  private String printed = "";
-  private String awaited = "";
+  private Run run;
+  private RunStatus stored;
+  private RunStatus shown;
+  private Watch watch;
+  private Future<?> cancelling;
+  private Future<RunEvent.Archived> archiving;
+
+  /** A job on another cluster outlives its watch, and keeps the slot until it is cancelled. */
+  private boolean mayHaveJob;
+
+  /** Why the run goes back to the queue once its job is cancelled, or null. */
+  private String misconfiguration;
+
+  private Reason awaited = UNCHECKED;
   private String gaveWay = "";
   private long observedAt;
-  private long retryAt = System.nanoTime();
-  private long completeAt = System.nanoTime();
-  private long settledAt = System.nanoTime();
+  private long retryAt;
+  private long completeAt;
+  private long settledAt;
   private long version = -1;
   private int failures;
 
-  public ActiveRun(Run run, Context context) {
+  ActiveRun(Run run, QueueContext context) {
     this.run = run;
-    this.status = run.status();
+    this.stored = run.status();
     this.context = context;
-    this.stored = Documents.encode(status);
+    this.clock = context.clock();
+    this.log = new RunLog(context.out());
+    mayHaveJob =
+        stored.startedAt() != null
+            && (stored.state() == State.RUNNING || stored.state() == State.ENDING);
+    retryAt = clock.nanos();
+    completeAt = retryAt;
+    settledAt = retryAt;
   }
 
-  public Run run() {
+  Run run() {
     return run;
   }
 
-  /** An error delays only this run. */
-  public void advance(RunTopics topics) {
-    if (isDelayed()) {
-      return;
+  RunStatus status() {
+    return run.status();
+  }
+
+  /** The change is stored by the next {@link #save}. */
+  void apply(RunEvent event) {
+    run = run.after(event, clock.now());
+  }
+
+  /** Stores a command's change. If that fails, the command has no effect. */
+  void commit(RunEvent event) throws IOException {
+    Run next = run.after(event, clock.now());
+    store(next);
+    run = next;
+    save();
+  }
+
+  /** Stores and prints the status if it has changed. */
+  void save() throws IOException {
+    store(run);
+    if (status() != shown) {
+      log.show(run);
+      shown = status();
     }
+  }
+
+  private void store(Run next) throws IOException {
+    if (!next.status().equals(stored)) {
+      context.store().saveStatus(next);
+      stored = next.status();
+    }
+  }
+
+  boolean isDelayed() {
+    return clock.nanos() - retryAt < 0;
+  }
+
+  /** An error delays only this run. */
+  void retryLater(String problem) {
+    apply(new RunEvent.Troubled(problem));
+    retryAt = clock.nanos() + RETRY.toNanos();
+  }
+
+  /** Call this once the members have been admitted to the run as it is now. */
+  void advance(Members.Keys keys) {
+    attempt(
+        () -> {
+          checkMembers(keys);
+          switch (status().state()) {
+            case SUBMITTING -> expireSubmission();
+            case QUEUED -> apply(new RunEvent.Troubled(""));
+            case RUNNING -> followJob();
+            case ENDING -> archive();
+            default ->
+                apply(new RunEvent.Troubled(status().isSuspended() ? "" : status().problem()));
+          }
+        });
+  }
+
+  /** A run whose members cannot be admitted starts no job, but can still give up its slot. */
+  void advanceWithoutMembers(String problem) {
+    attempt(
+        () -> {
+          if (status().state() == State.ENDING) {
+            archive();
+          } else if (status().state() == State.RUNNING
+              && (watch != null || status().interruption() != null)) {
+            followJob();
+          }
+        });
+    retryLater(problem);
+  }
+
+  private interface Step {
+    void take() throws IOException, ExecutionException, InterruptedException;
+  }
+
+  private void attempt(Step step) {
     try {
-      topics.admit(run);
-      if (status.outcome == null || status.outcome == State.FINISHED) {
-        run.current().sites().forEach(site -> status.sites.put(site, topics.stateOf(site, run)));
-      }
-      if (status.outcome == null) {
-        checkMembers(topics);
-      }
-      switch (status.state) {
-        case SUBMITTING -> expireSubmission();
-        case QUEUED -> status.problem = "";
-        case RUNNING -> followJob();
-        case ENDING -> archive();
-        case FAILED -> status.problem = status.isSuspended() ? "" : status.problem;
-        default -> {}
-      }
-    } catch (ConfigException e) {
-      // A plug-in may be missing after a restart. The run keeps its state but not its slot.
-      status.enqueue("");
-      retryLater(e);
+      step.take();
     } catch (IOException | ExecutionException | RuntimeException e) {
-      retryLater(e instanceof ExecutionException ? e.getCause() : e);
+      retryLater(Problems.message(e instanceof ExecutionException ? e.getCause() : e));
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
     }
   }
 
-  private boolean isDelayed() {
-    return System.nanoTime() - retryAt < 0;
-  }
-
-  public void retryLater(Throwable problem) {
-    status.problem = Problems.message(problem);
-    retryAt = System.nanoTime() + RETRY.toNanos();
-  }
-
   private void expireSubmission() {
     if (isOld(run.definition().submittedAt())) {
-      status.end(State.FAILED, "the initial model was never published: submit the run again");
+      String why = "the initial model was never published: submit the run again";
+      apply(new RunEvent.Ended(State.FAILED, new Reason(Reason.Code.NEVER_PUBLISHED, why)));
     }
   }
 
-  private static boolean isOld(String time) {
-    return Instant.parse(time).plus(PATIENCE).isBefore(Instant.now());
+  private boolean isOld(String time) {
+    return Instant.parse(time).plus(PATIENCE).isBefore(clock.now());
   }
 
-  private void checkMembers(RunTopics topics) throws IOException {
-    List<String> absent = new ArrayList<>(run.current().sites());
-    int spare = absent.size() - run.current().neededSites();
-    List<String> lost =
-        run.sitesIn(Outbox.Entry.FAILED, Outbox.Entry.REFUSED, Outbox.Entry.REVOKED);
-    boolean isOver =
-        watch != null
-            && watch.head().filter(head -> head.state() == Announcement.State.FINISHED).isPresent();
-    boolean isSettled = status.state != State.SUBMITTING && System.nanoTime() - settledAt > 0;
-    if (lost.size() > spare && !isOver && isSettled) {
-      boolean isRefused = lost.equals(run.sitesIn(Outbox.Entry.REFUSED));
-      status.suspend(
-          (isRefused ? "too many sites have refused: " : "too few sites are left: ")
-              + describe(lost, status.sites));
+  private void checkMembers(Members.Keys keys) {
+    readReports();
+    if (status().outcome() != null) {
       return;
     }
-    absent.removeAll(run.sitesIn(Outbox.Entry.READY, Outbox.Entry.RUNNING, Outbox.Entry.FINISHED));
+    if (keys.group() != null) {
+      apply(new RunEvent.KeysChosen(keys.group()));
+    }
+    Attendance sites = new Attendance(run);
+    Watch.Head head = watch == null ? null : watch.view().head();
+    boolean isOver = head != null && head.isOver();
+    boolean isSettled = status().state() != State.SUBMITTING && clock.nanos() - settledAt >= 0;
+    Reason loss = isSettled && !isOver ? sites.loss() : Reason.NONE;
+    if (!loss.isEmpty()) {
+      suspend(loss);
+      return;
+    }
     awaited =
-        context
-            .keys()
-            .advance(run, topics)
-            .orElse(absent.size() > spare ? "waiting for " + describe(absent, status.sites) : "");
+        keys.awaited().isEmpty()
+            ? sites.awaited()
+            : new Reason(Reason.Code.AWAITING_KEYS, keys.awaited());
     if (awaited.isEmpty()) {
-      completeAt = System.nanoTime();
-    } else if (status.state == State.QUEUED) {
-      status.reason = awaited;
+      completeAt = clock.nanos();
+    } else if (status().state() == State.QUEUED) {
+      apply(new RunEvent.Waiting(awaited));
     } else if (watch != null
         && !isOver
-        && watch.endangersRound(Duration.ofNanos(System.nanoTime() - completeAt))) {
+        && watch.endangersRound(Duration.ofNanos(clock.nanos() - completeAt))) {
       // The time without a job does not count toward the deadline.
-      interrupt(awaited);
+      apply(new RunEvent.Interrupted(awaited.text()));
     }
   }
 
-  private static String describe(Collection<String> sites, Map<String, Outbox.Entry> states) {
-    Map<Outbox.Entry, List<String>> alike =
-        sites.stream()
-            .limit(MAX_NAMES)
-            .collect(Collectors.groupingBy(states::get, LinkedHashMap::new, Collectors.toList()));
-    return alike.entrySet().stream()
-            .map(each -> "%s (%s)".formatted(String.join(", ", each.getValue()), each.getKey()))
-            .collect(Collectors.joining(", "))
-        + (sites.size() > MAX_NAMES ? " and %d more".formatted(sites.size() - MAX_NAMES) : "");
+  private void readReports() {
+    boolean isOffered = status().outcome() == null || status().outcome() == State.FINISHED;
+    Map<String, SiteState> states = new HashMap<>();
+    Set<String> outdated = new HashSet<>();
+    Map<String, Long> bytes = new HashMap<>();
+    Map<String, Provenance> provenance = new HashMap<>();
+    for (String name : run.definition().sites()) {
+      Member site = context.members().site(name);
+      if (isOffered && !status().leftOut().contains(name)) {
+        states.put(name, site.stateIn(run));
+        if (site.isOutdatedIn(run)) {
+          outdated.add(name);
+        }
+      }
+      Optional.ofNullable(site.report().downloadedBytes().get(run.definition().uid()))
+          .filter(count -> count >= 0)
+          .ifPresent(count -> bytes.put(name, count));
+      Optional.ofNullable(site.provenanceIn(run)).ifPresent(used -> provenance.put(name, used));
+    }
+    if (isOffered) {
+      apply(new RunEvent.SitesSeen(states, outdated));
+    }
+    if (!bytes.isEmpty() || !provenance.isEmpty()) {
+      apply(new RunEvent.UsageSeen(bytes, provenance));
+    }
+  }
+
+  private void suspend(Reason reason) {
+    apply(new RunEvent.Suspended(reason, clock.now().plus(Suspensions.KEPT)));
   }
 
   /** Whether it lacks only a slot. */
-  public boolean isReady() {
-    return status.state == State.QUEUED && awaited.isEmpty() && !isDelayed();
+  boolean isReady() {
+    return status().state() == State.QUEUED && awaited.isEmpty() && !isDelayed();
   }
 
-  public boolean hasSlot() {
-    return status.state == State.RUNNING || watching != null;
+  boolean hasSlot() {
+    return status().state() == State.RUNNING || mayHaveJob;
   }
 
   void start() {
-    status.start();
-    progress.beginTurn(run.sitesIn(Outbox.Entry.RUNNING));
+    apply(new RunEvent.Started());
+    progress.beginTurn(run.sitesIn(Kind.RUNNING));
     gaveWay = "";
   }
 
   /** Says why a ready run has not started. */
   void awaitSlot(String why) {
-    status.reason = gaveWay.isEmpty() ? why : why + "; " + gaveWay;
+    String text = gaveWay.isEmpty() ? why : why + "; " + gaveWay;
+    apply(new RunEvent.Waiting(new Reason(Reason.Code.AWAITING_SLOT, text)));
   }
 
   /** Whether it has waited too long for slots that other runs have at its sites. */
   boolean isCrowdedOut() {
-    return watch != null && status.state == State.RUNNING && progress.isCrowdedOut();
+    return watch != null && status().state() == State.RUNNING && progress.isCrowdedOut();
   }
 
   /** Gives up the slot if the run cannot use it. It resumes from its checkpoint later. */
   void yieldIfStalled() {
-    if (watch != null && status.state == State.RUNNING && progress.isStalled()) {
+    if (watch != null && status().state() == State.RUNNING && progress.isStalled()) {
+      Reason reason = status().reason();
       gaveWay =
           "it gave way while it made no progress"
-              + (status.reason.isEmpty() ? "" : " (%s)".formatted(status.reason));
-      watch.request(State.QUEUED, gaveWay);
+              + (reason.isEmpty() ? "" : " (" + reason.text() + ")");
+      watch.request(new Watch.End(State.QUEUED, new Reason(Reason.Code.AWAITING_SLOT, gaveWay)));
     }
-  }
-
-  /** Has its job cancelled, if it has one. It returns to the queue with its checkpoint. */
-  public void interrupt(String why) {
-    if (status.state == State.RUNNING) {
-      status.interruption = why;
-    }
-  }
-
-  /**
-   * @param savepoint from which a suspended run's job starts instead of its checkpoint, or null
-   * @throws IllegalArgumentException if its state rules that out
-   */
-  public void requireResumable(List<String> without, String savepoint) {
-    Problems.require(
-        status.state != State.ENDING,
-        "run %d is storing its results: try again in a moment",
-        run.id());
-    Problems.require(
-        status.isSuspended()
-            || savepoint == null
-                && !without.isEmpty()
-                && List.of(State.QUEUED, State.RUNNING).contains(status.state),
-        "run %d is %s, and only a suspended run can be resumed%s",
-        run.id(),
-        status.paused ? "paused" : status.state.name().toLowerCase(Locale.ROOT),
-        status.paused ? ": use " + resumeCommand() : "");
   }
 
   /**
    * Queues a suspended run again. With sites to leave out, the run may also be waiting for them.
-   *
-   * @param who asks for it
    */
-  public void resume(List<String> without, String who) throws IOException {
-    context
-        .audit()
-        .record(
-            who,
-            "resumed",
-            run.id(),
-            without.isEmpty() ? "" : "without " + String.join(", ", without));
-    status.leftOut.addAll(without);
-    if (status.isSuspended()) {
-      status.resume();
-      settledAt = System.nanoTime() + REPORTING.toNanos();
+  void resume(List<String> without) throws IOException {
+    boolean wasSuspended = status().isSuspended();
+    commit(new RunEvent.Resumed(without));
+    if (wasSuspended) {
+      settledAt = clock.nanos() + REPORTING.toNanos();
       failures = 0;
-      retryAt = System.nanoTime();
-    } else {
-      interrupt("it restarts without " + String.join(", ", without));
+      misconfiguration = null;
+      retryAt = clock.nanos();
     }
-    status.outdated.removeAll(status.leftOut);
-    status.leftOut.forEach(site -> status.sites.put(site, new Outbox.Entry("left out", "")));
-    // It is not ready until its sites have been checked again.
-    awaited = "waiting for the sites";
+    awaited = UNCHECKED;
   }
 
-  public RunJobs.Owner owner() {
-    // As a job shows them in Flink.
-    return run.owner(context.settings().server().publicSettings().get("kafka.bootstrap-servers"));
-  }
-
-  private void followJob() throws IOException, ConfigException, InterruptedException {
-    if (watching == null && status.interruption != null) {
-      // A job on another cluster may have outlived the last watch.
-      JobWatch.End end = new JobWatch.End(State.QUEUED, status.interruption);
-      RunJobs.Owner owner = owner();
-      watching =
-          context
-              .threads()
-              .submit(
-                  () -> {
-                    context.host().jobs().cancel(owner);
-                    return end;
-                  });
-    } else if (watching == null) {
-      if (!status.serverReleases.contains(context.host().release())) {
-        status.serverReleases.add(context.host().release());
+  private void followJob() throws IOException, ExecutionException, InterruptedException {
+    if (watch == null && status().interruption() != null) {
+      if (hasCancelledJob()) {
+        requeue(interruption());
       }
-      Map<String, String> settings =
-          context.settings().ofJob(run.current(), context.keys().openers(run));
-      watch =
-          new JobWatch(
-              run,
-              owner(),
-              context.host(),
-              settings,
-              text -> context.out().printf("warning  run %d: %s%n", run.id(), text));
-      watching = context.threads().submit(watch);
-      observedAt = System.nanoTime();
-    }
-    // Read first, so that the watch's last status is taken before its end.
-    boolean isDone = watching.isDone();
-    if (watch != null) {
-      watch.flink().ifPresent(newest -> status.flink = newest.after(status.flink));
-      observe();
-      watch.head().ifPresent(this::take);
-      if (status.interruption != null) {
-        watch.request(State.QUEUED, status.interruption);
-      }
-    }
-    if (!isDone) {
       return;
     }
+    if (watch == null) {
+      commit(new RunEvent.Watched(context.release()));
+      watch = context.jobs().watch(run);
+      mayHaveJob = true;
+      observedAt = clock.nanos();
+    }
+    // Read first, so that the watch's last status is taken before its end.
+    Future<Watch.End> end = watch.end();
+    boolean isDone = end.isDone();
+    observe(watch.view());
+    if (status().interruption() != null) {
+      watch.request(new Watch.End(State.QUEUED, interruption()));
+    }
+    if (isDone) {
+      watch = null;
+      takeEnd(end);
+    }
+  }
+
+  private Reason interruption() {
+    return new Reason(Reason.Code.RESTARTING, status().interruption());
+  }
+
+  private boolean hasCancelledJob() throws ExecutionException, InterruptedException {
+    if (mayHaveJob) {
+      cancelling = Objects.requireNonNullElseGet(cancelling, () -> context.jobs().cancel(run));
+      if (cancelling.isDone()) {
+        Future<?> done = cancelling;
+        cancelling = null;
+        done.get();
+        mayHaveJob = false;
+      }
+    }
+    return !mayHaveJob;
+  }
+
+  private void requeue(Reason reason) {
+    apply(new RunEvent.Requeued(reason));
+    if (misconfiguration != null) {
+      retryLater(misconfiguration);
+      misconfiguration = null;
+    }
+  }
+
+  private void takeEnd(Future<Watch.End> done) throws InterruptedException {
     try {
-      JobWatch.End end = watching.get();
-      if (end.state() == State.QUEUED) {
-        status.interruption = null;
-        status.leaveJob();
-        status.enqueue(end.reason());
-      } else if (end.state() == State.FAILED) {
-        status.suspend(end.reason());
-      } else {
-        // The sites end a statistics run through a stop rule that the operator has not set.
-        boolean hasTotals =
-            end.state() == State.FINISHED
-                && !run.definition().task().equals(RunDefinition.TRAINING)
-                && end.reason().endsWith("stop.target");
-        status.end(end.state(), hasTotals ? "the totals are complete" : end.reason());
+      Watch.End end = done.get();
+      mayHaveJob = end.state() == State.RUNNING;
+      switch (end.state()) {
+        case QUEUED -> requeue(end.reason());
+        case FAILED -> suspend(end.reason());
+        case FINISHED -> apply(new RunEvent.Ended(State.FINISHED, end.reason()));
+        default -> {}
       }
     } catch (ExecutionException e) {
       takeFailure(e.getCause());
-    } finally {
-      watch = null;
-      watching = null;
     }
   }
 
-  private void takeFailure(Throwable failure) {
-    Optional<FlinkRest.RefusedException> refusal =
-        ExceptionUtils.findThrowable(failure, FlinkRest.RefusedException.class);
-    if (refusal.isPresent() && refusal.get().isBadRequest()) {
-      status.flink = FlinkStatus.of("FAILED", refusal.get().trace(), System.currentTimeMillis(), 0);
+  private void takeFailure(Throwable cause) {
+    JobFailure failure = JobFailure.of(cause, clock.now());
+    if (cause instanceof ConfigException) {
+      // A plug-in may be missing after a restart. The run keeps its state but not its slot.
+      misconfiguration = failure.message();
+      apply(new RunEvent.Troubled(misconfiguration));
+      apply(new RunEvent.Interrupted(misconfiguration));
+      return;
     }
-    status.flink = status.flink == null ? null : status.flink.leftAs(FlinkStatus.UNKNOWN);
-    boolean isOutage =
-        failure instanceof IOException
-            || failure instanceof KafkaException
-            || ExceptionUtils.findThrowable(failure, RetriableException.class).isPresent();
-    failures += isOutage ? 0 : 1;
+    apply(new RunEvent.JobLost(failure.refusal()));
+    failures += failure.isOutage() ? 0 : 1;
     if (failures >= MAX_FAILURES) {
-      status.problem = "";
-      status.suspend(Problems.message(failure));
+      apply(new RunEvent.Troubled(""));
+      suspend(new Reason(Reason.Code.JOB_FAILED, failure.message()));
     } else {
-      retryLater(failure);
+      retryLater(failure.message());
     }
   }
 
-  private void observe() {
-    RunDefinition current = run.current();
-    Map<String, Outbox.Entry> sites = new HashMap<>(status.sites);
-    sites.keySet().removeAll(status.leftOut);
-    long now = System.nanoTime();
+  private void observe(Watch.View view) {
+    Map<String, SiteState> sites = new HashMap<>(status().sites());
+    sites.keySet().removeAll(status().leftOut());
+    long now = clock.nanos();
     progress.observe(
         new RunProgress.Observation(
-            watch.activity(), !awaited.isEmpty(), sites, current.neededSites(), watch.checkIns()),
+            view.job(), !awaited.isEmpty(), sites, run.current().neededSites(), view.checkIns()),
         Duration.ofNanos(now - observedAt));
     observedAt = now;
-  }
-
-  private void take(Announcement head) {
-    if (head.modelVersion() > version) {
+    Watch.Head head = view.head();
+    Watch.Round open = head == null ? null : head.round();
+    OpenRound round = open == null ? null : OpenRound.of(open.progress(), status().sites());
+    apply(new RunEvent.JobSeen(view.flink(), head != null && head.isPaused(), round, view.tally()));
+    if (head == null) {
+      return;
+    }
+    if (head.version() > version) {
       failures = 0;
       progress.completeRound();
     }
-    version = head.modelVersion();
-    status.problem = "";
-    // The job waits briefly before most rounds, which is not worth a line.
-    boolean isIdle = awaited.isEmpty() && watch.idle().compareTo(RETRY) > 0;
-    // The job does not know that it belongs to a submitted run.
-    status.reason =
-        isIdle ? head.displayedReason().replace("'./anabranch resume'", resumeCommand()) : awaited;
-    Map<String, Outbox.Entry> starting = progress.awaited();
-    if (!starting.isEmpty() && watch.checkIns() != null) {
-      String note = "waiting for " + describe(starting.keySet(), starting);
-      boolean isPaused = head.state() == Announcement.State.PAUSED && !status.reason.isEmpty();
-      status.reason = isPaused ? status.reason + "; " + note : note;
+    version = head.version();
+    apply(new RunEvent.Troubled(""));
+    apply(new RunEvent.Waiting(reasonOf(view, head)));
+    if (open != null) {
+      log.show(run, open);
     }
-    watch
-        .flink()
-        .map(FlinkStatus::trouble)
-        .filter(text -> !text.isEmpty())
-        .ifPresent(text -> status.reason = text);
   }
 
-  private String resumeCommand() {
-    return "'anabranch resume --run %d'".formatted(run.id());
+  private Reason reasonOf(Watch.View view, Watch.Head head) {
+    if (view.job() == Watch.Job.FAILING) {
+      return new Reason(Reason.Code.JOB_FAILING, view.flink().trouble());
+    }
+    Map<String, SiteState> starting = view.checkIns() == null ? Map.of() : progress.awaited();
+    Reason sites =
+        starting.isEmpty()
+            ? awaited
+            : new Reason(
+                Reason.Code.SITES_LOADING,
+                "waiting for " + Attendance.describe(starting.keySet(), starting));
+    if (head.isPaused()) {
+      return new Reason(
+          Reason.Code.PAUSED,
+          Stream.of(head.note(), sites.text())
+              .filter(text -> !text.isEmpty())
+              .collect(Collectors.joining("; ")),
+          "continue it with 'anabranch run resume " + run.id() + "'");
+    }
+    // The job waits briefly before most rounds, which is not worth a line.
+    return sites.isEmpty() && head.idle().compareTo(RETRY) > 0 && !head.note().isEmpty()
+        ? new Reason(Reason.Code.JOB_WAITING, head.note())
+        : sites;
   }
 
-  private void archive() throws ExecutionException, InterruptedException {
-    if (watching != null && !watching.isDone()) {
-      if (watch != null) {
-        watch.request(status.outcome, status.reason);
-      }
+  private void archive() throws IOException, ExecutionException, InterruptedException {
+    save();
+    if (watch != null && !watch.end().isDone()) {
+      watch.request(new Watch.End(status().outcome(), status().reason()));
       return;
     }
     watch = null;
-    watching = null;
-    if (archiving == null) {
-      boolean started = status.startedAt != null;
-      RunJobs.Owner owner = owner();
-      boolean wanted = started && !status.deleted;
-      archiving =
-          context
-              .threads()
-              .submit(
-                  () -> {
-                    if (started) {
-                      context.host().jobs().cancel(owner);
-                    }
-                    return wanted ? new RunArchive(run, context.host().admin()).store() : null;
-                  });
+    if (!hasCancelledJob()) {
+      return;
     }
+    archiving = Objects.requireNonNullElseGet(archiving, () -> context.jobs().archive(run));
     if (archiving.isDone()) {
-      Future<RunArchive.Result> done = archiving;
+      Future<RunEvent.Archived> done = archiving;
       archiving = null;
-      status.result = done.get();
-      status.leaveJob();
-      status.state = status.outcome;
-      status.problem = "";
-      status.endedAt = Instant.now().toString();
-      if (status.state != State.FINISHED) {
-        run.sitesIn(Outbox.Entry.READY, Outbox.Entry.RUNNING)
-            .forEach(site -> status.sites.put(site, new Outbox.Entry("stopped", "")));
-      }
+      apply(done.get());
     }
   }
 
   /** Whether nobody needs its topics any more. */
-  public boolean canBeReleased() {
+  boolean canBeReleased() {
+    RunStatus status = status();
     return status.hasEnded()
         && !status.isSuspended()
         && !isDelayed()
-        && (status.deleted
-            || status.state != State.FINISHED
-            || isOld(status.endedAt)
-            || run.sitesIn(Outbox.Entry.READY, Outbox.Entry.RUNNING, Outbox.Entry.OFFLINE)
-                .isEmpty());
-  }
-
-  /** Stores and prints the status if it has changed. */
-  public void save() throws IOException {
-    String current = Documents.encode(status);
-    if (!current.equals(stored)) {
-      run.save();
-      stored = current;
-    }
-    String detail = status.problem.isEmpty() ? status.reason : status.problem + "; retrying";
-    String line =
-        status.isSuspended()
-            ? "suspended: %s; 'anabranch run resume %d' continues it until %s"
-                .formatted(detail, run.id(), status.resumableUntil)
-            : status.state.name().toLowerCase(Locale.ROOT)
-                + (detail.isEmpty() ? "" : ": " + detail);
-    boolean isBrief = status.state == State.SUBMITTING || status.state == State.ENDING;
-    if (!line.equals(printed) && !(isBrief && status.problem.isEmpty())) {
-      context.out().printf("run %-4d %s%n", run.id(), line.replaceAll("\\p{C}", " "));
-      printed = line;
-    }
+        && (status.isDeleted()
+            || status.state() != State.FINISHED
+            || run.sitesIn(Kind.READY, Kind.RUNNING, Kind.OFFLINE).isEmpty()
+            || isOld(status.endedAt()));
   }
 
   /** Stops watching without changing the stored state. */
-  public void detach() {
+  void detach() {
     if (watch != null) {
-      watch.request(State.RUNNING, "");
+      watch.request(new Watch.End(State.RUNNING, Reason.NONE));
     }
   }
 }

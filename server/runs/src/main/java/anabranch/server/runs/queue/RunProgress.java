@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.server.runs.queue;
 
-import anabranch.protocol.Internal;
-import anabranch.server.runs.sites.Outbox;
+import anabranch.server.runs.store.SiteState;
+import anabranch.server.runs.store.SiteState.Kind;
+import anabranch.server.runs.watch.Watch.Job;
 import java.time.Duration;
 import java.util.EnumMap;
 import java.util.HashMap;
@@ -14,11 +15,7 @@ import java.util.TreeMap;
  * Decides when a run has held its slot for too long without a round. Giving way ends its processes
  * at the sites, so whatever may only be slow gets more time at the run's next turn.
  */
-@Internal
-public final class RunProgress {
-  static final String LOADING = "loading";
-  static final String NO_SLOT = "no free slot yet";
-
+final class RunProgress {
   /** What a running run is doing, and how long it may do so between two open rounds. */
   private enum Activity {
     WORKING(Duration.ZERO, 0),
@@ -40,15 +37,6 @@ public final class RunProgress {
     }
   }
 
-  /** What the run's job is doing. */
-  public enum Job {
-    /** It has a round open, or is being submitted. */
-    BUSY,
-    WITHOUT_ROUND,
-    PAUSED,
-    FAILING
-  }
-
   /**
    * @param lacksMembers whether too many sites or unmasking servers are absent
    * @param sites what each has reported
@@ -58,14 +46,14 @@ public final class RunProgress {
   record Observation(
       Job job,
       boolean lacksMembers,
-      Map<String, Outbox.Entry> sites,
+      Map<String, SiteState> sites,
       int needed,
       Map<String, Long> checkIns) {}
 
   private final Map<Activity, Duration> spent = new EnumMap<>(Activity.class);
   private final Map<Activity, Integer> lostTurns = new EnumMap<>(Activity.class);
   private Activity activity = Activity.WORKING;
-  private Map<String, Outbox.Entry> awaited = Map.of();
+  private Map<String, SiteState> awaited = Map.of();
   private Map<String, Long> checkIns = Map.of();
 
   /** Those of processes that ended with the last turn. */
@@ -98,16 +86,16 @@ public final class RunProgress {
    */
   void observe(Observation seen, Duration elapsed) {
     checkIns = seen.checkIns() == null ? checkIns : seen.checkIns();
-    Map<String, Outbox.Entry> others = new TreeMap<>();
+    Map<String, SiteState> others = new TreeMap<>();
     int loading = 0;
-    for (Map.Entry<String, Outbox.Entry> site : seen.sites().entrySet()) {
-      Outbox.Entry report = site.getValue();
-      if (report.state().equals(Outbox.Entry.READY)) {
-        others.put(site.getKey(), new Outbox.Entry(NO_SLOT, report.detail()));
-      } else if (!List.of(Outbox.Entry.RUNNING, Outbox.Entry.FINISHED).contains(report.state())) {
+    for (Map.Entry<String, SiteState> site : seen.sites().entrySet()) {
+      SiteState report = site.getValue();
+      if (report.is(Kind.READY)) {
+        others.put(site.getKey(), SiteState.of(Kind.NO_SLOT, report.detail()));
+      } else if (!report.is(Kind.RUNNING, Kind.FINISHED)) {
         others.put(site.getKey(), report);
       } else if (seen.checkIns() != null && !hasLoaded(site.getKey(), report)) {
-        others.put(site.getKey(), new Outbox.Entry(LOADING, report.detail()));
+        others.put(site.getKey(), SiteState.of(Kind.LOADING, report.detail()));
         loading++;
       }
     }
@@ -121,8 +109,8 @@ public final class RunProgress {
     }
   }
 
-  private boolean hasLoaded(String site, Outbox.Entry report) {
-    return report.state().equals(Outbox.Entry.FINISHED)
+  private boolean hasLoaded(String site, SiteState report) {
+    return report.is(Kind.FINISHED)
         || checkIns.containsKey(site) && !checkIns.get(site).equals(outdated.get(site));
   }
 
@@ -155,7 +143,7 @@ public final class RunProgress {
   }
 
   /** While too few sites have started, what each of the others is doing. */
-  Map<String, Outbox.Entry> awaited() {
+  Map<String, SiteState> awaited() {
     return awaited;
   }
 }

@@ -3,13 +3,14 @@ package anabranch.server.runs.queue;
 
 import anabranch.protocol.Internal;
 import anabranch.server.runs.store.Run;
+import anabranch.server.runs.store.RunEvent;
 import anabranch.server.runs.store.RunStatus;
 import java.time.Duration;
 import java.time.Instant;
-import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
+import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 
 /**
@@ -28,45 +29,56 @@ public final class Suspensions {
 
   private Suspensions() {}
 
-  public static String deadline(Instant now, Duration time) {
-    return now.plus(time).truncatedTo(ChronoUnit.SECONDS).toString();
-  }
-
-  /** Changes the statuses of the runs that are near a bound or past it. The caller stores them. */
-  public static void enforce(List<Run> runs, Instant now, Consumer<String> warn) {
+  /**
+   * @param change gets the events of the runs that are near a bound or past it
+   */
+  static void enforce(
+      List<Run> runs, Instant now, BiConsumer<Run, RunEvent> change, Consumer<String> warn) {
+    List<Run> kept = new ArrayList<>();
     for (Run run : runs) {
       RunStatus status = run.status();
-      if (!status.isSuspended() || !isEnding(status, now)) {
+      if (!status.isSuspended()) {
         continue;
       }
-      if (!status.warned) {
+      Instant until = Instant.parse(status.resumableUntil());
+      if (status.isWarned() && until.isBefore(now)) {
+        giveUp(run, "it was not resumed in time", change, warn);
+        continue;
+      }
+      kept.add(run);
+      if (!status.isWarned() && until.minus(NOTICE).isBefore(now)) {
         // The notice is given in full, also if the server was stopped when it was due.
-        status.warned = true;
-        status.resumableUntil = deadline(now, NOTICE);
-        warn.accept(expiry(run));
-      } else if (Instant.parse(status.resumableUntil).isBefore(now)) {
-        giveUp(run, "it was not resumed in time", warn);
+        RunEvent notice = new RunEvent.ExpiryAnnounced(now.plus(NOTICE));
+        change.accept(run, notice);
+        if (!isRefusedAtOnce(run)) {
+          warn.accept(expiry(run.after(notice, now)));
+        }
       }
     }
-    List<Run> started = leastProgressFirst(runs);
-    for (Run run : started.subList(0, Math.max(0, started.size() - MOST))) {
-      giveUp(run, "more than %d runs were suspended".formatted(MOST), warn);
+    // Runs that were refused at once have a bound of their own, so that they displace no other.
+    for (boolean refused : List.of(false, true)) {
+      List<Run> started = firstToGo(kept, refused);
+      for (Run run : started.subList(0, Math.max(0, started.size() - MOST))) {
+        String why = "more than %d runs were %s".formatted(MOST, refused ? "refused" : "suspended");
+        giveUp(run, why, change, warn);
+      }
     }
   }
 
   /** What the operator should know about the bounds now. */
-  public static List<String> warnings(List<Run> runs) {
+  static List<String> warnings(List<Run> runs) {
     List<String> warnings = new ArrayList<>();
     runs.stream()
-        .filter(run -> run.status().isSuspended() && run.status().warned)
+        .filter(run -> run.status().isSuspended() && run.status().isWarned())
+        .filter(run -> !isRefusedAtOnce(run))
         .forEach(run -> warnings.add(expiry(run)));
-    crowding(runs).forEach(warnings::add);
+    warnings.addAll(crowding(runs));
     return warnings;
   }
 
   /** Empty unless the number of suspended runs is near its bound. */
-  public static List<String> crowding(List<Run> runs) {
-    List<Run> started = leastProgressFirst(runs);
+  static List<String> crowding(List<Run> runs) {
+    List<Run> started = firstToGo(runs, false);
     return started.size() < MANY
         ? List.of()
         : List.of(
@@ -75,29 +87,34 @@ public final class Suspensions {
                 .formatted(started.size(), MOST, started.get(0).id()));
   }
 
-  private static boolean isEnding(RunStatus status, Instant now) {
-    return Instant.parse(status.resumableUntil).minus(NOTICE).isBefore(now);
+  /** Such a run has trained nothing, so submitting it again costs as little as resuming it. */
+  private static boolean isRefusedAtOnce(Run run) {
+    RunStatus.Result result = run.status().result();
+    return run.status().isRefused() && (!run.trains() || result == null || result.version() == 0);
   }
 
   private static String expiry(Run run) {
     return "run %d loses its checkpoint at %s: continue it with 'anabranch run resume %1$d'"
-        .formatted(run.id(), run.status().resumableUntil);
+        .formatted(run.id(), run.status().resumableUntil());
   }
 
-  private static List<Run> leastProgressFirst(List<Run> runs) {
+  private static List<Run> firstToGo(List<Run> runs, boolean refused) {
     return runs.stream()
-        .filter(run -> run.status().isSuspended() && run.status().result != null)
+        .filter(run -> run.status().isSuspended() && run.status().result() != null)
+        .filter(run -> isRefusedAtOnce(run) == refused)
         .sorted(
-            Comparator.comparingLong((Run run) -> run.status().result.version())
+            Comparator.comparingLong((Run run) -> refused ? 0 : run.status().result().version())
                 .thenComparingInt(Run::id))
         .toList();
   }
 
-  private static void giveUp(Run run, String why, Consumer<String> warn) {
-    run.status().endSuspension();
-    run.status().reason += "; it can no longer be resumed, because " + why;
-    warn.accept(
-        "run %d keeps its results but can no longer be resumed, because %s"
-            .formatted(run.id(), why));
+  private static void giveUp(
+      Run run, String why, BiConsumer<Run, RunEvent> change, Consumer<String> warn) {
+    change.accept(run, new RunEvent.Expired(why));
+    if (!isRefusedAtOnce(run)) {
+      warn.accept(
+          "run %d keeps its results but can no longer be resumed, because %s"
+              .formatted(run.id(), why));
+    }
   }
 }

@@ -24,9 +24,6 @@ import java.util.concurrent.TimeUnit;
  */
 @Internal
 public final class ResultDecoder {
-  /** Tells a submitter that this release's Python package replays version 2 of analyses. */
-  public static final String FEATURE = "analyses-2";
-
   /** The system property with the interpreter, which the package's launcher sets. */
   private static final String PYTHON = "anabranch.python";
 
@@ -68,7 +65,7 @@ public final class ResultDecoder {
     if (Files.exists(run.result())) {
       return Documents.read(run.result(), JsonNode.class);
     }
-    if (run.trains() || run.status().state != RunStatus.State.FINISHED) {
+    if (run.trains() || run.status().state() != RunStatus.State.FINISHED) {
       return Map.of();
     }
     if (run.definition().task().equals(RunDefinition.ANALYSIS)

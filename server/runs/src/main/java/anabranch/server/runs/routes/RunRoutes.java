@@ -8,8 +8,10 @@ import anabranch.job.config.ConfigException;
 import anabranch.kafka.security.Logins;
 import anabranch.protocol.Internal;
 import anabranch.server.dashboard.RunSource;
-import anabranch.server.runs.RunManager;
 import anabranch.server.runs.admission.RunAdmission;
+import anabranch.server.runs.admission.RunIntake;
+import anabranch.server.runs.audit.AuditLog;
+import anabranch.server.runs.queue.RunQueue;
 import anabranch.server.runs.sites.SiteList;
 import anabranch.server.runs.store.Documents;
 import anabranch.server.runs.store.Labels;
@@ -59,18 +61,23 @@ public final class RunRoutes implements RunSource {
   }
 
   private final String token = Logins.newPassword();
-  private final RunManager manager;
+  private final RunQueue queue;
+  private final RunIntake intake;
+  private final AuditLog audit;
   private final RunStore store;
   private final SiteList sites;
   private final RunSummaries summaries;
   private final ResultDecoder decoder;
   private volatile KafkaConnection admin;
 
-  public RunRoutes(RunManager manager, RunStore store, SiteList sites) {
+  public RunRoutes(
+      RunQueue queue, RunIntake intake, RunStore store, SiteList sites, AuditLog audit) {
     this.sites = sites;
     this.summaries = new RunSummaries(store);
     this.decoder = new ResultDecoder(store);
-    this.manager = manager;
+    this.queue = queue;
+    this.intake = intake;
+    this.audit = audit;
     this.store = store;
   }
 
@@ -95,31 +102,31 @@ public final class RunRoutes implements RunSource {
 
   @Override
   public boolean isInUse() {
-    return manager.isInUse();
+    return queue.hasRuns() || sites.hasStandingSite();
   }
 
   @Override
   public Location locate(int id) throws IOException {
     Run run = store.get(id);
-    boolean isLive = !run.status().hasEnded() && run.status().state != RunStatus.State.SUBMITTING;
+    boolean isLive = !run.status().hasEnded() && run.status().state() != RunStatus.State.SUBMITTING;
     return new Location(run.topics(), isLive, run.trains(), run.reports(), run.models());
   }
 
   @Override
   public void stop(int id) throws IOException {
-    manager.stop(id, Researcher.OPERATOR);
+    queue.stop(id, Researcher.OPERATOR);
   }
 
   @Override
   public void recordDownload(int id, String model, String researcher) throws IOException {
     String who = Objects.requireNonNullElse(researcher, Researcher.OPERATOR);
-    manager.audit().record(who, "downloaded", id, model + ", from the dashboard");
+    audit.record(who, "downloaded", id, model + ", from the dashboard");
   }
 
   @Override
   public void resume(int id) throws IOException {
     try {
-      manager.resume(id, List.of(), null, Researcher.OPERATOR);
+      queue.resume(id, List.of(), null, null);
     } catch (ConfigException e) {
       throw new IllegalArgumentException(e.getMessage(), e);
     }
@@ -165,31 +172,28 @@ public final class RunRoutes implements RunSource {
     if (route.equals("submit")) {
       Labels labels = Documents.decode("the request", body, Labels.class);
       RunAdmission.Admitted admitted =
-          manager
-              .intake()
-              .submit(Documents.decode("the request", body, Submission.class), labels, null, null);
+          intake.submit(
+              Documents.decode("the request", body, Submission.class), labels, null, null);
       ObjectNode answer = Documents.JSON.valueToTree(labels);
       return answer.put("id", admitted.run().id()).putPOJO("warnings", admitted.warnings());
     }
     if (route.equals("features")) {
-      return manager
-          .intake()
-          .features(Documents.decode("the request", body, Submission.class), null);
+      return intake.features(Documents.decode("the request", body, Submission.class), null);
     }
     if (route.equals("drain") || route.equals("undrain")) {
-      return Map.of("busy", manager.drain(route.equals("drain")));
+      return Map.of("busy", queue.drain(route.equals("drain")));
     }
     Matcher command = COMMAND.matcher(route);
     Problems.require(command.matches(), "unknown command");
     int id = Integer.parseInt(command.group(1));
     switch (command.group(2)) {
-      case "enqueue" -> manager.enqueue(id);
-      case "stop" -> manager.stop(id, Researcher.OPERATOR);
+      case "enqueue" -> queue.enqueue(id);
+      case "stop" -> queue.stop(id, Researcher.OPERATOR);
       case "resume" -> {
         Resumption how = Documents.decode("the request", body, Resumption.class);
-        manager.resume(id, how.without(), how.savepoint(), Researcher.OPERATOR);
+        queue.resume(id, how.without(), how.savepoint(), null);
       }
-      default -> manager.delete(id, Researcher.OPERATOR);
+      default -> queue.delete(id, Researcher.OPERATOR);
     }
     return Map.of("id", id);
   }

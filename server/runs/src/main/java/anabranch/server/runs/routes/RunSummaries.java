@@ -5,7 +5,7 @@ import anabranch.server.runs.store.Documents;
 import anabranch.server.runs.store.Run;
 import anabranch.server.runs.store.RunDefinition;
 import anabranch.server.runs.store.RunStore;
-import anabranch.server.runs.store.Scores;
+import anabranch.server.runs.store.SiteState.Kind;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.io.IOException;
@@ -25,7 +25,7 @@ import java.util.stream.Stream;
 
 /** The rows of the dashboard's table of runs. It reads only the files that have changed. */
 final class RunSummaries {
-  private record Cached(Object stamp, Run run, ObjectNode row, Scores scores) {}
+  private record Cached(Object stamp, Run run, ObjectNode row) {}
 
   private final RunStore store;
   private Map<Path, Cached> cache = Map.of();
@@ -42,7 +42,7 @@ final class RunSummaries {
     fixed.extra().forEach((name, value) -> settings.put("training.extra." + name, value));
     ObjectNode summary = Documents.JSON.valueToTree(run.status());
     run.status()
-        .provenance
+        .provenance()
         .forEach(
             (site, used) -> {
               if (used.dataChanged()) {
@@ -71,15 +71,9 @@ final class RunSummaries {
         try {
           Cached run = read(folder);
           next.put(folder, run);
-          if (!shown.test(run.run())) {
-            continue;
+          if (shown.test(run.run())) {
+            rows.add(run.row());
           }
-          run.scores().refresh();
-          rows.add(
-              run.row()
-                  .deepCopy()
-                  .put("version", run.scores().version())
-                  .putPOJO("score", run.row().has("pooledAuc") ? null : run.scores().summary()));
         } catch (IOException e) {
           // It is being deleted, or the manager has warned of it at its start.
           continue;
@@ -107,11 +101,9 @@ final class RunSummaries {
     // Hundreds of sites in each of a thousand runs would be sent with every poll.
     row.putPOJO(
         "sites",
-        run.status().sites.entrySet().stream()
+        run.status().sites().entrySet().stream()
             .filter(
-                site ->
-                    !List.of("running", "finished", "stopped", "ready")
-                        .contains(site.getValue().state()))
+                site -> !site.getValue().is(Kind.RUNNING, Kind.FINISHED, Kind.STOPPED, Kind.READY))
             .collect(Collectors.toMap(Map.Entry::getKey, Map.Entry::getValue)));
     if (hasResult && run.definition().task().equals(RunDefinition.EVALUATION)) {
       JsonNode auc = Documents.read(run.result(), JsonNode.class).path("auc");
@@ -119,11 +111,8 @@ final class RunSummaries {
         row.set("pooledAuc", auc);
       }
     }
-    boolean keepsScores = known != null && !run.status().hasEnded();
-    return new Cached(
-        stamp,
-        run,
-        row,
-        keepsScores ? known.scores() : new Scores(run.reports(), run.definition().effective()));
+    row.putIfAbsent("version", row.nullNode());
+    row.putIfAbsent("score", row.nullNode());
+    return new Cached(stamp, run, row);
   }
 }

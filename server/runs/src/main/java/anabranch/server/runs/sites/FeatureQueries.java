@@ -1,11 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.server.runs.sites;
 
-import anabranch.kafka.security.Role;
 import anabranch.protocol.Internal;
 import anabranch.protocol.lowrank.SharedLowRank;
 import anabranch.protocol.privacy.ExactSum;
-import anabranch.server.runs.routes.ResultDecoder;
 import anabranch.server.runs.store.Problems;
 import java.io.IOException;
 import java.io.InterruptedIOException;
@@ -15,17 +13,19 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
+import java.util.function.Function;
 
 /**
  * Questions about what the members of a submission can do. The manager's thread answers them,
- * because it owns the mailboxes. The manager's lock guards this.
+ * because it owns the mailboxes.
  */
 @Internal
 public final class FeatureQueries {
+  /** The last two tell a submitter which analyses this release's Python package replays. */
   private static final List<String> OF_SERVER =
-      List.of(ExactSum.FEATURE, SharedLowRank.LAYOUT_FEATURE, ResultDecoder.FEATURE);
+      List.of(ExactSum.FEATURE, SharedLowRank.LAYOUT_FEATURE, "analyses-2", "analyses-3");
 
-  /** One question. Await its answer without the manager's lock. */
+  /** One question. */
   public record Query(
       List<String> sites, List<String> openers, CompletableFuture<Map<String, Object>> answer) {
     public Query(List<String> sites, List<String> openers) {
@@ -42,50 +42,46 @@ public final class FeatureQueries {
         throw new InterruptedIOException("interrupted while asking the sites");
       }
     }
+
+    void complete(Function<String, Outbox> reports) {
+      answer.complete(
+          Map.of(
+              "sites", featuresOf(sites, reports),
+              "openers", featuresOf(openers, reports),
+              "server", OF_SERVER));
+    }
   }
 
   private final List<Query> open = new ArrayList<>();
+  private boolean isClosed;
 
-  public void add(Query query) {
+  public synchronized void add(Query query) {
     open.add(query);
-  }
-
-  public boolean isEmpty() {
-    return open.isEmpty();
-  }
-
-  /** A member reports only once it has a mailbox. */
-  public void openMailboxes(RunTopics topics) {
-    for (Query query : open) {
-      topics.mailboxes().open(query.sites());
-      query.sites().forEach(site -> topics.admitToMailbox(site, Role.SITE));
-      topics.mailboxes().open(query.openers());
-      query.openers().forEach(opener -> topics.admitToMailbox(opener, Role.OPENER));
+    if (isClosed) {
+      close();
     }
   }
 
-  public void answer(Mailboxes mailboxes) {
-    for (Query query : open) {
-      query
-          .answer()
-          .complete(
-              Map.of(
-                  "sites", featuresOf(query.sites(), mailboxes),
-                  "openers", featuresOf(query.openers(), mailboxes),
-                  "server", OF_SERVER));
-    }
-    open.clear();
+  /** Those that have no answer yet. */
+  public synchronized List<Query> pending() {
+    open.removeIf(query -> query.answer().isDone());
+    return List.copyOf(open);
   }
 
-  public void fail(Exception cause) {
+  public synchronized void fail(Exception cause) {
     open.forEach(query -> query.answer().completeExceptionally(cause));
-    open.clear();
   }
 
-  private static Map<String, List<String>> featuresOf(List<String> members, Mailboxes mailboxes) {
+  public synchronized void close() {
+    isClosed = true;
+    fail(new IllegalStateException("the server is stopping"));
+  }
+
+  private static Map<String, List<String>> featuresOf(
+      List<String> members, Function<String, Outbox> reports) {
     Map<String, List<String>> features = new TreeMap<>();
     for (String member : members) {
-      Outbox report = mailboxes.report(member);
+      Outbox report = reports.apply(member);
       features.put(member, report == Outbox.EMPTY ? null : report.features());
     }
     return features;

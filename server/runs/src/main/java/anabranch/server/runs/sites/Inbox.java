@@ -11,7 +11,6 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 
 /**
  * Everything that the server currently asks of one site or unmasking server.
@@ -31,34 +30,12 @@ public record Inbox(
   }
 
   /**
-   * Adds what a member needs to know of one of its runs.
-   *
-   * @param report the member's newest
-   * @param group the run's keys, if it has any
-   */
-  public void add(Run run, String member, Outbox report, Optional<Group> group) {
-    RunStatus status = run.status();
-    boolean isOffered = status.outcome == null || status.outcome == RunStatus.State.FINISHED;
-    if (status.resumableUntil != null) {
-      suspended.add(run.definition().uid());
-      // A site of release 0.3 deletes its pending update when a run leaves the list, and then
-      // cannot open its state again. For such a site the run only waits.
-      isOffered = !report.keepsSuspended() && run.definition().sites().contains(member);
-    } else if (status.outcome == null && status.outdated.contains(member)) {
-      suspended.add(run.definition().uid());
-      isOffered = false;
-    }
-    if (isOffered) {
-      runs.add(Offer.of(run));
-      group.ifPresent(keys -> groups.put(status.group, keys));
-    }
-  }
-
-  /**
    * @param state {@code waiting}, {@code running} or {@code finished}
    * @param group the id of the key group, or null
    * @param attempt how often the run has been resumed
    * @param submitter a researcher's name, or {@code operator}
+   * @param readers the researchers and viewers who see the run; null if they are not stated
+   * @param encoding the run's {@code encoding.*} keys; null if they are not stated
    */
   public record Offer(
       int id,
@@ -75,14 +52,16 @@ public record Inbox(
       long seed,
       String group,
       @JsonInclude(JsonInclude.Include.NON_DEFAULT) int attempt,
-      String submitter) {
-    static Offer of(Run run) {
+      String submitter,
+      @JsonInclude(JsonInclude.Include.NON_NULL) List<String> readers,
+      @JsonInclude(JsonInclude.Include.NON_NULL) Map<String, String> encoding) {
+    static Offer of(Run run, List<String> readers, Map<String, String> encoding) {
       RunDefinition fixed = run.definition();
-      String state = run.status().state == RunStatus.State.RUNNING ? RUNNING : "waiting";
+      String state = run.status().state() == RunStatus.State.RUNNING ? RUNNING : "waiting";
       return new Offer(
           fixed.id(),
           fixed.uid(),
-          run.status().outcome == RunStatus.State.FINISHED ? "finished" : state,
+          run.status().outcome() == RunStatus.State.FINISHED ? "finished" : state,
           fixed.task(),
           fixed.input(),
           fixed.app(),
@@ -92,9 +71,11 @@ public record Inbox(
           fixed.effective().get("protection.kind"),
           fixed.effective().get("noise.by"),
           Long.parseLong(fixed.effective().get("seed")),
-          run.status().group,
-          run.status().attempt,
-          fixed.submitter());
+          run.status().group(),
+          run.status().attempt(),
+          fixed.submitter(),
+          readers,
+          encoding);
     }
   }
 

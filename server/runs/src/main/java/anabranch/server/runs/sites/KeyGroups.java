@@ -8,6 +8,7 @@ import anabranch.server.runs.host.RunSettings;
 import anabranch.server.runs.store.Documents;
 import anabranch.server.runs.store.Run;
 import anabranch.server.runs.store.RunDefinition;
+import anabranch.server.runs.store.SiteState;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -51,17 +52,18 @@ public final class KeyGroups {
 
   /** Null unless the run is masked. */
   public Openers openers(Run run) {
-    return run.status().group == null ? null : Openers.parse(get(run.status().group).openers());
+    return run.status().group() == null ? null : Openers.parse(get(run.status().group()).openers());
   }
 
-  /** Advances a masked run's key agreement. Returns what the run still waits for. */
-  public Optional<String> advance(Run run, RunTopics topics) throws IOException {
+  /** Advances a masked run's key agreement. */
+  Members.Keys advance(Run run, RunTopics topics) throws IOException {
     List<String> openers = run.definition().openers();
     if (openers.isEmpty()) {
-      return Optional.empty();
+      return Members.Keys.NOT_NEEDED;
     }
     Mailboxes mailboxes = topics.mailboxes();
-    if (run.status().group == null) {
+    String id = run.status().group();
+    if (id == null) {
       List<String> silent =
           run.current().members().stream()
               .filter(
@@ -71,11 +73,11 @@ public final class KeyGroups {
                           : topics.enrolment(name).isEmpty())
               .toList();
       if (!silent.isEmpty()) {
-        return Optional.of("waiting for the keys of " + String.join(", ", silent));
+        return new Members.Keys(null, "waiting for the keys of " + String.join(", ", silent));
       }
-      run.status().group = choose(run.current(), topics);
+      id = choose(run.current(), topics);
     }
-    KeyGroup group = get(run.status().group).keys();
+    KeyGroup group = get(id).keys();
     for (String opener : group.awaited()) {
       String deal = mailboxes.report(opener).deals().get(group.id());
       if (deal != null) {
@@ -84,12 +86,13 @@ public final class KeyGroups {
     }
     List<String> absent =
         openers.stream()
-            .filter(name -> !topics.stateOf(name, run).state().equals(Outbox.Entry.READY))
-            .map(name -> "%s (%s)".formatted(name, topics.stateOf(name, run)))
+            .filter(name -> !topics.opener(name).stateIn(run).is(SiteState.Kind.READY))
+            .map(name -> "%s (%s)".formatted(name, topics.opener(name).stateIn(run)))
             .toList();
-    return group.awaited().isEmpty() && openers.size() - absent.size() >= group.threshold()
-        ? Optional.empty()
-        : Optional.of("waiting for the unmasking servers " + String.join(", ", absent));
+    boolean isComplete =
+        group.awaited().isEmpty() && openers.size() - absent.size() >= group.threshold();
+    return new Members.Keys(
+        id, isComplete ? "" : "waiting for the unmasking servers " + String.join(", ", absent));
   }
 
   /** Every site must confirm a new group, so an earlier one is used for as long as it fits. */

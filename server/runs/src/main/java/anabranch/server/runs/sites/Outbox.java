@@ -3,6 +3,7 @@ package anabranch.server.runs.sites;
 
 import anabranch.protocol.Internal;
 import anabranch.server.runs.store.Provenance;
+import anabranch.server.runs.store.SiteState;
 import com.fasterxml.jackson.annotation.JsonInclude;
 import java.time.Duration;
 import java.util.List;
@@ -26,7 +27,7 @@ import java.util.Objects;
 public record Outbox(
     String key,
     int maxRuns,
-    Map<String, Entry> runs,
+    Map<String, SiteState> runs,
     Map<String, String> deals,
     List<String> features,
     @JsonInclude(JsonInclude.Include.NON_NULL) String release,
@@ -50,14 +51,15 @@ public record Outbox(
     release =
         release == null
             ? null
-            : Entry.printable(release.substring(0, Math.min(release.length(), MAX_RELEASE_LENGTH)));
+            : SiteState.printable(
+                release.substring(0, Math.min(release.length(), MAX_RELEASE_LENGTH)));
   }
 
   /** A report without the fields that only sites have. */
   Outbox(
       String key,
       int maxRuns,
-      Map<String, Entry> runs,
+      Map<String, SiteState> runs,
       Map<String, String> deals,
       List<String> features) {
     this(key, maxRuns, runs, deals, features, null, 0, null, null);
@@ -66,36 +68,5 @@ public record Outbox(
   /** Every release that reports features keeps the state of the runs listed as suspended. */
   boolean keepsSuspended() {
     return !features.isEmpty();
-  }
-
-  /** A member's state in one run. */
-  public record Entry(String state, String detail) {
-    public static final String READY = "ready";
-    public static final String RUNNING = "running";
-    public static final String FINISHED = "finished";
-    public static final String FAILED = "failed";
-    public static final String REFUSED = "refused";
-    public static final String OFFLINE = "offline";
-    public static final String REVOKED = "revoked";
-
-    private static final int MAX_LENGTH = 500;
-
-    public static final Entry UNANSWERED = new Entry("no answer yet", "");
-
-    public Entry {
-      state = printable(state);
-      detail = printable(detail);
-    }
-
-    private static String printable(String text) {
-      return text == null
-          ? ""
-          : text.substring(0, Math.min(text.length(), MAX_LENGTH)).replaceAll("\\p{C}", " ");
-    }
-
-    @Override
-    public String toString() {
-      return detail.isEmpty() ? state : state + ", " + detail;
-    }
   }
 }

@@ -92,7 +92,7 @@ public final class RunTopics implements AutoCloseable {
   /** Takes note of a run that another instance has just created, so that its roster is empty. */
   public void adopt(Run run) {
     membership.expire();
-    rosters.put(run.id(), new HashMap<>());
+    rosters.putIfAbsent(run.id(), new HashMap<>());
   }
 
   /** Returns the member's principals. */
@@ -122,8 +122,8 @@ public final class RunTopics implements AutoCloseable {
       setRights(possibleRights(run), rightsOf(run, all));
       granted.put(run.id(), all);
     }
-    if (run.status().state == RunStatus.State.QUEUED
-        || run.status().state == RunStatus.State.RUNNING) {
+    if (run.status().state() == RunStatus.State.QUEUED
+        || run.status().state() == RunStatus.State.RUNNING) {
       enrol(run);
     }
   }
@@ -179,7 +179,7 @@ public final class RunTopics implements AutoCloseable {
     for (String site : run.definition().sites()) {
       Enrolment before = roster.get(site);
       Enrolment wanted = enrolment(site).orElse(before);
-      if (run.status().leftOut.contains(site)) {
+      if (run.status().leftOut().contains(site)) {
         wanted =
             before == null || before.revokedAt() != null ? before : before.revoked(Instant.now());
       } else if (wanted != null && wanted.revokedAt() == null && !membership.isCurrent(wanted)) {
@@ -199,43 +199,20 @@ public final class RunTopics implements AutoCloseable {
     return membership.enrolment(site, mailboxes.report(site));
   }
 
-  /** What a member has reported about a run, unless it is revoked or has gone silent. */
-  public Outbox.Entry stateOf(String member, Run run) {
-    boolean isSite = run.definition().sites().contains(member);
-    Outbox.Entry reported = mailboxes.report(member).runs().get(run.definition().uid());
-    if (isSite ? !membership.isSite(member) : !membership.openers().contains(member)) {
-      return new Outbox.Entry(Outbox.Entry.REVOKED, "");
-    }
-    if (run.status().outdated.contains(member)) {
-      if (reported != null && reported.state().equals(Outbox.Entry.FAILED)) {
-        return mailboxes.isOnline(member)
-            ? Outbox.Entry.UNANSWERED
-            : new Outbox.Entry(Outbox.Entry.OFFLINE, "");
-      }
-      run.status().outdated.remove(member);
-    }
-    if (reported == null
-        && isSite
-        && mailboxes.report(member) == Outbox.EMPTY
-        && run.status().startedAt != null) {
-      // Its last report has expired, but it may still need the final model.
-      return new Outbox.Entry(Outbox.Entry.OFFLINE, "");
-    }
-    if (reported == null) {
-      return Outbox.Entry.UNANSWERED;
-    }
-    if (isSite && enrolment(member).isEmpty()) {
-      return new Outbox.Entry(
-          "waiting", "its key is not the enrolled one, so it needs its newest invitation");
-    }
-    boolean isFinal =
-        List.of(Outbox.Entry.FAILED, Outbox.Entry.FINISHED).contains(reported.state());
-    return isFinal || mailboxes.isOnline(member)
-        ? reported
-        : new Outbox.Entry(Outbox.Entry.OFFLINE, "");
+  Member site(String name) {
+    return member(name, membership.isSite(name), enrolment(name).isPresent());
   }
 
-  public void delete(Run run) {
+  Member opener(String name) {
+    return member(name, membership.openers().contains(name), false);
+  }
+
+  private Member member(String name, boolean isEnrolled, boolean hasEnrolledKey) {
+    return new Member(
+        name, isEnrolled, hasEnrolledKey, mailboxes.isOnline(name), mailboxes.report(name));
+  }
+
+  void delete(Run run) {
     setup.deleteNamed(names.all(run.id()));
     setRights(possibleRights(run), Map.of());
     granted.remove(run.id());

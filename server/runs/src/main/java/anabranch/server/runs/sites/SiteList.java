@@ -4,6 +4,7 @@ package anabranch.server.runs.sites;
 import anabranch.protocol.Internal;
 import anabranch.server.runs.store.Documents;
 import anabranch.server.runs.store.Run;
+import anabranch.server.runs.store.SiteState;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -28,12 +29,6 @@ import java.util.stream.Collectors;
 @Internal
 public final class SiteList {
   public static final String FILE = "sites.json";
-
-  /** What every release reports for a run whose code it may not start yet. */
-  private static final Outbox.Entry UNAPPROVED =
-      new Outbox.Entry("waiting", "the code awaits approval");
-
-  private static final String SETBACK = "(retrying|restarting) after: ";
 
   /** A site's newest report, and when it was sent. */
   public record Heard(Outbox report, Instant at) {}
@@ -137,17 +132,19 @@ public final class SiteList {
     Set<List<Object>> reported = new HashSet<>();
     for (Run run : runs) {
       run.status()
-          .sites
+          .sites()
           .forEach(
               (site, entry) -> {
-                String message = entry.detail().replaceFirst("^" + SETBACK, "");
-                if (entry.state().equals(Outbox.Entry.FAILED) || !message.equals(entry.detail())) {
-                  List<Object> key = List.of(site, run.id(), message);
-                  reported.add(key);
-                  if (!current.contains(key)) {
-                    faults.put(site, new Fault(run.id(), now.toString(), message));
-                  }
-                }
+                entry
+                    .error()
+                    .ifPresent(
+                        message -> {
+                          List<Object> key = List.of(site, run.id(), message);
+                          reported.add(key);
+                          if (!current.contains(key)) {
+                            faults.put(site, new Fault(run.id(), now.toString(), message));
+                          }
+                        });
               });
     }
     current = reported;
@@ -188,7 +185,7 @@ public final class SiteList {
               release,
               own.stream().map(run -> partOf(name, run)).toList(),
               own.stream()
-                  .filter(run -> UNAPPROVED.equals(run.status().sites.get(name)))
+                  .filter(run -> run.status().sites().get(name).awaitsCodeApproval())
                   .map(
                       run -> new Request(run.id(), run.definition().app(), run.definition().code()))
                   .toList(),
@@ -201,12 +198,12 @@ public final class SiteList {
 
   private static boolean takesPart(String site, Run run) {
     return (!run.status().hasEnded() || run.status().isSuspended())
-        && run.status().sites.containsKey(site)
-        && !run.status().leftOut.contains(site);
+        && run.status().sites().containsKey(site)
+        && !run.status().leftOut().contains(site);
   }
 
   private static Part partOf(String site, Run run) {
-    Outbox.Entry entry = run.status().sites.get(site);
+    SiteState entry = run.status().sites().get(site);
     return new Part(run.id(), entry.state(), entry.detail());
   }
 

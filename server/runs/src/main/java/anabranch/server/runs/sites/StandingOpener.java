@@ -16,6 +16,7 @@ import anabranch.server.runs.host.RunNames;
 import anabranch.server.runs.store.Documents;
 import anabranch.server.runs.store.Problems;
 import anabranch.server.runs.store.RunStore;
+import anabranch.server.runs.store.SiteState;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
 import java.nio.charset.StandardCharsets;
@@ -141,7 +142,7 @@ public final class StandingOpener {
   }
 
   private Outbox serve(Inbox inbox) {
-    Map<String, Outbox.Entry> states = new HashMap<>();
+    Map<String, SiteState> states = new HashMap<>();
     Set<String> running = new HashSet<>();
     services.values().removeIf(thread -> !thread.isAlive());
     deals.keySet().retainAll(inbox.groups().keySet());
@@ -153,13 +154,15 @@ public final class StandingOpener {
                 .flatMap(group -> agree(group.keys()));
         states.put(
             offer.uid(),
-            new Outbox.Entry(opener.isPresent() ? Outbox.Entry.READY : "agreeing on keys", ""));
+            opener.isPresent()
+                ? SiteState.of(SiteState.Kind.READY)
+                : new SiteState("agreeing on keys", "", null, null));
         if (opener.isPresent() && offer.state().equals(Inbox.RUNNING)) {
           running.add(offer.uid());
           services.computeIfAbsent(offer.uid(), uid -> start(offer.id(), opener.get()));
         }
       } catch (IllegalArgumentException e) {
-        states.put(offer.uid(), new Outbox.Entry(Outbox.Entry.FAILED, e.getMessage()));
+        states.put(offer.uid(), SiteState.of(SiteState.Kind.FAILED, e.getMessage()));
         complain("the keys of a run are refused: " + e.getMessage());
       }
     }

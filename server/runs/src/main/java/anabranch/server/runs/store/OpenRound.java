@@ -4,7 +4,6 @@ package anabranch.server.runs.store;
 import anabranch.protocol.Internal;
 import anabranch.protocol.message.Deliveries;
 import anabranch.protocol.message.RoundProgress;
-import anabranch.server.runs.sites.Outbox;
 import java.util.Map;
 import java.util.Objects;
 import java.util.TreeMap;
@@ -32,7 +31,7 @@ public record OpenRound(
   /**
    * @param sites their states in the run, which know of faults that the job does not see
    */
-  public static OpenRound of(RoundProgress progress, Map<String, Outbox.Entry> sites) {
+  public static OpenRound of(RoundProgress progress, Map<String, SiteState> sites) {
     Deliveries all = progress.deliveries();
     Map<String, String> awaited = new TreeMap<>();
     Stream.concat(all.missing().clientIds().stream(), all.incomplete().clientIds().stream())
@@ -49,8 +48,8 @@ public record OpenRound(
         awaited);
   }
 
-  private static String why(String site, Deliveries all, Outbox.Entry state) {
-    if (state != null && !state.equals(new Outbox.Entry(Outbox.Entry.RUNNING, ""))) {
+  private static String why(String site, Deliveries all, SiteState state) {
+    if (state != null && !(state.is(SiteState.Kind.RUNNING) && state.detail().isEmpty())) {
       return state.toString();
     }
     return all.incomplete().clientIds().contains(site)

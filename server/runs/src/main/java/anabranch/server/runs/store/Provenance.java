@@ -2,10 +2,7 @@
 package anabranch.server.runs.store;
 
 import anabranch.protocol.Internal;
-import anabranch.server.runs.sites.Mailboxes;
-import anabranch.server.runs.sites.Outbox;
 import com.fasterxml.jackson.annotation.JsonInclude;
-import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.regex.Pattern;
@@ -43,29 +40,8 @@ public record Provenance(
     data = data != null && data.matches("[0-9a-f]{32}") ? data : null;
   }
 
-  /** Adds what the sites of a run have reported about their downloads and inputs to its status. */
-  public static void collect(Run run, Mailboxes mailboxes) {
-    String uid = run.definition().uid();
-    for (String site : run.definition().sites()) {
-      Outbox report = mailboxes.report(site);
-      long bytes = report.downloadedBytes().getOrDefault(uid, -1L);
-      if (bytes >= 0) {
-        run.status().downloadedBytes.merge(site, bytes, Math::max);
-      }
-      Provenance own = report.provenance().get(uid);
-      Outbox.Entry state = report.runs().get(uid);
-      if (own != null) {
-        run.status().provenance.merge(site, own, Provenance::followedBy);
-      } else if (report.release() == null
-          && state != null
-          && List.of(Outbox.Entry.RUNNING, Outbox.Entry.FINISHED).contains(state.state())) {
-        run.status().provenance.putIfAbsent(site, new Provenance("0.3", null, null, null, false));
-      }
-    }
-  }
-
   /** A site that has lost its folder does not know of its first digest, but the server does. */
-  private Provenance followedBy(Provenance newer) {
+  Provenance followedBy(Provenance newer) {
     boolean differs = data != null && newer.data != null && !data.equals(newer.data);
     return new Provenance(
         newer.release,

@@ -3,11 +3,11 @@ package anabranch.server.runs.store;
 
 import anabranch.protocol.Internal;
 import anabranch.protocol.Topics;
-import anabranch.server.runs.host.RunJobs;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Instant;
+import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -90,26 +90,21 @@ public record Run(Path folder, RunDefinition definition, RunStatus status) {
     return folder.resolve("checkpoints");
   }
 
-  /**
-   * @param brokers the server's {@code kafka.bootstrap-servers}
-   */
-  public RunJobs.Owner owner(String brokers) {
-    boolean isLegacy = status.startedAt != null && !status.jobsHaveUid;
-    return new RunJobs.Owner(
-        definition.federation(),
-        definition.uid(),
-        checkpoints(),
-        isLegacy ? new RunJobs.Legacy(brokers, Instant.parse(definition.submittedAt())) : null);
-  }
-
   /** The sites that are in one of these states. */
-  public List<String> sitesIn(String... states) {
-    return status.sites.keySet().stream()
-        .filter(site -> List.of(states).contains(status.sites.get(site).state()))
-        .toList();
+  public List<String> sitesIn(SiteState.Kind... kinds) {
+    List<String> found = new ArrayList<>();
+    status.sites.forEach(
+        (site, state) -> {
+          if (state.is(kinds)) {
+            found.add(site);
+          }
+        });
+    return found;
   }
 
-  public void save() throws IOException {
-    Documents.write(folder.resolve(STATUS), status);
+  /** Returns the same object if the event changes nothing. */
+  public Run after(RunEvent event, Instant now) {
+    RunStatus next = Lifecycle.after(status, event, now);
+    return next == status ? this : new Run(folder, definition, next);
   }
 }

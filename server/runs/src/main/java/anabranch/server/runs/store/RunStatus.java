@@ -2,23 +2,27 @@
 package anabranch.server.runs.store;
 
 import anabranch.protocol.Internal;
-import anabranch.server.runs.queue.Suspensions;
-import anabranch.server.runs.sites.Outbox;
-import anabranch.server.runs.watch.RunArchive;
 import com.fasterxml.jackson.annotation.JsonAutoDetect;
+import com.fasterxml.jackson.annotation.JsonFormat;
 import com.fasterxml.jackson.annotation.JsonInclude;
-import java.time.Instant;
 import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
 
-/** What changes during a run: the content of {@code status.json}. The manager's lock guards it. */
-@JsonAutoDetect(fieldVisibility = JsonAutoDetect.Visibility.ANY)
+/**
+ * What changes during a run: the content of {@code status.json}. A status is never modified: {@link
+ * Lifecycle} makes the next one, so any thread may read it.
+ */
 @Internal
-public final class RunStatus {
+@JsonAutoDetect(
+    fieldVisibility = JsonAutoDetect.Visibility.ANY,
+    isGetterVisibility = JsonAutoDetect.Visibility.NONE)
+public final class RunStatus implements Cloneable {
   /** The steps of a run. */
   public enum State {
     /** Its topics exist, and the operator is publishing its model. */
@@ -32,75 +36,93 @@ public final class RunStatus {
     FAILED
   }
 
-  public State state = State.SUBMITTING;
+  /**
+   * @param digest of the final weights: the SHA-256 of the digests of their blocks
+   * @param bestVersion null if the sites have reported no metric to choose it by
+   */
+  public record Result(long version, String digest, Long bestVersion) {}
+
+  State state = State.SUBMITTING;
+
+  /** Null if an older release has stored the status. */
+  @JsonInclude(JsonInclude.Include.NON_NULL)
+  @JsonFormat(with = JsonFormat.Feature.READ_UNKNOWN_ENUM_VALUES_AS_NULL)
+  Phase phase;
 
   /** The final state, from {@code ENDING} on. */
-  public State outcome;
+  State outcome;
 
   /** What the run waits for, or why it has ended. */
-  public String reason = "the initial model is being published";
+  String reason = "the initial model is being published";
+
+  @JsonInclude(JsonInclude.Include.NON_NULL)
+  @JsonFormat(with = JsonFormat.Feature.READ_UNKNOWN_ENUM_VALUES_AS_NULL)
+  Reason.Code reasonCode;
+
+  @JsonInclude(JsonInclude.Include.NON_NULL)
+  String remedy;
 
   /** An error after which the manager is trying again. */
-  public String problem = "";
+  String problem = "";
 
   /** Orders the queue, in milliseconds since 1970. */
-  public long queuedAt;
+  long queuedAt;
 
-  public String startedAt;
-  public String endedAt;
-  public Map<String, Outbox.Entry> sites = new TreeMap<>();
+  String startedAt;
+  String endedAt;
+  Map<String, SiteState> sites = new TreeMap<>();
 
   /** The id of a masked run's key group. */
-  public String group;
+  String group;
 
-  public RunArchive.Result result;
+  Result result;
 
   /** Whether its topics, ACLs and checkpoints have been deleted. */
-  public boolean released;
+  boolean released;
 
   /** Whether its folder is to be deleted too. */
-  public boolean deleted;
+  boolean deleted;
 
   /**
    * Set while the run is suspended. Its state is then {@code FAILED} and its results are stored,
    * which is what programs that know no suspension expect of a run that cannot continue.
    */
   @JsonInclude(JsonInclude.Include.NON_NULL)
-  public String resumableUntil;
+  String resumableUntil;
 
   /** Whether the operator has been told that the suspension is about to expire. */
   @JsonInclude(JsonInclude.Include.NON_DEFAULT)
-  public boolean warned;
+  boolean warned;
 
   /** How often the run has been resumed. */
   @JsonInclude(JsonInclude.Include.NON_DEFAULT)
-  public int attempt;
+  int attempt;
 
   /** The sites without which the operator has resumed the run. */
   @JsonInclude(JsonInclude.Include.NON_EMPTY)
-  public Set<String> leftOut = new TreeSet<>();
+  Set<String> leftOut = new TreeSet<>();
 
   /**
    * The sites that still report their failure from before the run was resumed. They are offered the
    * run once they have dropped it, so that an old failure is never taken for a new one.
    */
   @JsonInclude(JsonInclude.Include.NON_EMPTY)
-  public Set<String> outdated = new TreeSet<>();
+  Set<String> outdated = new TreeSet<>();
 
   /** Why the running job must be cancelled and the run queued again, or null. */
   @JsonInclude(JsonInclude.Include.NON_NULL)
-  public String interruption;
+  String interruption;
 
   /** Null unless the run has a job, or one of its jobs has had an exception. */
   @JsonInclude(JsonInclude.Include.NON_NULL)
-  public FlinkStatus flink;
+  FlinkStatus flink;
 
   /** The operator's name for the run, or null. */
   @JsonInclude(JsonInclude.Include.NON_NULL)
-  public String name;
+  String name;
 
   @JsonInclude(JsonInclude.Include.NON_EMPTY)
-  public Map<String, String> tags = Map.of();
+  Map<String, String> tags = Map.of();
 
   /** By site, for those that report it. */
   @JsonInclude(JsonInclude.Include.NON_EMPTY)
@@ -108,19 +130,19 @@ public final class RunStatus {
 
   /** By site, for those that have started. */
   @JsonInclude(JsonInclude.Include.NON_EMPTY)
-  public Map<String, Provenance> provenance = new TreeMap<>();
+  Map<String, Provenance> provenance = new TreeMap<>();
 
   /** The releases of the server that have run it, oldest first. */
   @JsonInclude(JsonInclude.Include.NON_EMPTY)
-  public List<String> serverReleases = new ArrayList<>();
+  List<String> serverReleases = new ArrayList<>();
 
   /** Whether the run has a job, and that job is paused. */
   @JsonInclude(JsonInclude.Include.NON_DEFAULT)
-  public boolean paused;
+  boolean paused;
 
   /** Null unless a round has been open for a while. */
   @JsonInclude(JsonInclude.Include.NON_NULL)
-  public OpenRound round;
+  OpenRound round;
 
   /**
    * Whether all its jobs, and its directory on a cluster, have its uid. That is not so if release
@@ -129,77 +151,198 @@ public final class RunStatus {
   @JsonInclude(JsonInclude.Include.NON_DEFAULT)
   boolean jobsHaveUid;
 
-  public void start() {
-    state = State.RUNNING;
-    reason = "";
-    if (startedAt == null) {
-      startedAt = Instant.now().toString();
-      jobsHaveUid = true;
-    }
+  /** How many rounds it has completed. Null if an older release has stored the status. */
+  @JsonInclude(JsonInclude.Include.NON_NULL)
+  Long rounds;
+
+  /** Of the newest model; null before the first report. */
+  @JsonInclude(JsonInclude.Include.NON_NULL)
+  Long version;
+
+  @JsonInclude(JsonInclude.Include.NON_NULL)
+  Scores.Summary score;
+
+  private RunStatus() {}
+
+  /** The first status of a run. */
+  public static RunStatus submitted(Labels labels) {
+    RunStatus first = new RunStatus();
+    first.phase = Phase.SUBMITTING;
+    first.reasonCode = Reason.Code.PUBLISHING_MODEL;
+    first.rounds = 0L;
+    first.name = labels.name();
+    first.tags = labels.tags();
+    return first;
   }
 
-  /** Call this once the job has been cancelled. */
-  public void leaveJob() {
-    flink = flink == null || flink.exception() == null ? null : flink.leftAs("CANCELED");
+  public State state() {
+    return state;
+  }
+
+  public Phase phase() {
+    return phase;
+  }
+
+  public State outcome() {
+    return outcome;
+  }
+
+  public String problem() {
+    return problem;
+  }
+
+  public long queuedAt() {
+    return queuedAt;
+  }
+
+  public String startedAt() {
+    return startedAt;
+  }
+
+  public String endedAt() {
+    return endedAt;
+  }
+
+  public String group() {
+    return group;
+  }
+
+  public Result result() {
+    return result;
+  }
+
+  public String resumableUntil() {
+    return resumableUntil;
+  }
+
+  public int attempt() {
+    return attempt;
+  }
+
+  public String interruption() {
+    return interruption;
+  }
+
+  public FlinkStatus flink() {
+    return flink;
+  }
+
+  public OpenRound round() {
+    return round;
+  }
+
+  public Scores.Summary score() {
+    return score;
+  }
+
+  public Map<String, SiteState> sites() {
+    return Collections.unmodifiableMap(sites);
+  }
+
+  public Set<String> leftOut() {
+    return Collections.unmodifiableSet(leftOut);
+  }
+
+  public Set<String> outdated() {
+    return Collections.unmodifiableSet(outdated);
+  }
+
+  public Map<String, Provenance> provenance() {
+    return Collections.unmodifiableMap(provenance);
+  }
+
+  public boolean isReleased() {
+    return released;
+  }
+
+  public boolean isDeleted() {
+    return deleted;
+  }
+
+  public boolean isWarned() {
+    return warned;
+  }
+
+  public boolean jobsHaveUid() {
+    return jobsHaveUid;
+  }
+
+  public Reason reason() {
+    return new Reason(reasonCode, reason, remedy);
   }
 
   public boolean hasEnded() {
     return state == outcome;
   }
 
-  public void enqueue(String why) {
-    state = State.QUEUED;
-    reason = why;
-    queuedAt = System.currentTimeMillis();
-  }
-
+  /** Whether it can be resumed. That includes most refused runs. */
   public boolean isSuspended() {
     return hasEnded() && resumableUntil != null;
   }
 
-  /** Ends the run as failed, but keeps its topics and checkpoint. */
-  public void suspend(String why) {
-    if (outcome == null) {
-      end(State.FAILED, why);
-      resumableUntil = Suspensions.deadline(Instant.now(), Suspensions.KEPT);
+  public boolean isRefused() {
+    return outcome == State.FAILED && reasonCode == Reason.Code.REFUSED;
+  }
+
+  /** The copy shares this status's collections. */
+  RunStatus copy() {
+    try {
+      return (RunStatus) clone();
+    } catch (CloneNotSupportedException e) {
+      throw new AssertionError(e);
     }
   }
 
-  public void endSuspension() {
-    resumableUntil = null;
-    warned = false;
+  private Object[] fields() {
+    return new Object[] {
+      state,
+      phase,
+      outcome,
+      reason,
+      reasonCode,
+      remedy,
+      problem,
+      queuedAt,
+      startedAt,
+      endedAt,
+      sites,
+      group,
+      result,
+      released,
+      deleted,
+      resumableUntil,
+      warned,
+      attempt,
+      leftOut,
+      outdated,
+      interruption,
+      flink,
+      name,
+      tags,
+      downloadedBytes,
+      provenance,
+      serverReleases,
+      paused,
+      round,
+      jobsHaveUid,
+      rounds,
+      version,
+      score
+    };
   }
 
-  public void resume() {
-    endSuspension();
-    outcome = null;
-    endedAt = null;
-    result = null;
-    interruption = null;
-    attempt++;
-    outdated.addAll(sites.keySet());
-    sites.replaceAll(
-        (name, site) -> site.state().equals(Outbox.Entry.FAILED) ? Outbox.Entry.UNANSWERED : site);
-    enqueue("");
+  @Override
+  public boolean equals(Object other) {
+    return other instanceof RunStatus status && Arrays.equals(fields(), status.fields());
   }
 
-  /** A suspended run ends for good too. */
-  public void stop(String why) {
-    if (resumableUntil != null) {
-      endSuspension();
-      state = hasEnded() ? State.STOPPED : state;
-      outcome = State.STOPPED;
-      reason = "%s while it was suspended: %s".formatted(why, reason);
-    }
-    end(State.STOPPED, why);
+  @Override
+  public int hashCode() {
+    return Arrays.hashCode(fields());
   }
 
-  /** The first outcome holds. */
-  public void end(State how, String why) {
-    if (outcome == null) {
-      state = State.ENDING;
-      outcome = how;
-      reason = why;
-    }
+  @Override
+  public String toString() {
+    return Documents.encode(this);
   }
 }

@@ -18,7 +18,7 @@ import org.apache.flink.util.FileUtils;
 
 /** The folder that holds the queue and the results, with a subfolder for each run. */
 @Internal
-public record RunStore(Path folder) {
+public record RunStore(Path folder) implements RunStorage {
   /** The name of the folder inside the server's state. */
   public static final String NAME = "run-store";
 
@@ -43,7 +43,7 @@ public record RunStore(Path folder) {
     return channel;
   }
 
-  /** Returns the runs by id. A damaged one is reported and left as it is. */
+  @Override
   public List<Run> all(Consumer<String> warnings) throws IOException {
     List<Run> runs = new ArrayList<>();
     try (Stream<Path> entries = Files.list(folder)) {
@@ -60,6 +60,7 @@ public record RunStore(Path folder) {
     return runs;
   }
 
+  @Override
   public Run get(int id) throws IOException {
     if (!Files.isDirectory(folderOf(id))) {
       throw missing(id);
@@ -72,11 +73,12 @@ public record RunStore(Path folder) {
         "there is no run %d: see 'anabranch run list'".formatted(id));
   }
 
-  /** Whether no run may have a job. Maintenance may restart the server, so this is stored. */
+  @Override
   public boolean isDrained() {
     return Files.exists(folder.resolve(DRAINED));
   }
 
+  @Override
   public void setDrained(boolean drained) throws IOException {
     if (drained) {
       Files.write(folder.resolve(DRAINED), new byte[0]);
@@ -97,19 +99,27 @@ public record RunStore(Path folder) {
     return id;
   }
 
-  public Run create(RunDefinition definition, Submission request) throws IOException {
+  @Override
+  public Run create(RunDefinition definition, Submission request, Labels labels)
+      throws IOException {
     Path draft = Files.createDirectory(emptyScratch());
     Directories.syncFile(Files.write(draft.resolve("app.tar"), request.archive()));
     if (request.input() != null) {
       Directories.syncFile(Files.write(draft.resolve(Run.INPUT), request.input()));
     }
     Documents.write(draft.resolve(Run.DEFINITION), definition);
-    Documents.write(draft.resolve(Run.STATUS), new RunStatus());
+    Documents.write(draft.resolve(Run.STATUS), RunStatus.submitted(labels));
     Files.move(draft, folderOf(definition.id()));
     Directories.sync(folder);
     return get(definition.id());
   }
 
+  @Override
+  public void saveStatus(Run run) throws IOException {
+    Documents.write(run.folder().resolve(Run.STATUS), run.status());
+  }
+
+  @Override
   public void delete(Run run) throws IOException {
     Files.move(run.folder(), emptyScratch());
     Directories.sync(folder);

@@ -2,6 +2,7 @@
 package anabranch.server.runs.store;
 
 import anabranch.protocol.Internal;
+import anabranch.protocol.message.PreferredMetrics;
 import com.fasterxml.jackson.core.JacksonException;
 import com.fasterxml.jackson.databind.JsonNode;
 import java.io.ByteArrayOutputStream;
@@ -11,30 +12,42 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.BasicFileAttributes;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
 
 /** The best and the last score in a run's file of reports. It reads each report once. */
 @Internal
 public final class Scores {
-  /** The first that the sites report is shown, unless the run sets {@code stop.metric}. */
-  private static final List<String> USUAL =
-      List.of("heldOutAuc", "heldOutAccuracy", "heldOutScore", "heldOutLoss", "accuracy", "loss");
-
   /** Ends an analysis or statistics, and is not a score. */
   private static final String END_OF_SUMS = "anabranch.last-round";
 
   private static final int BUFFER_BYTES = 1 << 16;
 
-  /** A mean of the sites' scores, with the version that they have scored. */
-  record Value(double value, long version) {}
+  /**
+   * A mean of the sites' scores.
+   *
+   * @param version that they have scored; null if it describes their own models or several versions
+   */
+  public record Value(double value, Long version) {}
 
   /** The scores of one metric. */
-  record Summary(String metric, boolean lowerIsBetter, Value best, Value last) {}
+  public record Summary(String metric, boolean lowerIsBetter, Value best, Value last) {}
 
-  private record Report(String outcome, long modelVersion, JsonNode metrics, JsonNode plan) {}
+  /**
+   * What a run's reports add up to.
+   *
+   * @param rounds the completed ones
+   * @param version of the newest model; null before the first report
+   * @param score null unless the run trains, and its sites have reported one
+   */
+  public record Tally(long rounds, Long version, Summary score) {}
+
+  private record Report(
+      String outcome, long modelVersion, JsonNode metrics, JsonNode plan, JsonNode contributions) {}
 
   private final Path file;
   private final List<String> metrics;
@@ -43,14 +56,22 @@ public final class Scores {
   private Object fileKey;
   private long position;
   private Long version;
+  private long rounds;
+  private boolean hasTotals;
+
+  public Scores(Run run) {
+    this(run.reports(), run.definition().effective(), run.trains());
+  }
 
   /**
    * @param settings the run's effective ones
+   * @param trains false for an evaluation, whose mean of site scores is not its pooled score
    */
-  public Scores(Path file, Map<String, String> settings) {
+  Scores(Path file, Map<String, String> settings, boolean trains) {
     this.file = file;
     String chosen = settings.getOrDefault("stop.metric", "none");
-    metrics = chosen.equals("none") || chosen.equals(END_OF_SUMS) ? USUAL : List.of(chosen);
+    metrics =
+        !trains ? List.of() : chosen.equals("none") ? PreferredMetrics.NAMES : List.of(chosen);
     direction = chosen.equals("none") ? "auto" : settings.getOrDefault("stop.direction", "auto");
   }
 
@@ -65,6 +86,8 @@ public final class Scores {
       fileKey = now.fileKey();
       position = 0;
       version = null;
+      rounds = 0;
+      hasTotals = false;
       found.clear();
     }
     if (now.size() == position) {
@@ -103,15 +126,17 @@ public final class Scores {
       return;
     }
     version = report.modelVersion();
+    if ("COMPLETED".equals(report.outcome())) {
+      rounds++;
+      hasTotals = report.metrics().path(END_OF_SUMS).asDouble() >= 1;
+    }
     if (report.plan() != null && report.plan().path("partialNetwork").asBoolean()) {
       return;
     }
-    // Sites score the version that they receive, which a completed round then replaces.
-    long scored = version - ("COMPLETED".equals(report.outcome()) ? 1 : 0);
     for (String metric : metrics) {
       JsonNode number = report.metrics().path(metric);
       if (number.isNumber()) {
-        Value last = new Value(number.asDouble(), scored);
+        Value last = new Value(number.asDouble(), versionScored(report, metric));
         boolean lower =
             direction.equals("auto")
                 ? metric.toLowerCase(Locale.ROOT).contains("loss")
@@ -123,13 +148,32 @@ public final class Scores {
     }
   }
 
-  /** Null if the sites have reported no score. */
-  public Summary summary() {
-    return metrics.stream().filter(found::containsKey).findFirst().map(found::get).orElse(null);
+  private static Long versionScored(Report report, String metric) {
+    boolean isOfReceived = "EVALUATED".equals(report.outcome()) || metric.startsWith("heldOut");
+    if (!isOfReceived || metric.startsWith("alone") || metric.startsWith("personal")) {
+      return null;
+    }
+    Set<Long> ages = new HashSet<>();
+    if (report.contributions() != null) {
+      for (JsonNode each : report.contributions()) {
+        if (each.path("metrics").has(metric)) {
+          ages.add(each.path("staleness").asLong());
+        }
+      }
+    }
+    // Sites score the version that they receive, which a completed round then replaces.
+    long newest = report.modelVersion() - ("COMPLETED".equals(report.outcome()) ? 1 : 0);
+    return ages.size() > 1 ? null : newest - ages.stream().findAny().orElse(0L);
   }
 
-  /** The newest model version; null before the first report. */
-  public Long version() {
-    return version;
+  public Tally tally() {
+    Summary score =
+        metrics.stream().filter(found::containsKey).findFirst().map(found::get).orElse(null);
+    return new Tally(rounds, version, score);
+  }
+
+  /** Whether the sites of an analysis or of statistics have marked the last round as their last. */
+  public boolean hasTotals() {
+    return hasTotals;
   }
 }

@@ -3,132 +3,155 @@ package anabranch.server.runs.watch;
 
 import anabranch.client.topic.AnnouncementReader;
 import anabranch.client.topic.RoundReportReader;
-import anabranch.job.config.ConfigException;
 import anabranch.job.config.FederationConfig;
 import anabranch.local.versions.VersionKeeper;
-import anabranch.protocol.Internal;
 import anabranch.protocol.message.Announcement;
+import anabranch.protocol.message.Openers;
+import anabranch.protocol.message.RoundProgress;
 import anabranch.protocol.message.RoundReport;
 import anabranch.server.runs.host.RunHost;
 import anabranch.server.runs.host.RunJobs;
 import anabranch.server.runs.host.RunSettings;
-import anabranch.server.runs.queue.RunProgress;
 import anabranch.server.runs.store.FlinkStatus;
+import anabranch.server.runs.store.Reason;
 import anabranch.server.runs.store.Run;
 import anabranch.server.runs.store.RunStatus;
+import anabranch.server.runs.store.Scores;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
-import java.util.concurrent.Callable;
-import java.util.function.Consumer;
+import java.util.concurrent.Future;
 
 /** Starts a run's job and follows it, in a thread of its own. */
-@Internal
-public final class JobWatch implements Callable<JobWatch.End> {
+final class JobWatch implements Watch {
   private static final Duration POLL = Duration.ofMillis(250);
   private static final Duration HEALTH_PERIOD = Duration.ofSeconds(1);
 
   /** Shorter jobs are not worth another connection. */
   private static final Duration CHECK_INS_AFTER = Duration.ofSeconds(3);
 
-  /** Why watching has ended, and the state that the run takes. */
-  public record End(RunStatus.State state, String reason) {}
+  /** Each change of a status is synced to the disk, which shorter rounds are not worth. */
+  private static final Duration SHOWN_AFTER = Duration.ofSeconds(2);
 
-  private final Run run;
-  private final RunJobs.Owner owner;
+  /**
+   * @param since when its plan was first seen
+   */
+  private record Seen(Announcement announcement, long since) {
+    long planId() {
+      return announcement.plan() == null ? 0 : announcement.plan().planId();
+    }
+  }
+
+  private final FlinkJobs jobs;
   private final RunHost host;
-  private final Map<String, String> settings;
-  private final FederationConfig config;
-  private final Consumer<String> warnings;
-  private final int sites;
+  private final Run run;
+  private final ProgressWatch progress;
+  private final Scores scores;
 
+  private Future<End> end;
+  private volatile FederationConfig config;
   private volatile End requested;
-  private volatile Announcement head;
+  private volatile Seen seen;
   private volatile FlinkStatus flink;
   private volatile Map<String, Long> checkIns;
+  private volatile Scores.Tally tally;
   private volatile long activeAt = System.nanoTime();
   private int refusedInRow;
 
-  public JobWatch(
-      Run run,
-      RunJobs.Owner owner,
-      RunHost host,
-      Map<String, String> settings,
-      Consumer<String> warnings)
-      throws ConfigException {
+  private JobWatch(FlinkJobs jobs, Run run) {
+    this.jobs = jobs;
+    this.host = jobs.host();
     this.run = run;
-    this.owner = owner;
-    this.host = host;
-    this.settings = settings;
-    this.config = RunSettings.load(settings);
-    this.warnings = warnings;
-    this.sites = run.current().sites().size();
+    this.progress = new ProgressWatch(host.admin(), run.topics());
+    this.scores = new Scores(run);
   }
 
-  /** Ends watching. With {@code QUEUED}, the job is cancelled so that another can take its slot. */
-  public void request(RunStatus.State state, String reason) {
-    requested = new End(state, reason);
-  }
-
-  /** Empty until the job has been submitted. */
-  public Optional<Announcement> head() {
-    return Optional.ofNullable(head);
-  }
-
-  public Optional<FlinkStatus> flink() {
-    return Optional.ofNullable(flink);
-  }
-
-  /** The offset of each site's newest check-in, or null until those have been read. */
-  public Map<String, Long> checkIns() {
-    return checkIns;
-  }
-
-  public RunProgress.Job activity() {
-    Announcement newest = head;
-    if (flink().filter(status -> !status.trouble().isEmpty()).isPresent()) {
-      return RunProgress.Job.FAILING;
-    }
-    if (newest == null || newest.plan() != null) {
-      return RunProgress.Job.BUSY;
-    }
-    return newest.state() == Announcement.State.PAUSED
-        ? RunProgress.Job.PAUSED
-        : RunProgress.Job.WITHOUT_ROUND;
-  }
-
-  /** For how long no round has been open in a job that works. */
-  public Duration idle() {
-    return head == null ? Duration.ZERO : Duration.ofNanos(System.nanoTime() - activeAt);
-  }
-
-  /** Whether a wait for absent sites has used up half the time for which the round stays open. */
-  public boolean endangersRound(Duration waited) {
-    return config.round().waitsForQuorum()
-        && waited.compareTo(config.round().maxDeadline().dividedBy(2)) > 0;
+  /**
+   * @param openers null unless the run is masked
+   */
+  static JobWatch start(FlinkJobs jobs, Run run, Openers openers) {
+    JobWatch watch = new JobWatch(jobs, run);
+    watch.end = jobs.threads().submit(() -> watch.watch(openers));
+    return watch;
   }
 
   @Override
-  public End call() throws Exception {
+  public Future<End> end() {
+    return end;
+  }
+
+  @Override
+  public void request(End wanted) {
+    requested = wanted;
+  }
+
+  @Override
+  public View view() {
+    Seen newest = seen;
+    FlinkStatus status = flink;
+    Job job = Job.BUSY;
+    if (status != null && !status.trouble().isEmpty()) {
+      job = Job.FAILING;
+    } else if (newest != null && newest.announcement().plan() == null) {
+      job = isIn(newest, Announcement.State.PAUSED) ? Job.PAUSED : Job.WITHOUT_ROUND;
+    }
+    return new View(job, newest == null ? null : headOf(newest), status, checkIns, tally);
+  }
+
+  private Head headOf(Seen newest) {
+    RoundProgress round = progress.newest();
+    Duration age = Duration.ofNanos(System.nanoTime() - newest.since());
+    boolean isShown =
+        round != null && round.planId() == newest.planId() && age.compareTo(SHOWN_AFTER) > 0;
+    return new Head(
+        newest.announcement().modelVersion(),
+        isIn(newest, Announcement.State.PAUSED),
+        isIn(newest, Announcement.State.FINISHED),
+        // The job does not know that it belongs to a submitted run.
+        newest
+            .announcement()
+            .displayedReason()
+            .replace("'./anabranch resume'", "'anabranch run resume " + run.id() + "'"),
+        Duration.ofNanos(System.nanoTime() - activeAt),
+        isShown ? new Round(round, age) : null);
+  }
+
+  private static boolean isIn(Seen seen, Announcement.State state) {
+    return seen.announcement().state() == state;
+  }
+
+  @Override
+  public boolean endangersRound(Duration waited) {
+    return config != null
+        && config.round().waitsForQuorum()
+        && waited.compareTo(config.round().maxDeadline().dividedBy(2)) > 0;
+  }
+
+  private End watch(Openers openers) throws Exception {
+    Map<String, String> settings = jobs.settings().ofJob(run.current(), openers);
+    config = RunSettings.load(settings);
     RunArchive archive = new RunArchive(run, host.admin());
-    End end;
-    try (AnnouncementReader plans = new AnnouncementReader(host.admin(), run.topics());
+    End outcome;
+    try (progress;
+        AnnouncementReader plans = new AnnouncementReader(host.admin(), run.topics());
         RoundReportReader reports = new RoundReportReader(host.admin(), run.topics());
         CheckIns clients = new CheckIns(host.admin(), run)) {
       Announcement first =
           plans.poll(Duration.ZERO).stream()
               .reduce((older, newer) -> newer)
               .orElseThrow(() -> new IllegalStateException("the run has no initial model"));
-      try (RunJobs.Job job = host.jobs().start(settings, owner, first.sequence() > 0);
-          VersionKeeper keeper = VersionKeeper.startForBest(host.admin(), config, warnings)) {
+      try (RunJobs.Job job = host.jobs().start(settings, jobs.owner(run), first.sequence() > 0);
+          VersionKeeper keeper = VersionKeeper.startForBest(host.admin(), config, this::warn)) {
         activeAt = System.nanoTime();
-        head = first;
+        seen = new Seen(first, activeAt);
+        jobs.threads().execute(progress);
         archive.copyReports(reports);
         long startedAt = System.nanoTime();
         long checkedAt = startedAt;
+        long scoredAt = startedAt;
         do {
           follow(plans.poll(POLL));
+          plans.takeNotices();
           List<RoundReport> news = reports.poll(Duration.ZERO);
           archive.append(news);
           news.forEach(this::countRefusals);
@@ -140,20 +163,37 @@ public final class JobWatch implements Callable<JobWatch.End> {
             }
             checkedAt = System.nanoTime();
           }
-          boolean isDone = head.state() == Announcement.State.FINISHED && keeper.hasJudged(head);
-          end = isDone ? new End(RunStatus.State.FINISHED, head.stateReason()) : requested;
-        } while (end == null);
+          if (System.nanoTime() - scoredAt > SHOWN_AFTER.toNanos()) {
+            scores.refresh();
+            tally = scores.tally();
+            scoredAt = System.nanoTime();
+          }
+          Announcement head = seen.announcement();
+          outcome =
+              isIn(seen, Announcement.State.FINISHED) && keeper.hasJudged(head)
+                  ? new End(
+                      RunStatus.State.FINISHED,
+                      new Reason(Reason.Code.COMPLETED, head.stateReason()))
+                  : requested;
+        } while (outcome == null);
       }
     }
-    if (end.state() == RunStatus.State.QUEUED) {
-      host.jobs().cancel(owner);
+    if (outcome.state() != RunStatus.State.RUNNING) {
+      host.jobs().cancel(jobs.owner(run));
     }
-    return end;
+    return outcome;
+  }
+
+  private void warn(String text) {
+    jobs.out().printf("warning  run %d: %s%n", run.id(), text);
   }
 
   private void follow(List<Announcement> news) {
-    head = news.stream().reduce(head, (older, newer) -> newer);
-    if (head.plan() != null && (flink == null || flink.trouble().isEmpty())) {
+    if (!news.isEmpty()) {
+      Seen next = new Seen(news.get(news.size() - 1), System.nanoTime());
+      seen = next.planId() == seen.planId() ? new Seen(next.announcement(), seen.since()) : next;
+    }
+    if (seen.announcement().plan() != null && (flink == null || flink.trouble().isEmpty())) {
       activeAt = System.nanoTime();
     }
   }
@@ -163,12 +203,12 @@ public final class JobWatch implements Callable<JobWatch.End> {
     boolean refused =
         !report.failure().isEmpty()
             && report.deliveries() != null
-            && report.deliveries().refused().count() > sites - report.cohort().quorum();
+            && report.deliveries().refused().count()
+                > run.current().sites().size() - report.cohort().quorum();
     refusedInRow = refused ? refusedInRow + 1 : 0;
     if (refusedInRow >= config.round().retry().pauseAfter()) {
-      request(
-          RunStatus.State.FAILED,
-          "%d rounds failed in a row: %s".formatted(refusedInRow, report.failure()));
+      String why = "%d rounds failed in a row: %s".formatted(refusedInRow, report.failure());
+      request(new End(RunStatus.State.FAILED, new Reason(Reason.Code.ROUNDS_FAILED, why)));
     }
   }
 }

@@ -23,6 +23,7 @@ import anabranch.protocol.signature.SecretFile;
 import anabranch.protocol.storage.Directories;
 import anabranch.server.runs.store.Run;
 import anabranch.server.runs.store.RunDefinition;
+import anabranch.server.runs.store.RunStatus;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -39,12 +40,6 @@ import java.util.stream.Collectors;
 @Internal
 public record RunArchive(Run run, KafkaConnection connection) {
   private static final int ALL = 1 << 30;
-
-  /**
-   * @param digest of the final weights: the SHA-256 of the digests of their blocks
-   * @param bestVersion null if the sites have reported no metric to choose it by
-   */
-  public record Result(long version, String digest, Long bestVersion) {}
 
   /** Replaces the stored reports with those on the topic. The reader continues after them. */
   void copyReports(RoundReportReader reader) throws IOException {
@@ -65,7 +60,7 @@ public record RunArchive(Run run, KafkaConnection connection) {
   }
 
   /** Call this once the job has ended. Everything is on the disk when it returns. */
-  public Result store() throws IOException {
+  public RunStatus.Result store() throws IOException {
     Topics topics = run.topics();
     Announcement head;
     ModelManifest manifest;
@@ -99,7 +94,7 @@ public record RunArchive(Run run, KafkaConnection connection) {
       }
     }
     Directories.sync(run.folder());
-    return new Result(
+    return new RunStatus.Result(
         head.modelVersion(),
         Digest.ofBlock(head.blocks().stream().map(BlockVersion::digest).toList()).toHex(),
         best);

@@ -7,6 +7,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import anabranch.kafka.security.Role;
 import anabranch.server.runs.store.Documents;
+import anabranch.server.runs.store.Labels;
 import anabranch.server.runs.store.Lineage;
 import anabranch.server.runs.store.Researcher;
 import anabranch.server.runs.store.Run;
@@ -74,7 +75,8 @@ class LineageTest {
     byte[] bytes = input == null ? null : input.getBytes(UTF_8);
     store.create(
         sources.admit(draft.definition(), bytes, who),
-        new Submission(task, bytes, "", new byte[0], null, null, null, from, statistics));
+        new Submission(task, bytes, "", new byte[0], null, null, null, from, statistics),
+        new Labels(null, null));
   }
 
   private void upgrade() throws IOException {

@@ -9,6 +9,7 @@ import anabranch.server.flink.FlinkRest;
 import anabranch.server.runs.host.RunJobs;
 import anabranch.server.runs.store.Documents;
 import anabranch.server.runs.store.Run;
+import anabranch.server.runs.store.RunEvent;
 import anabranch.server.runs.store.RunStore;
 import anabranch.server.runs.store.TestRuns;
 import com.fasterxml.jackson.databind.JsonNode;
@@ -131,7 +132,7 @@ class SharedFlinkTest {
   }
 
   private RunJobs.Owner owner() {
-    return run.owner(OUR_BROKERS);
+    return RunJobs.Owner.of(run, OUR_BROKERS);
   }
 
   private void startJob(boolean hasBegun) throws Exception {
@@ -140,15 +141,21 @@ class SharedFlinkTest {
     cluster.start(settings, owner(), hasBegun).close();
   }
 
-  private void startedByRelease04() {
-    run.status().startedAt = run.definition().submittedAt();
-    run.status().start();
+  private void giveSlot() {
+    run = TestRuns.after(run, new RunEvent.Enqueued(), new RunEvent.Started());
+  }
+
+  private void startedByRelease04() throws IOException {
+    Map<String, String> status =
+        Map.of("state", "QUEUED", "startedAt", run.definition().submittedAt());
+    Documents.write(run.folder().resolve(Run.STATUS), status);
+    run = TestRuns.after(Run.read(run.folder()), new RunEvent.Started());
   }
 
   @Test
   void runNeitherFollowsNorCancelsAnotherJobOfItsName() throws Exception {
     List<String> others = List.of(add("RUNNING", OTHER_BROKERS, 5), add("RUNNING", OUR_BROKERS, 9));
-    run.status().start();
+    giveSlot();
     startJob(false);
     startJob(false);
     assertThat(submissions).hasSize(1);
@@ -161,7 +168,7 @@ class SharedFlinkTest {
   @Test
   void runStartsOnlyFromItsOwnCheckpoint() throws Exception {
     add("CANCELED", OTHER_BROKERS, 5);
-    run.status().start();
+    giveSlot();
     startJob(false);
     assertThat(submissions.get(0).has("savepointPath")).isFalse();
 
@@ -179,7 +186,7 @@ class SharedFlinkTest {
     cluster.deleteCheckpoints(owner());
     assertThat(other).exists();
 
-    run.status().start();
+    giveSlot();
     startJob(false);
     assertThat(submissions.get(0).has("savepointPath")).isFalse();
     Path own = storeCheckpoint("f-run-1-" + run.definition().uid(), running().get(0));
@@ -219,7 +226,7 @@ class SharedFlinkTest {
   }
 
   @Test
-  void jobFromBeforeTheRunIsNotAdopted() {
+  void jobFromBeforeTheRunIsNotAdopted() throws IOException {
     add("CANCELED", OUR_BROKERS, DAY);
     startedByRelease04();
 
@@ -232,8 +239,8 @@ class SharedFlinkTest {
     Run old = new RunStore(fixtures.resolve("cluster-run-1/run-store")).get(14);
     Run current = new RunStore(fixtures.resolve("lineage-1/run-store")).get(2);
 
-    assertThat(old.owner(OUR_BROKERS).legacy()).isNotNull();
-    assertThat(current.owner(OUR_BROKERS).legacy()).isNull();
+    assertThat(RunJobs.Owner.of(old, OUR_BROKERS).legacy()).isNotNull();
+    assertThat(RunJobs.Owner.of(current, OUR_BROKERS).legacy()).isNull();
     assertThat(Documents.JSON.readTree(Documents.encode(current.status())))
         .isEqualTo(Documents.JSON.readTree(current.folder().resolve(Run.STATUS).toFile()));
   }

@@ -3,9 +3,9 @@ package anabranch.server.runs.queue;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import anabranch.server.runs.queue.RunProgress.Job;
 import anabranch.server.runs.queue.RunProgress.Observation;
-import anabranch.server.runs.sites.Outbox;
+import anabranch.server.runs.store.SiteState;
+import anabranch.server.runs.watch.Watch.Job;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -14,20 +14,20 @@ import org.junit.jupiter.api.Test;
 
 /** When a run of two sites gives way. */
 class RunProgressTest {
-  private static final Outbox.Entry RUNNING = new Outbox.Entry("running", "");
-  private static final Outbox.Entry READY = new Outbox.Entry("ready", "");
+  private static final SiteState RUNNING = SiteState.of(SiteState.Kind.RUNNING);
+  private static final SiteState READY = SiteState.of(SiteState.Kind.READY);
   private static final Map<String, Long> NOBODY = Map.of();
   private static final Map<String, Long> EAST = Map.of("east", 0L);
   private static final Map<String, Long> BOTH = Map.of("east", 0L, "west", 1L);
 
   private final RunProgress progress = new RunProgress();
 
-  private static Observation seen(Job job, Outbox.Entry west, Map<String, Long> checkIns) {
+  private static Observation seen(Job job, SiteState west, Map<String, Long> checkIns) {
     return new Observation(job, false, Map.of("east", RUNNING, "west", west), 2, checkIns);
   }
 
   private static Observation withoutWest() {
-    Outbox.Entry offline = new Outbox.Entry("offline", "");
+    SiteState offline = SiteState.of(SiteState.Kind.OFFLINE);
     return new Observation(Job.BUSY, true, Map.of("east", RUNNING, "west", offline), 2, BOTH);
   }
 
@@ -52,7 +52,7 @@ class RunProgressTest {
   void runKeepsItsSlotWhileASiteIsLoading() {
     assertThat(givesWayWithin(20, seen(Job.WITHOUT_ROUND, RUNNING, NOBODY))).isFalse();
     assertThat(givesWayWithin(20, seen(Job.WITHOUT_ROUND, RUNNING, EAST))).isFalse();
-    assertThat(progress.awaited()).isEqualTo(Map.of("west", new Outbox.Entry("loading", "")));
+    assertThat(progress.awaited()).isEqualTo(Map.of("west", SiteState.of(SiteState.Kind.LOADING)));
 
     assertThat(givesWayWithin(1, seen(Job.WITHOUT_ROUND, RUNNING, BOTH))).isFalse();
     assertThat(givesWayWithin(600, seen(Job.BUSY, RUNNING, BOTH))).isFalse();

@@ -8,6 +8,9 @@ import static org.assertj.core.api.Assertions.tuple;
 import anabranch.server.runs.sites.SiteList.Row;
 import anabranch.server.runs.store.Documents;
 import anabranch.server.runs.store.Run;
+import anabranch.server.runs.store.RunEvent;
+import anabranch.server.runs.store.SiteState;
+import anabranch.server.runs.store.TestRuns;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Instant;
@@ -15,8 +18,11 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 class SiteListTest {
   private static final Path RUN = Path.of("../../python/tests/fixtures/runs-1/run-store/10");
@@ -75,12 +81,23 @@ class SiteListTest {
         .containsExactly(tuple("offline", START.toString()));
   }
 
-  @Test
-  void errorKeepsItsTimeAndOutlivesItsRun() throws IOException {
-    Run run = Run.read(RUN);
-    run.status().sites.put("a", new Outbox.Entry("failed", "ZeroDivisionError"));
-    run.status().sites.put("b", new Outbox.Entry("running", "restarting after: a full disk"));
-    run.status().sites.put("c", new Outbox.Entry("waiting", "the code awaits approval"));
+  /** Releases 0.3 and 0.4 report no codes, and later ones may reword their messages. */
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void errorKeepsItsTimeAndOutlivesItsRun(boolean hasCodes) throws IOException {
+    Map<String, SiteState> states =
+        Map.of(
+            "a",
+            SiteState.of(SiteState.Kind.FAILED, "ZeroDivisionError"),
+            "b",
+            hasCodes
+                ? new SiteState("running", "a full disk", null, "setback")
+                : SiteState.of(SiteState.Kind.RUNNING, "restarting after: a full disk"),
+            "c",
+            hasCodes
+                ? new SiteState("waiting", "in other words", null, "code-approval")
+                : SiteState.of(SiteState.Kind.WAITING, "the code awaits approval"));
+    Run run = TestRuns.after(Run.read(RUN), new RunEvent.SitesSeen(states, Set.of()));
 
     assertThat(rowsAfter(0, List.of(run), "a", "b", "c").get(2).awaitingApproval())
         .containsExactly(new SiteList.Request(10, run.definition().app(), run.definition().code()));

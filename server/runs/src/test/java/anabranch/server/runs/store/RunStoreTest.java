@@ -13,6 +13,7 @@ import anabranch.server.runs.host.RunSettings;
 import anabranch.server.runs.jobs.ClusterCheckpoints;
 import anabranch.server.runs.sites.Inbox;
 import anabranch.server.runs.sites.KeyGroups;
+import anabranch.server.runs.sites.Offers;
 import anabranch.server.runs.sites.Outbox;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -21,6 +22,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -60,7 +62,8 @@ class RunStoreTest {
     Run run = store.get(14);
 
     assertThat(store.isDrained()).isTrue();
-    assertThat(run.status().flink.exception()).contains("Timed out waiting for a node assignment");
+    assertThat(run.status().flink().exception())
+        .contains("Timed out waiting for a node assignment");
     assertThat(Documents.JSON.readTree(Documents.encode(run.status())))
         .isEqualTo(Documents.JSON.readTree(run.folder().resolve(Run.STATUS).toFile()));
     assertThat(new ClusterCheckpoints(run.checkpoints()).newest(Optional.empty()).orElseThrow())
@@ -76,7 +79,7 @@ class RunStoreTest {
                 "federation", "default", "kafka.bootstrap-servers", "moved:1", "round.limit", "99"),
             folder.resolve("job.key"));
     KeyGroups groups = new KeyGroups(folder.resolve("key-groups.json"), settings);
-    KeyGroup group = groups.find(run.status().group).orElseThrow().keys();
+    KeyGroup group = groups.find(run.status().group()).orElseThrow().keys();
     FederationConfig config =
         RunSettings.load(settings.ofJob(run.definition(), groups.openers(run)));
 
@@ -96,22 +99,27 @@ class RunStoreTest {
             "", "{\"format\":1,\"features\":[\"totals-2\"]}".getBytes(UTF_8), Outbox.class);
     assertThat(Documents.encode(inbox(run, keeping))).doesNotContain("suspended", "attempt");
 
-    run.status().suspend("a site has failed");
+    run = TestRuns.suspended(run, Reason.Code.SITES_LOST, null);
     assertThat(inbox(run, keeping).suspended()).containsExactly(run.definition().uid());
     assertThat(inbox(run, keeping).runs()).isEmpty();
     assertThat(inbox(run, old).runs()).extracting(Inbox.Offer::state).containsExactly("waiting");
 
-    run.status().resume();
-    run.status().outdated.clear();
+    run =
+        TestRuns.after(
+            run, new RunEvent.Resumed(List.of()), new RunEvent.SitesSeen(Map.of(), Set.of()));
     assertThat(Documents.encode(inbox(run, keeping)))
         .contains(run.definition().uid(), "\"attempt\":1")
         .doesNotContain("suspended");
   }
 
   private static Inbox inbox(Run run, Outbox report) {
-    Inbox inbox = Inbox.empty();
-    inbox.add(run, "north", report, Optional.empty());
-    return inbox;
+    return Offers.of(
+            List.of(run),
+            run.definition().members(),
+            member -> report,
+            id -> Optional.empty(),
+            null)
+        .get("north");
   }
 
   @Test

@@ -23,9 +23,10 @@ class ScoresTest {
   }
 
   private Summary summary(String reports, Map<String, String> settings) throws IOException {
-    Scores scores = new Scores(Files.writeString(folder.resolve("reports"), reports), settings);
+    Scores scores =
+        new Scores(Files.writeString(folder.resolve("reports"), reports), settings, true);
     scores.refresh();
-    return scores.summary();
+    return scores.tally().score();
   }
 
   @Test
@@ -38,13 +39,39 @@ class ScoresTest {
             + report("EVALUATED", 3, "\"heldOutAuc\": 0.8");
 
     assertThat(summary(reports, Map.of()))
-        .isEqualTo(new Summary("heldOutAuc", false, new Value(0.9, 1), new Value(0.8, 3)));
+        .isEqualTo(new Summary("heldOutAuc", false, new Value(0.9, 1L), new Value(0.8, 3L)));
     assertThat(summary(reports, Map.of("stop.metric", "loss")))
-        .isEqualTo(new Summary("loss", true, new Value(1, 1), new Value(2, 2)));
+        .isEqualTo(new Summary("loss", true, new Value(1, null), new Value(2, null)));
     assertThat(
             summary(reports, Map.of("stop.metric", "error", "stop.direction", "minimize")).best())
-        .isEqualTo(new Value(4, 1));
+        .isEqualTo(new Value(4, null));
     assertThat(summary(reports, Map.of("stop.metric", "absent"))).isNull();
+  }
+
+  @Test
+  void staleScoreBelongsToAnOlderVersionAndAMixtureToNone() throws IOException {
+    String line = report("COMPLETED", 9, "\"heldOutAuc\": 0.9");
+    String site = "{\"staleness\": %d, \"metrics\": {\"heldOutAuc\": 0.9}}";
+    for (int other : new int[] {2, 3}) {
+      String sites = "{\"contributions\": [%s, %s], ".formatted(site, site).formatted(2, other);
+      assertThat(summary(sites + line.substring(1), Map.of()).last().version())
+          .isEqualTo(other == 2 ? Long.valueOf(6) : null);
+    }
+  }
+
+  @Test
+  void totalsHaveRoundsAndAnEndButNoScore() throws IOException {
+    Path file = folder.resolve("reports");
+    String metrics = "\"heldOutAuc\": 0.7, \"anabranch.last-round\": ";
+    Files.writeString(file, report("COMPLETED", 1, metrics + 0) + report("FAILED", 1, ""));
+    Scores scores = new Scores(file, Map.of(), false);
+    scores.refresh();
+    assertThat(scores.hasTotals()).isFalse();
+
+    Files.writeString(file, report("COMPLETED", 2, metrics + 1), StandardOpenOption.APPEND);
+    scores.refresh();
+    assertThat(scores.hasTotals()).isTrue();
+    assertThat(scores.tally()).isEqualTo(new Scores.Tally(2, 2L, null));
   }
 
   @Test
@@ -54,7 +81,7 @@ class ScoresTest {
             .replaceFirst("\\{", "{\"plan\": {\"partialNetwork\": true}, ");
 
     assertThat(summary(report("COMPLETED", 1, "\"heldOutAuc\": 0.6") + partial, Map.of()))
-        .isEqualTo(new Summary("heldOutAuc", false, new Value(0.6, 0), new Value(0.6, 0)));
+        .isEqualTo(new Summary("heldOutAuc", false, new Value(0.6, 0L), new Value(0.6, 0L)));
   }
 
   @Test
@@ -62,16 +89,16 @@ class ScoresTest {
     Path file = folder.resolve("reports");
     String second = report("COMPLETED", 2, "\"loss\": 1, \"" + "x".repeat(40_000) + "\": 0");
     Files.writeString(file, report("COMPLETED", 1, "\"loss\": 2") + second.substring(0, 50));
-    Scores scores = new Scores(file, Map.of());
+    Scores scores = new Scores(file, Map.of(), true);
     scores.refresh();
-    assertThat(scores.summary().best().value()).isEqualTo(2);
+    assertThat(scores.tally().score().best().value()).isEqualTo(2);
 
     Files.writeString(file, second.substring(50) + second, StandardOpenOption.APPEND);
     scores.refresh();
-    assertThat(scores.summary().best().value()).isEqualTo(1);
+    assertThat(scores.tally().score().best().value()).isEqualTo(1);
 
     SecretFile.replace(file, second.replace("\"loss\": 1", "\"loss\": 7").repeat(3));
     scores.refresh();
-    assertThat(scores.summary().best().value()).isEqualTo(7);
+    assertThat(scores.tally().score().best().value()).isEqualTo(7);
   }
 }

@@ -6,6 +6,7 @@ import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.time.Instant;
 import java.util.HashMap;
 import java.util.List;
@@ -35,7 +36,28 @@ public final class TestRuns {
     fields.putAll(more);
     Path folder = Files.createDirectories(store.folder().resolve("" + id));
     Documents.write(folder.resolve(Run.DEFINITION), fields);
-    Documents.write(folder.resolve(Run.STATUS), new RunStatus());
+    Documents.write(folder.resolve(Run.STATUS), RunStatus.submitted(new Labels(null, null)));
     return store.get(id);
+  }
+
+  /** Gives a run its next events at the current time. */
+  public static Run after(Run run, RunEvent... events) {
+    Run next = run;
+    for (RunEvent event : events) {
+      next = next.after(event, Instant.now());
+    }
+    return next;
+  }
+
+  /**
+   * @param version of its model; null if it has never started
+   */
+  public static Run suspended(Run run, Reason.Code why, Long version) {
+    Instant until = Instant.now().plus(Duration.ofDays(30));
+    RunStatus.Result result = version == null ? null : new RunStatus.Result(version, "", null);
+    return after(
+        run,
+        new RunEvent.Suspended(new Reason(why, "a site has failed"), until),
+        new RunEvent.Archived(result, null, false));
   }
 }

@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.server.runs.queue;
+
+import anabranch.server.runs.store.Reason;
+import anabranch.server.runs.store.Run;
+import anabranch.server.runs.store.RunDefinition;
+import anabranch.server.runs.store.SiteState;
+import anabranch.server.runs.store.SiteState.Kind;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.function.Function;
+import java.util.stream.Collectors;
+
+/** What the states of a run's sites mean for the run. */
+record Attendance(Run run) {
+  private static final int MAX_NAMES = 5;
+
+  /** The sites that take part as soon as they have a slot. */
+  List<String> willing() {
+    return run.sitesIn(Kind.READY, Kind.RUNNING, Kind.FINISHED);
+  }
+
+  /** Empty if enough sites are willing. */
+  Reason awaited() {
+    List<String> absent = new ArrayList<>(run.current().sites());
+    absent.removeAll(willing());
+    return absent.size() > spare()
+        ? new Reason(Reason.Code.AWAITING_SITES, "waiting for " + describe(absent, sites()))
+        : Reason.NONE;
+  }
+
+  /** Empty unless so many sites have failed, refused or been revoked that waiting cannot help. */
+  Reason loss() {
+    List<String> lost = run.sitesIn(Kind.FAILED, Kind.REFUSED, Kind.REVOKED);
+    if (lost.size() <= spare()) {
+      return Reason.NONE;
+    }
+    List<String> refusing = run.sitesIn(Kind.REFUSED);
+    if (refusing.size() <= spare()) {
+      return new Reason(
+          Reason.Code.SITES_LOST, "too few sites are left: " + describe(lost, sites()));
+    }
+    String remedies =
+        refusing.stream()
+            .limit(MAX_NAMES)
+            .map(
+                site ->
+                    Objects.requireNonNullElse(
+                        sites().get(site).remedy(), "change the run, or ask the site to permit it"))
+            .distinct()
+            .collect(Collectors.joining("; "));
+    return new Reason(
+        Reason.Code.REFUSED,
+        "refused by " + list(refusing, site -> sites().get(site).cause()),
+        remedies);
+  }
+
+  private Map<String, SiteState> sites() {
+    return run.status().sites();
+  }
+
+  private int spare() {
+    RunDefinition current = run.current();
+    return current.sites().size() - current.neededSites();
+  }
+
+  static String describe(Collection<String> sites, Map<String, SiteState> states) {
+    return list(sites, site -> String.valueOf(states.get(site)));
+  }
+
+  /** Sites with the same note share it. */
+  private static String list(Collection<String> sites, Function<String, String> note) {
+    Map<String, List<String>> alike =
+        sites.stream()
+            .limit(MAX_NAMES)
+            .collect(Collectors.groupingBy(note, LinkedHashMap::new, Collectors.toList()));
+    return alike.entrySet().stream()
+            .map(
+                each ->
+                    String.join(", ", each.getValue())
+                        + (each.getKey().isEmpty() ? "" : " (" + each.getKey() + ")"))
+            .collect(Collectors.joining(", "))
+        + (sites.size() > MAX_NAMES ? " and " + (sites.size() - MAX_NAMES) + " more" : "");
+  }
+}

@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.server.runs.sites;
+
+import anabranch.job.config.FederationConfig;
+import anabranch.kafka.security.Role;
+import anabranch.protocol.Internal;
+import anabranch.server.runs.host.RunHost;
+import anabranch.server.runs.store.Run;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.Collection;
+import java.util.List;
+import java.util.Optional;
+import java.util.Queue;
+import java.util.concurrent.ConcurrentLinkedQueue;
+
+/** Reaches the members through their topics. */
+@Internal
+public final class KafkaMembers implements Members, AutoCloseable {
+  private final FederationConfig server;
+  private final RunHost host;
+  private final KeyGroups keys;
+  private final Queue<Run> created = new ConcurrentLinkedQueue<>();
+
+  /** Null until it is needed, so that a server without enrolled sites opens no connection. */
+  private volatile RunTopics topics;
+
+  public KafkaMembers(FederationConfig server, RunHost host, KeyGroups keys) {
+    this.server = server;
+    this.host = host;
+    this.keys = keys;
+  }
+
+  RunTopics topics() {
+    if (topics == null) {
+      topics = new RunTopics(server, host);
+    }
+    return topics;
+  }
+
+  /** Saves reading the roster of a run that has just been created. Any thread may call this. */
+  public void adopt(Run run) {
+    created.add(run);
+  }
+
+  /** Answers the open questions. A member reports only once it has a mailbox. */
+  public void answer(List<FeatureQueries.Query> queries) {
+    topics().membership().refresh();
+    for (FeatureQueries.Query query : queries) {
+      topics.mailboxes().open(query.sites());
+      query.sites().forEach(site -> topics.admitToMailbox(site, Role.SITE));
+      topics.mailboxes().open(query.openers());
+      query.openers().forEach(opener -> topics.admitToMailbox(opener, Role.OPENER));
+    }
+    topics.mailboxes().poll(Duration.ZERO);
+    queries.forEach(query -> query.complete(this::report));
+  }
+
+  @Override
+  public void refresh(List<Run> runs) {
+    RunTopics open = topics();
+    for (Run run = created.poll(); run != null; run = created.poll()) {
+      open.adopt(run);
+    }
+    open.membership().refreshIfOld();
+    open.mailboxes()
+        .open(
+            runs.stream().flatMap(run -> run.definition().members().stream()).distinct().toList());
+    open.mailboxes().poll(Duration.ZERO);
+  }
+
+  @Override
+  public Keys admit(Run run) throws IOException {
+    topics.admit(run);
+    return run.status().outcome() == null ? keys.advance(run, topics) : Keys.NOT_NEEDED;
+  }
+
+  @Override
+  public Member site(String name) {
+    return topics.site(name);
+  }
+
+  /** Any thread may call this. */
+  @Override
+  public Outbox report(String member) {
+    return topics == null ? Outbox.EMPTY : topics.mailboxes().report(member);
+  }
+
+  @Override
+  public Optional<Inbox.Group> group(String id) {
+    return keys.find(id);
+  }
+
+  @Override
+  public Collection<String> addressed() {
+    return topics.mailboxes().members();
+  }
+
+  @Override
+  public boolean send(String member, Inbox inbox) throws IOException {
+    return topics.mailboxes().send(member, inbox);
+  }
+
+  @Override
+  public void release(Run run) {
+    topics.delete(run);
+  }
+
+  @Override
+  public void close() {
+    if (topics != null) {
+      topics.close();
+    }
+  }
+}

@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.server.runs.sites;
+
+import anabranch.protocol.Internal;
+import anabranch.server.runs.store.Researcher;
+import anabranch.server.runs.store.Run;
+import anabranch.server.runs.store.RunStatus;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.TreeMap;
+import java.util.function.Function;
+
+/** Builds the inboxes of the members. */
+@Internal
+public final class Offers {
+  /** For the readers and encodings in one inbox. Its other content takes up to 800 KB of 1 MB. */
+  private static final int MAX_DESCRIPTION_BYTES = 150_000;
+
+  private static final int BYTES_AROUND_TEXT = 3;
+
+  private final Function<String, Outbox> reports;
+  private final Function<String, Optional<Inbox.Group>> groups;
+  private final List<Researcher> researchers;
+  private final Map<String, Inbox> inboxes = new HashMap<>();
+  private final Map<String, Integer> described = new HashMap<>();
+
+  private Offers(
+      Function<String, Outbox> reports,
+      Function<String, Optional<Inbox.Group>> groups,
+      List<Researcher> researchers) {
+    this.reports = reports;
+    this.groups = groups;
+    this.researchers = researchers;
+  }
+
+  /**
+   * Returns the inbox of each addressed member.
+   *
+   * @param researchers null while they are unknown
+   */
+  public static Map<String, Inbox> of(
+      List<Run> runs,
+      Collection<String> addressed,
+      Function<String, Outbox> reports,
+      Function<String, Optional<Inbox.Group>> groups,
+      List<Researcher> researchers) {
+    Offers offers = new Offers(reports, groups, researchers);
+    addressed.forEach(member -> offers.inboxes.put(member, Inbox.empty()));
+    runs.forEach(offers::add);
+    return offers.inboxes;
+  }
+
+  private void add(Run run) {
+    RunStatus status = run.status();
+    Inbox.Offer brief = Inbox.Offer.of(run, null, null);
+    Inbox.Offer whole = Inbox.Offer.of(run, readersOf(run), encodingOf(run));
+    int bytes = descriptionBytes(whole);
+    for (String member : run.current().members()) {
+      Inbox inbox = inboxes.get(member);
+      boolean isSite = run.definition().sites().contains(member);
+      boolean isOffered = status.outcome() == null || status.outcome() == RunStatus.State.FINISHED;
+      if (status.resumableUntil() != null) {
+        inbox.suspended().add(run.definition().uid());
+        // A site of release 0.3 deletes its pending update when a run leaves the list, and then
+        // cannot open its state again. For such a site the run only waits.
+        isOffered = isSite && !reports.apply(member).keepsSuspended();
+      } else if (status.outcome() == null && status.outdated().contains(member)) {
+        inbox.suspended().add(run.definition().uid());
+        isOffered = false;
+      }
+      if (isOffered) {
+        boolean isDescribed =
+            isSite && described.merge(member, bytes, Integer::sum) <= MAX_DESCRIPTION_BYTES;
+        inbox.runs().add(isDescribed ? whole : brief);
+        groups.apply(status.group()).ifPresent(keys -> inbox.groups().put(status.group(), keys));
+      }
+    }
+  }
+
+  private List<String> readersOf(Run run) {
+    return researchers == null
+        ? null
+        : researchers.stream()
+            .filter(each -> !each.isRevoked() && each.sees(run.definition()))
+            .map(Researcher::name)
+            .distinct()
+            .sorted()
+            .toList();
+  }
+
+  private static Map<String, String> encodingOf(Run run) {
+    if (!run.trains()) {
+      return null;
+    }
+    Map<String, String> encoding = new TreeMap<>();
+    run.definition()
+        .effective()
+        .forEach(
+            (key, value) -> {
+              if (key.startsWith("encoding.")) {
+                encoding.put(key, value);
+              }
+            });
+    return encoding;
+  }
+
+  private static int descriptionBytes(Inbox.Offer offer) {
+    List<String> texts = new ArrayList<>(Objects.requireNonNullElse(offer.readers(), List.of()));
+    if (offer.encoding() != null) {
+      texts.addAll(offer.encoding().keySet());
+      texts.addAll(offer.encoding().values());
+    }
+    return texts.stream().mapToInt(text -> text.length() + BYTES_AROUND_TEXT).sum();
+  }
+}

@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.server.runs.watch;
+
+import anabranch.client.topic.AnnouncementReader;
+import anabranch.protocol.Internal;
+import anabranch.protocol.avro.Records;
+import anabranch.protocol.message.Announcement;
+import anabranch.protocol.message.ControlRecord;
+import anabranch.protocol.message.RunCommand;
+import anabranch.server.runs.host.RunHost;
+import anabranch.server.runs.host.RunJobs;
+import anabranch.server.runs.host.RunSettings;
+import anabranch.server.runs.sites.KeyGroups;
+import anabranch.server.runs.sites.Mailboxes;
+import anabranch.server.runs.store.Run;
+import anabranch.server.runs.store.RunEvent;
+import anabranch.server.runs.store.RunStatus;
+import anabranch.server.runs.store.Scores;
+import java.io.IOException;
+import java.io.PrintWriter;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Future;
+import org.apache.flink.util.FileUtils;
+import org.apache.kafka.clients.producer.KafkaProducer;
+
+/** Controls real jobs. Whatever the queue must not wait for gets a thread of its own. */
+@Internal
+public record FlinkJobs(
+    RunHost host, RunSettings settings, KeyGroups keys, ExecutorService threads, PrintWriter out)
+    implements Jobs {
+
+  @Override
+  public Watch watch(Run run) {
+    return JobWatch.start(this, run, keys.openers(run));
+  }
+
+  @Override
+  public Future<?> cancel(Run run) {
+    return threads.submit(
+        () -> {
+          host.jobs().cancel(owner(run));
+          return null;
+        });
+  }
+
+  @Override
+  public Future<RunEvent.Archived> archive(Run run) {
+    return threads.submit(
+        () -> {
+          if (run.status().startedAt() == null || run.status().isDeleted()) {
+            return new RunEvent.Archived(null, null, false);
+          }
+          RunStatus.Result result = new RunArchive(run, host.admin()).store();
+          Scores scores = new Scores(run);
+          scores.refresh();
+          return new RunEvent.Archived(result, scores.tally(), scores.hasTotals());
+        });
+  }
+
+  @Override
+  public boolean isPaused(Run run) {
+    return run.status().startedAt() != null && pause(run).isPresent();
+  }
+
+  @Override
+  public void endPause(Run run) throws IOException {
+    Optional<Announcement> pause = pause(run);
+    if (pause.isPresent()) {
+      RunCommand command =
+          new RunCommand(pause.get().sequence(), RunCommand.Action.RESUME, 0, List.of());
+      try (KafkaProducer<byte[], byte[]> producer = host.admin().openProducer()) {
+        Mailboxes.write(
+            producer, run.topics().control(), null, Records.encode(new ControlRecord(command)));
+      }
+    }
+  }
+
+  private Optional<Announcement> pause(Run run) {
+    try (AnnouncementReader plans = new AnnouncementReader(host.admin(), run.topics())) {
+      return plans.poll(Duration.ZERO).stream()
+          .reduce((older, newer) -> newer)
+          .filter(head -> head.state() == Announcement.State.PAUSED);
+    }
+  }
+
+  @Override
+  public void startNextFrom(String savepoint, Run run) throws IOException {
+    host.jobs().startNextFrom(savepoint, owner(run));
+  }
+
+  @Override
+  public void deleteCheckpoints(Run run) throws IOException {
+    host.jobs().deleteCheckpoints(owner(run));
+    FileUtils.deleteDirectory(run.checkpoints().toFile());
+  }
+
+  RunJobs.Owner owner(Run run) {
+    // As a job shows them in Flink.
+    return RunJobs.Owner.of(run, settings.server().publicSettings().get("kafka.bootstrap-servers"));
+  }
+}
