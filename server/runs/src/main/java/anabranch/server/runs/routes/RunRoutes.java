@@ -54,6 +54,7 @@ public final class RunRoutes implements RunSource {
   private static final Pattern CURVE = Pattern.compile("(\\d{1,9})/(metrics|result|summary)");
   public static final int MAX_REQUEST_BYTES = 3 * RunAdmission.MAX_ARCHIVE_BYTES;
 
+  /** The body of a request to resume a run. */
   public record Resumption(List<String> without, String savepoint) {
     public Resumption {
       without = without == null ? List.of() : List.copyOf(without);
