@@ -9,6 +9,7 @@ import anabranch.server.runs.store.OpenRound;
 import anabranch.server.runs.store.Problems;
 import anabranch.server.runs.store.Provenance;
 import anabranch.server.runs.store.Reason;
+import anabranch.server.runs.store.Researcher;
 import anabranch.server.runs.store.Run;
 import anabranch.server.runs.store.RunEvent;
 import anabranch.server.runs.store.RunStatus;
@@ -195,7 +196,7 @@ final class ActiveRun {
     return Instant.parse(time).plus(PATIENCE).isBefore(clock.now());
   }
 
-  private void checkMembers(Members.Keys keys) {
+  private void checkMembers(Members.Keys keys) throws IOException {
     readReports();
     if (status().outcome() != null) {
       return;
@@ -208,6 +209,9 @@ final class ActiveRun {
     boolean isOver = head != null && head.isOver();
     boolean isSettled = status().state() != State.SUBMITTING && clock.nanos() - settledAt >= 0;
     Reason loss = isSettled && !isOver ? sites.loss() : Reason.NONE;
+    if (loss.code() == Reason.Code.REFUSED) {
+      context.audit().record(Researcher.SERVER, "refused", run.id(), loss.text());
+    }
     if (!loss.isEmpty()) {
       suspend(loss);
       return;

@@ -20,6 +20,7 @@ import java.io.IOException;
 import java.io.PrintWriter;
 import java.io.UncheckedIOException;
 import java.io.Writer;
+import java.time.Instant;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
@@ -35,7 +36,7 @@ import java.util.stream.Stream;
  */
 final class History {
   private static final List<String> SITES = List.of("east", "north", "west");
-  private static final RunNames NAMES = new RunNames("f");
+  static final RunNames NAMES = new RunNames("f");
   private static final int MOST_RUNS = 5;
   private static final int CALM_SECONDS = 3 * 3600;
   private static final byte[] STATISTICS = {'{', '}'};
@@ -181,10 +182,14 @@ final class History {
     List<String> sites = chosen.isEmpty() ? List.of(world.pick(allowed)) : chosen;
     Integer model = lastId > 0 && world.chance(0.3) ? 1 + world.random.nextInt(lastId) : null;
     Integer statistics = lastId > 0 && world.chance(0.3) ? 1 + world.random.nextInt(lastId) : null;
+    int needed = Math.max(1, sites.size() - (world.chance(0.25) ? 1 : 0));
     checkRoom(who);
     RunDefinition run =
         new RunSources(store)
-            .admit(define(lastId + 1, sites, who, model, statistics), STATISTICS, who);
+            .admit(
+                define(lastId + 1, sites, needed, who, model, statistics, world.now()),
+                STATISTICS,
+                who);
     Truth truth = new Truth();
     truths.put(++lastId, truth);
     truth.dataOf.addAll(sites);
@@ -218,11 +223,16 @@ final class History {
     world.require(who == null || places < who.maxQueued(), "a researcher exceeds their queue");
   }
 
-  private RunDefinition define(
-      int id, List<String> sites, Researcher who, Integer model, Integer statistics) {
-    String needed = "" + Math.max(1, sites.size() - (world.chance(0.25) ? 1 : 0));
+  static RunDefinition define(
+      int id,
+      List<String> sites,
+      int needed,
+      Researcher who,
+      Integer model,
+      Integer statistics,
+      Instant now) {
     Map<String, String> settings = new HashMap<>(Map.of("seed", "1"));
-    RunDefinition.SITE_COUNTS.forEach(key -> settings.put(key, needed));
+    RunDefinition.SITE_COUNTS.forEach(key -> settings.put(key, "" + needed));
     return new RunDefinition(
         id,
         "uid-" + id,
@@ -237,7 +247,7 @@ final class History {
         settings,
         settings,
         model == null ? null : model + ":final",
-        world.now().toString(),
+        now.toString(),
         who == null
             ? new RunDefinition.Origin(Researcher.OPERATOR, null, statistics)
             : new RunDefinition.Origin(who.name(), "upload", statistics),

@@ -24,6 +24,7 @@ final class MemoryStore implements RunStorage {
   private final Map<Integer, Run> runs = new TreeMap<>();
   private final World world;
   private boolean isDrained;
+  boolean isFull;
 
   MemoryStore(World world) {
     this.world = world;
@@ -66,6 +67,9 @@ final class MemoryStore implements RunStorage {
 
   @Override
   public void saveStatus(Run run) throws IOException {
+    if (isFull) {
+      throw new IOException("No space left on device");
+    }
     world.onDisk(() -> runs.put(run.id(), run));
   }
 

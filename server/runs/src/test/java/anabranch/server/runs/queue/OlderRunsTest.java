@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.server.runs.queue;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import anabranch.server.runs.store.Documents;
+import anabranch.server.runs.store.Run;
+import anabranch.server.runs.store.RunStore;
+import com.fasterxml.jackson.databind.JsonNode;
+import com.fasterxml.jackson.databind.node.ObjectNode;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+class OlderRunsTest {
+  private static final Path FIXTURES = Path.of("../../python/tests/fixtures");
+
+  @TempDir Path folder;
+
+  @ParameterizedTest
+  @ValueSource(strings = {"runs-1", "cluster-run-1"})
+  void storedRunsGainAPhaseAndLoseNothing(String fixture) throws IOException {
+    Path source = FIXTURES.resolve(fixture).resolve(RunStore.NAME);
+    try (Stream<Path> files = Files.walk(source)) {
+      for (Path file : files.skip(1).toList()) {
+        Files.copy(file, folder.resolve(source.relativize(file)));
+      }
+    }
+    RunStore store = new RunStore(folder);
+    List<String> warnings = new ArrayList<>();
+    OlderRuns.upgrade(store, warnings::add);
+
+    List<Run> runs = store.all(warnings::add);
+    assertThat(warnings).isEmpty();
+    assertThat(runs).isNotEmpty();
+    for (Run run : runs) {
+      JsonNode before = Documents.read(source.resolve(run.id() + "/" + Run.STATUS), JsonNode.class);
+      ObjectNode after = Documents.read(run.folder().resolve(Run.STATUS), ObjectNode.class);
+      long completed = 0;
+      if (Files.exists(run.reports())) {
+        completed =
+            Files.readAllLines(run.reports()).stream().filter(l -> l.contains("COMPLETED")).count();
+      }
+      assertThat(after.path("rounds").asLong(-1)).isEqualTo(completed);
+      assertThat(run.status().phase()).isNotNull();
+      assertThat(
+              after.remove(List.of("phase", "reasonCode", "remedy", "rounds", "version", "score")))
+          .isEqualTo(before);
+    }
+  }
+}
