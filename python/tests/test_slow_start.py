@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs at a site that has one slot, and takes longer to load than a stalled run may keep it."""
-
-import time
+"""Runs at a site that has one slot, and takes three minutes to load its data."""
 
 import pytest
 from consortium import REGRESSION, Consortium, write_app
@@ -10,10 +8,8 @@ from anabranch._apps.folder import AppFolder
 
 SLOW = REGRESSION.replace("    table = np.load(", """    with (HOME / "loads").open("a") as loads:
         print(extra["batches"], file=loads)
-    while not (HOME / "go").exists():
-        time.sleep(0.1)
+    time.sleep(180)
     table = np.load(""")
-BEYOND_A_STALL = 75  # seconds
 
 
 @pytest.mark.full
@@ -26,11 +22,9 @@ def test_runs_finish_in_turn_and_each_loads_once(tmp_path):
         study.command("east", "site", "approve", AppFolder(app).archive.sha256)
         runs = [study.runs.submit(app, {"training.extra.batches": each, "round.limit": 1})
                 for each in (1, 2, 3)]
-        study.until(lambda: loads.exists() and study.runs.show(runs[0]).flink)
-        time.sleep(BEYOND_A_STALL)
+        study.until(lambda: study.runs.show(runs[0]).reason_code == "sites-loading")
         assert [study.runs.show(run).state for run in runs] == ["running", "queued", "queued"]
         assert study.runs.show(runs[0]).reason == "waiting for east (loading)"
 
-        (study.home("east") / "go").touch()
         assert [study.ended(run).state for run in runs] == ["finished"] * 3
         assert loads.read_text().split() == ["1", "2", "3"]
