@@ -47,6 +47,7 @@ from anabranch.privacy.floor import kind_of
 from anabranch.privacy.hidden import Numbers, unpack
 from anabranch.privacy.masked_buffers import MaskedBuffers, is_wide
 from anabranch.privacy.sparse_update import mean_of
+from anabranch._wire import markers
 from anabranch._wire.records import Fields
 from anabranch.codec.tensor_list import SEGMENT, TensorIndex
 from anabranch._transport.topics import Topics, Vector, digest_of_parts
@@ -231,7 +232,7 @@ class Auditor:
         noise = plan and plan["training"]["noise"]
         if noise and noise["by"] == "JOB":
             return "the job's noise is secret"
-        if "segments stay as they were" in (report["note"] or ""):
+        if markers.LOST_SEGMENTS in (report["note"] or ""):
             return "the job reports that it left segments unchanged, after a wrong mask or a lost record"
         if not report["contributions"]:
             return "its report omits the list of updates to limit its size"

@@ -38,6 +38,7 @@ from anabranch.join import Result, join
 from anabranch._server.jvm import Jvm
 from anabranch.methods import ClientMethod, by_name
 from anabranch._model.model import model_of
+from anabranch._wire import markers
 from anabranch._wire.notices import Notice, SiteNotice
 from anabranch.privacy.floor import PrivacyFloor
 from anabranch.privacy.model_key import ModelKey
@@ -57,7 +58,7 @@ NAME = "simulation"
 HELD_OUT = 5  # every so manieth sample, where no test samples are given
 # No site of a simulation needs time to come back.
 QUICK_RETRY = {"round.retry.backoff": "100ms", "round.retry.max-backoff": "500ms"}
-ALL_ROUNDS_DONE = "the configured number of rounds is done"  # the job's reason for the regular end
+ALL_ROUNDS_DONE = markers.ALL_ROUNDS_DONE  # the job's reason for the regular end
 LAST_REPORT_SECONDS = 5
 Sites = Mapping[str, Any]
 
@@ -361,7 +362,7 @@ class Commentary:
         done, reason = self._end["modelVersion"], self._end["stateReason"]
         text = f"the simulation ended after {done} of {self._rounds} rounds: {reason}"
         self._console.say(text)
-        if "privacy budget" in reason and done < self._rounds:
+        if markers.BUDGET in reason and done < self._rounds:
             warnings.warn(f"{text}. For more rounds, raise noise.multiplier or noise.epsilon", AnabranchWarning,
                           stacklevel=4)
 
@@ -406,7 +407,7 @@ class Commentary:
         parts.append(note if note != self._note else "")
         self._note = note
         for part in note.split("; "):
-            if part.startswith("stop.metric:"):
+            if part.startswith(markers.MISSING_METRIC):
                 self._warn(part)
         self._console.say(f"round {report['round']}: {', '.join(filter(None, parts))}")
         if report["modelVersion"] >= self._rounds:

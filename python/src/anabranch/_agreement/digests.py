@@ -10,13 +10,14 @@ from anabranch._agreement.published import digest
 from anabranch._agreement.schema_check import SchemaCheck
 from anabranch._data.schema import CATEGORIES, CLASSES
 from anabranch._loop.extension import SiteExtension
+from anabranch._wire import markers
 from anabranch._wire.notices import Notice
 from anabranch._wire.records import Fields
 from anabranch.codec._noised import has_noise
 from anabranch.errors import AnabranchError
 
 DIGITS = 8  # all digests must fit into the 256 characters of a check-in's agent
-_REJECTION = re.compile(r"update rejected \(SCHEMA_(MISMATCH|TIE)\): (.*)")
+_REJECTION = re.compile(markers.REJECTED + r" \(SCHEMA_(MISMATCH|TIE)\): (.*)")
 
 
 class SchemaDigests(SiteExtension):
@@ -53,10 +54,10 @@ class SchemaDigests(SiteExtension):
             return ""
         text = f"this site {rejection[2] if rejection else notice.message}"
         for subject, deviation in self._check.deviations.items():
-            if f"in its {subject} from" in text:
+            if f"{markers.SUBJECT} {subject} from" in text:
                 raise AnabranchError(f"this site differs from other sites, and {deviation}")
         if rejection and rejection[1] == "MISMATCH":
-            columns = ", ".join(self._check.inputs) if "column order" in text else ""
+            columns = ", ".join(self._check.inputs) if markers.COLUMN_ORDER in text else ""
             raise AnabranchError(f"{text}. Its model gets the columns {columns}" if columns else text)
         return text
 

@@ -7,6 +7,7 @@ import re
 from collections.abc import Iterable
 
 from anabranch._methods.method_run import requested
+from anabranch._wire import markers
 from anabranch._wire.notices import Notice
 from anabranch._wire.records import Fields
 from anabranch.errors import AnabranchError, SitOut
@@ -57,11 +58,11 @@ class Watchdog:
             except SitOut as missing:
                 raise AnabranchError(f"no site can take part: {missing}") from None
         reason = announcement["stateReason"]
-        wanted = re.match(r"\d+ of (\d+) clients are here", reason)
+        wanted = re.match(rf"\d+ of (\d+) {markers.CLIENTS_PRESENT}", reason)
         if wanted and int(wanted[1]) > self._sites:
             raise AnabranchError(f"a round needs {wanted[1]} sites and there are {self._sites}: lower "
                                  "cohort.size, round.quorum or cohort.min-available")
-        if reason.startswith(f"no round can open with these {self._sites} clients"):
+        if reason.startswith(f"{markers.NO_ROUND} {self._sites} "):
             raise AnabranchError(reason)
 
     def _require_quorum(self) -> None:

@@ -4,6 +4,7 @@ package anabranch.udf.roster;
 import anabranch.protocol.Bytes;
 import anabranch.protocol.message.ClientFeature;
 import anabranch.protocol.message.Enrolment;
+import anabranch.protocol.message.Marker;
 import anabranch.udf.message.RecordHeader;
 import anabranch.udf.message.RecordHeader.CheckIn;
 import anabranch.udf.message.RecordHeader.FromClient;
@@ -182,7 +183,7 @@ public final class Roster {
         signed.header(),
         clientId,
         reason,
-        "%s; signed by key %s".formatted(detail, signed.key().toHex()));
+        "%s; %s %s".formatted(detail, Marker.SIGNER, signed.key().toHex()));
   }
 
   /** Without a session, so that a stranger's record does not count against the client. */

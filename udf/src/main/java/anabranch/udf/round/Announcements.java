@@ -2,6 +2,7 @@
 package anabranch.udf.round;
 
 import anabranch.protocol.message.Announcement;
+import anabranch.protocol.message.Marker;
 import anabranch.protocol.message.RoundReceipts;
 import anabranch.protocol.model.Digest;
 import java.time.Instant;
@@ -28,14 +29,15 @@ final class Announcements {
           case PAUSED ->
               state.control.isPaused()
                   ? RunControl.PAUSED
-                  : ("%d rounds failed in a row; the next begins at %s, or when a client checks in with a"
+                  : ("%d rounds %s; the next begins at %s, or when a client checks in with a"
                           + " new session")
                       .formatted(
                           state.backoff.failuresInRow(),
+                          Marker.FAILED_ROUNDS,
                           Instant.ofEpochMilli(state.backoff.until()));
           case FINISHED ->
               state.rounds.whyFinished().isEmpty()
-                  ? "the configured number of rounds is done"
+                  ? Marker.ALL_ROUNDS_DONE.toString()
                   : state.rounds.whyFinished();
           case WAITING -> whyWaiting(state, policy);
           default -> state.control.outlook();
@@ -62,13 +64,13 @@ final class Announcements {
     }
     return state.rounds.number() > 0 || state.rounds.whyWaiting().isEmpty()
         ? ""
-        : "no round can open with these %d clients: %s"
-            .formatted(state.registry.trainers(), state.rounds.whyWaiting());
+        : "%s %d clients: %s"
+            .formatted(Marker.NO_ROUND, state.registry.trainers(), state.rounds.whyWaiting());
   }
 
   /** Python's {@code simulate} reads the two numbers at the start. */
   static String tooFewClients(CoordinatorState state, FederationPolicy policy) {
-    return "%d of %d clients are here, and a round needs %2$d (cohort.min-available)"
-        .formatted(state.registry.trainers(), policy.leastClients());
+    return "%d of %d %s, and a round needs %2$d (cohort.min-available)"
+        .formatted(state.registry.trainers(), policy.leastClients(), Marker.CLIENTS_PRESENT);
   }
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.round;
 
+import anabranch.protocol.message.Marker;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.SiteNotice;
 import anabranch.protocol.model.FrozenBlocks;
@@ -94,8 +95,8 @@ record BestVersion(ModelManifest manifest, FederationPolicy policy, CoordinatorS
             .sorted()
             .limit(MAX_NAMES)
             .collect(Collectors.joining(", "));
-    return ("stop.metric: no site reported '%s', so it neither selects a best version nor stops"
+    return ("%s no site reported '%s', so it neither selects a best version nor stops"
             + " the run. Sites reported %s")
-        .formatted(metric, known.isEmpty() ? "no metrics" : known);
+        .formatted(Marker.MISSING_METRIC, metric, known.isEmpty() ? "no metrics" : known);
   }
 }

@@ -2,6 +2,7 @@
 package anabranch.udf.round;
 
 import anabranch.protocol.message.ClientCheckIn;
+import anabranch.protocol.message.Marker;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.privacy.Ciphers;
 import anabranch.udf.round.feature.DifferentialPrivacy;
@@ -165,7 +166,9 @@ final class Eligibility {
   private String want(int stage) {
     int withMemory = state.registry.countEligible(cohort.requiredMemoryBytes(stage));
     if (hasBudget() && withMemory >= policy.round().quorum()) {
-      return ("%d of %d clients have privacy budget for another round, round.quorum is %d: raise"
+      return ("%d of %d clients have "
+              + Marker.BUDGET
+              + " for another round, round.quorum is %d: raise"
               + " noise.epsilon (%s) or noise.multiplier (%s)")
           .formatted(
               count(stage),
@@ -209,7 +212,9 @@ final class Eligibility {
         && !isFit(stages.current())
         && available() >= policy.leastClients()
         && everAble() >= policy.round().quorum()) {
-      return "fewer clients than round.quorum have privacy budget for another round within"
+      return "fewer clients than round.quorum have "
+          + Marker.BUDGET
+          + " for another round within"
           + " noise.epsilon";
     }
     boolean worn =

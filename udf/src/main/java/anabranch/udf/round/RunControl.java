@@ -2,6 +2,7 @@
 package anabranch.udf.round;
 
 import anabranch.protocol.message.Announcement;
+import anabranch.protocol.message.Marker;
 import anabranch.protocol.message.RunCommand;
 import anabranch.udf.message.Fields;
 import anabranch.udf.round.lifecycle.RollbackCount;
@@ -19,8 +20,8 @@ import java.util.OptionalLong;
 /** What operators have said of the run, and how far it is from its end. */
 final class RunControl implements StateSection {
 
-  static final String PAUSED = "by an operator, until './anabranch resume'";
-  private static final String FINISHED = "an operator has finished it";
+  static final String PAUSED = Marker.OPERATOR_PAUSE.toString();
+  private static final String FINISHED = Marker.OPERATOR_FINISH.toString();
 
   private boolean paused;
   private boolean finished;
@@ -270,8 +271,8 @@ final class RunControl implements StateSection {
   /** What follows the round that is open. */
   String outlook() {
     return finished
-        ? "this round is the last: " + FINISHED
-        : paused ? "paused after this round " + PAUSED : "";
+        ? Marker.FINISHING + ": " + FINISHED
+        : paused ? Marker.PAUSING + " " + PAUSED : "";
   }
 
   @Override

@@ -9,6 +9,7 @@ import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.BlockVersion;
 import anabranch.protocol.message.ClientReceipt;
 import anabranch.protocol.message.ControlRecord;
+import anabranch.protocol.message.Marker;
 import anabranch.protocol.message.Receipt;
 import anabranch.protocol.message.RoundOutcome;
 import anabranch.protocol.message.RoundReceipts;
@@ -227,7 +228,7 @@ public final class VersionAnnouncer {
   }
 
   private static String note(RoundReport report, int spoiled, Set<String> saturated) {
-    String lost = spoiled + " segments stay as they were: a mask was wrong, or a record is gone";
+    String lost = spoiled + " " + Marker.LOST_SEGMENTS + ": a mask was wrong, or a record is gone";
     return Stream.of(report.note(), spoiled == 0 ? "" : lost, PublishedDirections.note(saturated))
         .filter(text -> !text.isEmpty())
         .collect(Collectors.joining("; "));

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.round.feature;
 
+import anabranch.protocol.message.Marker;
 import anabranch.protocol.message.RoundOutcome;
 import anabranch.protocol.message.SiteNotice;
 import anabranch.udf.round.feature.SchemaDigests.Conflict;
@@ -103,9 +104,10 @@ final class SchemaConflicts implements RoundFeature {
 
   private String message(String site, Conflict conflict) {
     return objection(site)
-        .map(text -> "update rejected (%s): %s".formatted(Rejection.SCHEMA_MISMATCH, text))
+        .map(text -> "%s (%s): %s".formatted(Marker.REJECTED, Rejection.SCHEMA_MISMATCH, text))
         .orElse(
-            "update rejected (SCHEMA_TIE): %s, and neither side has a majority. Correct one side and restart it: %s"
-                .formatted(conflict.of(site), ADVICE));
+            Marker.REJECTED
+                + " (SCHEMA_TIE): %s, and neither side has a majority. Correct one side and restart it: %s"
+                    .formatted(conflict.of(site), ADVICE));
   }
 }

@@ -2,6 +2,7 @@
 package anabranch.udf.round.feature;
 
 import anabranch.protocol.message.ClientCheckIn;
+import anabranch.protocol.message.Marker;
 import anabranch.protocol.message.SiteNotice;
 import anabranch.udf.round.ledger.SiteNotices;
 import anabranch.udf.round.section.StateSection;
@@ -33,7 +34,7 @@ final class SchemaDigests implements RoundFeature, StateSection {
   private static final List<String> SUBJECTS =
       List.of(
           "column names",
-          "column order",
+          Marker.COLUMN_ORDER.toString(),
           "columns of the second table",
           "class indices",
           "category codes",
@@ -127,7 +128,7 @@ final class SchemaDigests implements RoundFeature, StateSection {
 
     String of(String site) {
       Group other = groups.get(groups.get(0).sites().contains(site) ? 1 : 0);
-      return "differs in its %s from %s".formatted(subject, other.describe());
+      return "differs %s %s from %s".formatted(Marker.SUBJECT, subject, other.describe());
     }
   }
 
@@ -203,7 +204,8 @@ final class SchemaDigests implements RoundFeature, StateSection {
       for (Group group : groups.get(subject)) {
         if (differs(own, digests.get(group.sites().get(0)), subject)) {
           found.putIfAbsent(
-              subject, "in its %s from %s".formatted(SUBJECTS.get(subject), group.describe()));
+              subject,
+              "%s %s from %s".formatted(Marker.SUBJECT, SUBJECTS.get(subject), group.describe()));
         }
       }
     }

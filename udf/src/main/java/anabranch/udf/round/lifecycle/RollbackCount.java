@@ -3,6 +3,7 @@ package anabranch.udf.round.lifecycle;
 
 import anabranch.protocol.Internal;
 import anabranch.protocol.message.Announcement;
+import anabranch.protocol.message.Marker;
 import anabranch.protocol.message.PlanExtras;
 import anabranch.protocol.message.TrainingSettings;
 import anabranch.udf.round.ledger.Notes;
@@ -18,7 +19,7 @@ import java.util.regex.Pattern;
  * count changes, and the versions that rollbacks publish do not count against the round limit.
  */
 public final class RollbackCount implements StateSection {
-  private static final Pattern IN_REASON = Pattern.compile("rollbacks so far: ([0-9]{1,18})");
+  private static final Pattern IN_REASON = Pattern.compile(Marker.ROLLBACKS + " ([0-9]{1,18})");
 
   private long count;
 
@@ -65,7 +66,7 @@ public final class RollbackCount implements StateSection {
 
   /** Announces the count while no plan does, so that a job started without state can recover it. */
   public String forStateReason(String reason) {
-    return Notes.join(count == 0 ? "" : "rollbacks so far: " + count, reason);
+    return Notes.join(count == 0 ? "" : Marker.ROLLBACKS + " " + count, reason);
   }
 
   /** Continues from the count in the newest announcement. */

@@ -7,6 +7,7 @@ import anabranch.protocol.Topics;
 import anabranch.protocol.lowrank.SharedLowRank;
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.Deliveries;
+import anabranch.protocol.message.Marker;
 import anabranch.protocol.message.MissingRecord;
 import anabranch.protocol.message.Outcome;
 import anabranch.protocol.message.RejectedRecord;
@@ -143,12 +144,12 @@ public record Refusals(
     }
     notices.add(
         skipped
-            ? new SiteNotice(number, clientId, SiteNotice.Kind.SKIPPED, "skipped the round" + cause)
+            ? new SiteNotice(number, clientId, SiteNotice.Kind.SKIPPED, Marker.SKIPPED + cause)
             : new SiteNotice(
                 number,
                 clientId,
                 SiteNotice.Kind.REJECTED,
-                "update rejected (%s)%s".formatted(reason, cause)));
+                "%s (%s)%s".formatted(Marker.REJECTED, reason, cause)));
   }
 
   /** Stops waiting for a client whose key is revoked, and returns whether a round was waiting. */
