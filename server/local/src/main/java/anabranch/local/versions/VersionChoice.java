@@ -2,6 +2,7 @@
 package anabranch.local.versions;
 
 import anabranch.protocol.message.Announcement;
+import anabranch.protocol.message.PreferredMetrics;
 import anabranch.protocol.message.RoundReport;
 import anabranch.protocol.message.SiteNotice;
 import anabranch.udf.round.update.SiteScores;
@@ -29,7 +30,7 @@ final class VersionChoice {
 
   /** The first that the clients report judges the versions. */
   private static final List<String> METRICS =
-      List.of("heldOutAuc", "heldOutAccuracy", "heldOutScore", "heldOutLoss", "loss");
+      PreferredMetrics.NAMES.stream().filter(name -> !name.equals("accuracy")).toList();
 
   private final Map<String, KeptVersion> kept = new HashMap<>();
   private final NavigableMap<Long, Announcement> recent = new TreeMap<>();
