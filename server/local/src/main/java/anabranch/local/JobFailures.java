@@ -2,6 +2,7 @@
 package anabranch.local;
 
 import anabranch.udf.operator.UnreadableStateException;
+import java.net.BindException;
 import org.apache.flink.runtime.execution.SuppressRestartsException;
 import org.apache.flink.util.ExceptionUtils;
 
@@ -13,7 +14,7 @@ public final class JobFailures {
   /** The reason that the job gave for ending, or else the innermost cause. */
   public static String reason(Throwable failure) {
     Throwable reason = failure;
-    while (reason.getCause() != null) {
+    while (reason.getCause() != null && !(reason instanceof BindException)) {
       boolean explained = reason instanceof SuppressRestartsException;
       reason = reason.getCause();
       if (explained) {

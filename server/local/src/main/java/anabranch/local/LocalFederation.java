@@ -81,7 +81,7 @@ import org.slf4j.LoggerFactory;
 public final class LocalFederation implements AutoCloseable {
 
   private static final Logger LOG = LoggerFactory.getLogger(LocalFederation.class);
-  private static final int STOP_SECONDS = 20;
+  private static final int STOP_SECONDS = 120;
 
   private final LocalFlinkSettings flinkSettings;
   private final boolean flinkIsGiven;
@@ -437,7 +437,8 @@ public final class LocalFederation implements AutoCloseable {
     } catch (JobExecutionException e) {
       return Optional.of(e);
     } catch (ExecutionException | IOException | ClassNotFoundException e) {
-      throw new IllegalStateException("the cluster does not report the job's status", e);
+      throw new IllegalStateException(
+          "the cluster does not report the job's status: " + JobFailures.reason(e), e);
     }
   }
 

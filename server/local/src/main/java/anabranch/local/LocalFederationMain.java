@@ -24,6 +24,7 @@ import java.util.concurrent.TimeoutException;
 import java.util.concurrent.locks.LockSupport;
 import java.util.stream.Stream;
 import org.apache.flink.util.FileUtils;
+import org.apache.flink.util.FlinkException;
 import org.apache.kafka.common.utils.Exit;
 import org.slf4j.LoggerFactory;
 
@@ -148,6 +149,9 @@ final class LocalFederationMain {
 
   private static void fail(Exception e) {
     String reason = e.getMessage() == null ? e.toString() : e.getMessage();
+    if (e instanceof FlinkException || e instanceof ExecutionException) {
+      reason = JobFailures.reason(e);
+    }
     say("failed " + reason.replace('\n', ' '));
   }
 

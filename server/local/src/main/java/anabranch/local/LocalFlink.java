@@ -2,8 +2,11 @@
 package anabranch.local;
 
 import anabranch.job.FlinkPaths;
+import anabranch.kafka.broker.BrokerStartException;
+import anabranch.kafka.broker.FreePort;
 import java.io.File;
 import java.io.IOException;
+import java.net.BindException;
 import java.net.URI;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -29,6 +32,7 @@ import org.apache.flink.configuration.TaskManagerOptions;
 import org.apache.flink.configuration.WebOptions;
 import org.apache.flink.runtime.minicluster.MiniCluster;
 import org.apache.flink.runtime.minicluster.MiniClusterConfiguration;
+import org.apache.flink.util.ExceptionUtils;
 import org.apache.flink.util.FileUtils;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -60,8 +64,18 @@ public final class LocalFlink implements AutoCloseable {
     this.stopLogging = WebUiLog.start(logFile(directory));
   }
 
-  /** Starts a cluster and returns when it takes jobs. */
+  /**
+   * Starts a cluster and returns when it takes jobs.
+   *
+   * @throws BindException if the port of the web UI is in use
+   */
   public static LocalFlink start(LocalFlinkSettings settings) throws Exception {
+    try {
+      // A cluster that fails to start leaves threads behind, and a waiting run tries often.
+      FreePort.require(settings.webPort());
+    } catch (BrokerStartException e) {
+      throw portInUse(settings, e);
+    }
     boolean temporary = settings.directory() == null;
     Path directory =
         temporary
@@ -80,8 +94,18 @@ public final class LocalFlink implements AutoCloseable {
       return flink;
     } catch (Exception e) {
       flink.close();
-      throw e;
+      boolean isTaken = ExceptionUtils.findThrowable(e, BindException.class).isPresent();
+      throw isTaken && settings.webPort() != 0 ? portInUse(settings, e) : e;
     }
+  }
+
+  private static BindException portInUse(LocalFlinkSettings settings, Exception cause) {
+    BindException failure =
+        new BindException(
+            "Flink's web UI cannot listen on port %d of localhost: stop the process that listens there, or choose another --web-port"
+                .formatted(settings.webPort()));
+    failure.initCause(cause);
+    return failure;
   }
 
   /** An interrupt in the middle of it would have Flink print stack traces: it comes behind. */

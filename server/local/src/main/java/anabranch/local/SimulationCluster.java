@@ -109,7 +109,7 @@ final class SimulationCluster implements AutoCloseable {
     try {
       flink().close();
     } catch (Exception e) {
-      throw new IOException("the Flink cluster did not start: " + e.getMessage(), e);
+      throw new IOException("the Flink cluster did not start: " + JobFailures.reason(e), e);
     } finally {
       broker.close();
     }
