@@ -32,6 +32,11 @@ final class PageOptions {
           "Let anyone who reaches the dashboard read reports, settings and results without its token.")
   private boolean anonymousRead;
 
+  /** 0 for a free one. */
+  int port() {
+    return port;
+  }
+
   Dashboard open(FederationConfig config, PrintWriter out) throws IOException {
     return open(FederationOptions.reach(config), config.topics(), out);
   }

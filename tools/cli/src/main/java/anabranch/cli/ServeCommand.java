@@ -91,7 +91,8 @@ final class ServeCommand implements Callable<Integer> {
     folder.requireReadable();
     int port = Integer.parseInt(broker.group(1));
     int webPort =
-        webUi.availablePort(port, address.resolve(port).map(to -> to.bind().port()).orElse(port));
+        webUi.availablePort(
+            where.port(), port, address.resolve(port).map(to -> to.bind().port()).orElse(port));
     ServeSecurity security = new ServeSecurity(folder, port, address);
     Optional<LocalLogin> login = security.login();
     FederationConfig config =

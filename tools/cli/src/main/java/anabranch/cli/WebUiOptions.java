@@ -28,16 +28,14 @@ final class WebUiOptions {
    * Returns the port, or 0 for a free one. Flink would report a taken port only after the broker
    * has started, and without naming the option.
    *
+   * @param dashboardPort the value of {@code --port}, which is checked too
    * @param brokerPorts the ports on which the broker is going to listen
    */
-  int availablePort(int... brokerPorts) {
-    if (port < 0 || port > MAX_PORT) {
-      throw usage("--web-port must be from 0 to %d, not %d".formatted(MAX_PORT, port));
-    }
-    for (int brokerPort : brokerPorts) {
-      if (port == brokerPort) {
-        throw usage("--web-port %d is a port of the broker: choose another".formatted(port));
-      }
+  int availablePort(int dashboardPort, int... brokerPorts) {
+    requireOwn("--web-port", port, brokerPorts);
+    requireOwn("--port", dashboardPort, brokerPorts);
+    if (port != 0 && port == dashboardPort) {
+      throw usage("--port and --web-port are both %d: choose different ports".formatted(port));
     }
     try {
       FreePort.require(port);
@@ -45,6 +43,17 @@ final class WebUiOptions {
       throw new IllegalStateException("--web-port: " + e.getMessage());
     }
     return port;
+  }
+
+  private void requireOwn(String option, int chosen, int... brokerPorts) {
+    if (chosen < 0 || chosen > MAX_PORT) {
+      throw usage("%s must be from 0 to %d, not %d".formatted(option, MAX_PORT, chosen));
+    }
+    for (int brokerPort : brokerPorts) {
+      if (chosen == brokerPort) {
+        throw usage("%s %d is a port of the broker: choose another".formatted(option, chosen));
+      }
+    }
   }
 
   private ParameterException usage(String message) {
