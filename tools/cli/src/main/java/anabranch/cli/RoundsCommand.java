@@ -132,7 +132,8 @@ final class RoundsCommand implements Callable<Integer> {
         head = plans.poll(Duration.ZERO).stream().reduce(head, (older, newer) -> newer);
         List<RoundReport> news = reader.poll(Duration.ofSeconds(1));
         news.forEach(report -> show(report, reports, out));
-        // Reports come with their announcement, or a moment behind it.
+        // Reports come with their announcement, or a moment behind it. Only the reason tells
+        // a pause after failed rounds from an operator's: the job announces both as PAUSED.
         if (news.isEmpty()
             && head != null
             && (head.state() == Announcement.State.FINISHED

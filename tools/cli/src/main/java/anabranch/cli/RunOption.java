@@ -52,6 +52,8 @@ final class RunOption {
           "'(\\./)?anabranch (%s)(?![^'\\n]*--run)( [^'\\n]*)?(?=')"
               .formatted(String.join("|", COMMANDS.keySet())));
 
+  private static final Pattern RESUME = Pattern.compile("('(?:\\./)?anabranch )resume(?=')");
+
   @Option(
       names = "--run",
       paramLabel = "ID",
@@ -93,7 +95,8 @@ final class RunOption {
   }
 
   private PrintWriter completing(PrintWriter target) {
-    return CommandName.replacing(target, QUOTED, "$0 --run " + id);
+    PrintWriter others = CommandName.replacing(target, QUOTED, "$0 --run " + id);
+    return CommandName.replacing(others, RESUME, "$1run resume " + id);
   }
 
   boolean isGiven() {

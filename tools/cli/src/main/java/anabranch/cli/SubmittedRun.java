@@ -1,6 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cli;
 
+import anabranch.server.runs.store.Documents;
+import anabranch.server.runs.store.Phase;
+import anabranch.server.runs.store.Reason;
+import anabranch.server.runs.store.Run;
+import anabranch.server.runs.store.RunStatus;
+import anabranch.server.runs.store.RunStatus.State;
 import anabranch.server.runs.store.RunStore;
 import com.fasterxml.jackson.core.JacksonException;
 import com.fasterxml.jackson.databind.JsonNode;
@@ -12,7 +18,6 @@ import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Locale;
 import java.util.Optional;
 import java.util.Set;
 import java.util.regex.Pattern;
@@ -22,7 +27,7 @@ record SubmittedRun(Path store, int id) {
 
   private static final int FORMAT = 1;
   private static final ObjectMapper JSON = new ObjectMapper();
-  private static final Set<String> ENDED = Set.of("finished", "stopped", "failed");
+  private static final Set<State> ENDED = Set.of(State.FINISHED, State.STOPPED, State.FAILED);
 
   /** The commands need only these. Others, such as a masked run's, would require its keys. */
   private static final Pattern READ_BY_COMMANDS =
@@ -75,12 +80,15 @@ record SubmittedRun(Path store, int id) {
    * @throws IllegalStateException unless the run has had a job, and still has its topics
    */
   void requireTopics(String instead) {
-    JsonNode status = status();
+    RunStatus status = status();
+    if (!isSuspended(status) || status.startedAt() == null) {
+      requireNotRefused(status);
+    }
     if (hasEnded(status) && !isSuspended(status)) {
       throw new IllegalStateException(
           "run %d has ended (%s): %s".formatted(id, describe(status), instead));
     }
-    if (!status.hasNonNull("startedAt")) {
+    if (status.startedAt() == null) {
       throw new IllegalStateException(
           "run %d has not started (%s): try again when 'anabranch run show %1$d' says that it is running"
               .formatted(id, describe(status)));
@@ -92,62 +100,88 @@ record SubmittedRun(Path store, int id) {
    * @throws IllegalStateException unless a job would answer a command now
    */
   void requireJob(String instead) {
-    JsonNode status = status();
+    RunStatus status = status();
+    requireNotRefused(status);
     if (isSuspended(status)) {
       throw new IllegalStateException(
           "run %d is suspended (%s): continue it with 'anabranch run resume %1$d'"
               .formatted(id, reason(status)));
     }
     requireTopics(instead);
-    if (!state(status).equals("running")) {
+    if (status.state() != State.RUNNING) {
       throw new IllegalStateException(
           "run %d has no job at the moment (%s): try again when 'anabranch run show %1$d' says that it is running"
               .formatted(id, describe(status)));
     }
   }
 
+  private void requireNotRefused(RunStatus status) {
+    if (status.isRefused()) {
+      throw new IllegalStateException("run %d was refused: %s".formatted(id, reason(status)));
+    }
+  }
+
   /** How the run has ended; empty while it may still open a round. */
   Optional<End> end() {
-    JsonNode status = status();
+    RunStatus status = status();
     return hasEnded(status)
-        ? Optional.of(new End(state(status).toUpperCase(Locale.ROOT), reason(status)))
+        ? Optional.of(new End(phase(status).name(), reason(status)))
         : Optional.empty();
   }
 
-  /** The final state, such as {@code FINISHED}, and why. */
+  /** The final phase, such as {@code FINISHED}, and why. */
   record End(String state, String reason) {}
 
-  private static boolean hasEnded(JsonNode status) {
-    return ENDED.contains(state(status));
+  private static boolean hasEnded(RunStatus status) {
+    return ENDED.contains(status.state());
   }
 
-  private static boolean isSuspended(JsonNode status) {
-    return state(status).equals("failed") && status.hasNonNull("resumableUntil");
+  private static boolean isSuspended(RunStatus status) {
+    return status.state() == State.FAILED && status.resumableUntil() != null;
   }
 
-  private static String state(JsonNode status) {
-    return status.path("state").asText().toLowerCase(Locale.ROOT);
+  /** Releases 0.3 and 0.4 store no phase. */
+  private static Phase phase(RunStatus status) {
+    if (status.phase() != null) {
+      return status.phase();
+    }
+    return isSuspended(status) ? Phase.SUSPENDED : Phase.valueOf(status.state().name());
   }
 
   /** It may quote a site. */
-  private static String reason(JsonNode status) {
-    return status.path("reason").asText().replaceAll("\\p{C}", " ");
+  private static String reason(RunStatus status) {
+    Reason reason = status.reason();
+    boolean hasRemedy = status.isRefused() && reason.remedy() != null;
+    return ((hasRemedy ? reason.remedy() + "; cause: " : "") + reason.text())
+        .replaceAll("\\p{C}", " ");
   }
 
-  private static String describe(JsonNode status) {
-    return state(status) + (reason(status).isEmpty() ? "" : ": " + reason(status));
+  private static String describe(RunStatus status) {
+    return phase(status) + (reason(status).isEmpty() ? "" : ": " + reason(status));
   }
 
   private JsonNode definition() {
-    return own("run.json");
+    return own(Run.DEFINITION);
   }
 
-  private JsonNode status() {
-    return own("status.json");
+  private RunStatus status() {
+    try {
+      return Documents.JSON.treeToValue(own(Run.STATUS), RunStatus.class);
+    } catch (JacksonException e) {
+      throw damaged(file(Run.STATUS));
+    }
+  }
+
+  private Path file(String name) {
+    return store.resolve(Integer.toString(id)).resolve(name);
+  }
+
+  private static IllegalStateException damaged(Path file) {
+    return new IllegalStateException(file + " is damaged: restore it from a backup");
   }
 
   private JsonNode own(String name) {
-    Path file = store.resolve(Integer.toString(id)).resolve(name);
+    Path file = file(name);
     return read(file)
         .orElseThrow(
             () ->
@@ -172,7 +206,7 @@ record SubmittedRun(Path store, int id) {
       throw new IllegalStateException(file + " was written by a newer release: use that release");
     }
     if (format < 1) {
-      throw new IllegalStateException(file + " is damaged: restore it from a backup");
+      throw damaged(file);
     }
     return Optional.of(content);
   }

@@ -82,6 +82,30 @@ class RunOptionTest {
   }
 
   @Test
+  void refusedRunIsCalledRefusedWithTheRemedyFirst() throws Exception {
+    change(
+        "10/status.json",
+        it ->
+            it.put("state", "FAILED")
+                .put("outcome", "FAILED")
+                .put("phase", "refused")
+                .put("reasonCode", "refused")
+                .put("reason", "by north")
+                .put("remedy", "mask\nthe run")
+                .put("resumableUntil", "2030-01-01T00:00:00Z"));
+    String refusal = "run 10 was refused: mask the run; cause: by north";
+
+    assertFails("pause --run 10", refusal);
+    assertThat(config("rounds --run 10").federation()).isEqualTo("default-run-10");
+    assertThat(SubmittedRun.find(state, 10).end())
+        .contains(new SubmittedRun.End("REFUSED", "mask the run; cause: by north"));
+    change("10/status.json", it -> it.putNull("startedAt"));
+    assertFails("rounds --run 10", refusal);
+    change("10/status.json", it -> it.putNull("resumableUntil"));
+    assertFails("rounds --run 10", refusal);
+  }
+
+  @Test
   void runHasItsOwnSettingsAndTheServersAccess() throws Exception {
     change("10/run.json", it -> it.withObject("/effective").put("average.decay", "0.5"));
     Path file = state.resolve("server.yaml");
@@ -138,7 +162,7 @@ class RunOptionTest {
 
     assertThat(out.toString().strip())
         .isEqualTo(
-            "'./anabranch resume --run 10', 'anabranch rollback 3 --run 10', 'anabranch run resume 1'");
+            "'./anabranch run resume 10', 'anabranch rollback 3 --run 10', 'anabranch run resume 1'");
   }
 
   private void assertFails(String line, String message) {
