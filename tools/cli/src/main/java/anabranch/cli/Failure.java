@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cli;
 
+import anabranch.server.flink.RootCause;
 import java.io.PrintWriter;
 import java.nio.file.FileSystemException;
 import java.nio.file.NoSuchFileException;
@@ -31,6 +32,9 @@ final class Failure {
       return about instanceof NoSuchFileException
           ? "there is no file " + about.getFile()
           : "%s cannot be used: %s".formatted(about.getFile(), about.getClass().getSimpleName());
+    }
+    if (RootCause.isHiddenBy(failure)) {
+      return RootCause.describe(failure);
     }
     return failure.getMessage() == null ? failure.toString() : failure.getMessage();
   }

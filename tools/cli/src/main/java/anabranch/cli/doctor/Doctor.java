@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cli.doctor;
 
+import anabranch.server.flink.RootCause;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.Consumer;
@@ -63,7 +64,7 @@ public final class Doctor {
     } catch (KafkaException e) {
       // A client that cannot even be made: its properties contradict each other.
       Throwable cause = e.getCause() == null ? e : e.getCause();
-      return Finding.failed(check.name(), cause.getMessage(), "correct kafka.properties");
+      return Finding.failed(check.name(), RootCause.describe(cause), "correct kafka.properties");
     }
   }
 

@@ -9,6 +9,7 @@ import anabranch.kafka.topics.TopicSettings;
 import anabranch.kafka.topics.TopicSetup;
 import anabranch.kafka.topics.TopicSetupException;
 import anabranch.kafka.topics.TopicState;
+import anabranch.server.flink.RootCause;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
@@ -156,7 +157,7 @@ final class KafkaProbe implements AutoCloseable {
       return answer.get();
     } catch (ExecutionException e) {
       throw new NotCheckedException(
-          "%s, while %s".formatted(e.getCause().getMessage(), doing), e.getCause());
+          "%s, while %s".formatted(RootCause.describe(e.getCause()), doing), e.getCause());
     } catch (InterruptedException e) {
       throw new InterruptException(e);
     }
@@ -167,7 +168,7 @@ final class KafkaProbe implements AutoCloseable {
       return AdvertisedBrokers.call(properties);
     } catch (KafkaException e) {
       Throwable cause = e.getCause() == null ? e : e.getCause();
-      throw new NotCheckedException(cause.getMessage(), e);
+      throw new NotCheckedException(RootCause.describe(cause), e);
     }
   }
 
