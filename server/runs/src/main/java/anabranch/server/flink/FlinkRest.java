@@ -1,59 +1,72 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.server.flink;
 
-import anabranch.job.SubmissionException;
 import anabranch.job.UploadedArguments;
+import anabranch.job.config.Secrets;
 import anabranch.protocol.Internal;
 import com.fasterxml.jackson.core.JsonProcessingException;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import java.io.IOException;
-import java.io.InterruptedIOException;
-import java.net.ConnectException;
 import java.net.HttpURLConnection;
 import java.net.URI;
-import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.net.http.HttpRequest.BodyPublisher;
 import java.net.http.HttpRequest.BodyPublishers;
 import java.net.http.HttpResponse;
-import java.net.http.HttpResponse.BodyHandlers;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
+import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/**
- * The few calls of Flink's REST API that are needed here.
- *
- * @param address of the JobManager, without a path
- */
+/** The few calls of Flink's REST API that are needed here. */
 @Internal
-public record FlinkRest(URI address) {
+public final class FlinkRest {
 
   private static final Logger LOG = LoggerFactory.getLogger(FlinkRest.class);
-  private static final Duration CONNECT_PATIENCE = Duration.ofSeconds(5);
   private static final Duration PATIENCE = Duration.ofSeconds(20);
 
   /** An upload, and the answer to a submission, which waits for the job's main method. */
   private static final Duration LONG_PATIENCE = Duration.ofMinutes(3);
 
-  private static final String CAUSED_BY = "Caused by: ";
   private static final String BOUNDARY = "anabranch-job-jar";
   private static final ObjectMapper JSON = new ObjectMapper();
-  private static final HttpClient HTTP =
-      HttpClient.newBuilder().connectTimeout(CONNECT_PATIENCE).build();
+
+  /** Some proxies word these as Flink words its errors. */
+  private static final Set<Integer> OF_PROXIES = Set.of(401, 403, 407, 413, 429, 502, 504);
+
+  private final FlinkConnection connection;
+
+  /** A client without a login. */
+  public FlinkRest(URI address) {
+    this(address.toString(), FlinkAccess.NONE);
+  }
+
+  /**
+   * @param url of the JobManager or its proxy. A login in it is dropped
+   * @throws IllegalArgumentException if it is malformed, or does not suit the files
+   */
+  public FlinkRest(String url, FlinkAccess access) {
+    connection = new FlinkConnection(url, access);
+  }
+
+  public URI address() {
+    return connection.address();
+  }
 
   /**
    * What stands under a path.
    *
+   * @param members those that Flink's answer always has
    * @throws IOException if nothing answers, or not with what was asked for; the message says what
    */
-  public JsonNode get(String path) throws IOException {
-    return send(request(path, PATIENCE).GET());
+  public JsonNode get(String path, String... members) throws IOException {
+    return send(request(path, PATIENCE).GET(), members);
   }
 
   /** Flink has answered with an error. */
@@ -71,6 +84,11 @@ public record FlinkRest(URI address) {
     /** Flink's whole answer, which is usually a stack trace. */
     public String trace() {
       return trace;
+    }
+
+    /** The same without the secrets that the request has carried. */
+    public RefusedException without(Secrets secrets) {
+      return new RefusedException(status, secrets.hideIn(trace));
     }
 
     /** Whether the request was at fault, as opposed to the cluster. */
@@ -99,7 +117,8 @@ public record FlinkRest(URI address) {
         send(
             request("/jars/upload", LONG_PATIENCE)
                 .header("Content-Type", "multipart/form-data; boundary=" + BOUNDARY)
-                .POST(body));
+                .POST(body),
+            "filename");
     return answer.path("filename").asText();
   }
 
@@ -128,23 +147,25 @@ public record FlinkRest(URI address) {
     body.put("entryClass", UploadedArguments.class.getName());
     body.put("programArgsList", List.of(stored));
     try {
-      return send(request("/jars/" + jar + "/run", LONG_PATIENCE)
-              .header("Content-Type", "application/json")
-              .POST(BodyPublishers.ofString(JSON.writeValueAsString(body))))
+      return send(
+              request("/jars/" + jar + "/run", LONG_PATIENCE)
+                  .header("Content-Type", "application/json")
+                  .POST(BodyPublishers.ofString(JSON.writeValueAsString(body))),
+              "jobid")
           .path("jobid")
           .asText();
     } finally {
-      try {
-        delete(idOf(stored));
-      } catch (IOException e) {
-        LOG.warn("{} stays on Flink's JobManager: {}", stored, e.getMessage());
-      }
+      delete(idOf(stored));
     }
   }
 
-  /** Removes an uploaded jar. */
-  public void delete(String jar) throws IOException {
-    send(request("/jars/" + jar, PATIENCE).DELETE());
+  /** Removes an uploaded jar. A failure is only logged, so that it hides no earlier outcome. */
+  public void delete(String jar) {
+    try {
+      send(request("/jars/" + jar, PATIENCE).DELETE());
+    } catch (IOException e) {
+      LOG.warn("{} stays on Flink's JobManager: {}", jar, e.getMessage());
+    }
   }
 
   /** Asks for the end of a job. */
@@ -155,29 +176,35 @@ public record FlinkRest(URI address) {
   }
 
   private HttpRequest.Builder request(String path, Duration patience) {
-    return HttpRequest.newBuilder(URI.create(address + path)).timeout(patience);
+    return HttpRequest.newBuilder(URI.create(address() + path)).timeout(patience);
   }
 
-  private JsonNode send(HttpRequest.Builder request) throws IOException {
-    HttpResponse<String> answer;
-    try {
-      answer = HTTP.send(request.build(), BodyHandlers.ofString());
-    } catch (ConnectException e) {
-      throw new IOException("no server answers at " + address, e);
-    } catch (InterruptedException e) {
-      Thread.currentThread().interrupt();
-      throw new InterruptedIOException("interrupted while calling " + address);
+  private JsonNode send(HttpRequest.Builder request, String... members) throws IOException {
+    FlinkConnection.Answer answer = connection.send(request);
+    HttpResponse<String> response = answer.response();
+    int status = response.statusCode();
+    // Only a command may be answered with nothing.
+    boolean mayBeEmpty = !response.request().method().equals("GET");
+    JsonNode content = parse(mayBeEmpty && response.body().isEmpty() ? "{}" : response.body());
+    if (status / 100 == 2
+        && content.isContainerNode()
+        && Stream.of(members).allMatch(content::hasNonNull)) {
+      return content;
     }
-    JsonNode content;
+    if (status >= HttpURLConnection.HTTP_BAD_REQUEST
+        && !OF_PROXIES.contains(status)
+        && content.at("/errors/0").isTextual()) {
+      throw new RefusedException(status, answer.withoutLogin(trace(content)));
+    }
+    throw UnavailableException.of(address(), response);
+  }
+
+  private static JsonNode parse(String body) {
     try {
-      content = JSON.readTree(answer.body().isEmpty() ? "{}" : answer.body());
+      return JSON.readTree(body);
     } catch (JsonProcessingException e) {
-      throw new IOException("the server at %s is not Flink".formatted(address), e);
+      return JSON.missingNode();
     }
-    if (answer.statusCode() / 100 != 2) {
-      throw new RefusedException(answer.statusCode(), trace(content));
-    }
-    return content;
   }
 
   private static String trace(JsonNode content) {
@@ -186,37 +213,8 @@ public record FlinkRest(URI address) {
     return all.toString();
   }
 
-  /**
-   * The message of the last cause in a stack trace, with all its lines joined into one. The job's
-   * own explanation precedes it, if there is one.
-   */
+  /** The root cause in a stack trace that Flink has sent, as one line without secrets. */
   public static String rootCause(String trace) {
-    List<String> lines = trace.lines().filter(line -> !line.isBlank()).toList();
-    int last = 0;
-    int own = -1;
-    for (int i = 0; i < lines.size(); i++) {
-      if (lines.get(i).startsWith(CAUSED_BY)) {
-        last = i;
-        own = lines.get(i).contains(SubmissionException.class.getName() + ": ") ? i : own;
-      }
-    }
-    String root = message(lines, last);
-    if (own < 0) {
-      return root;
-    }
-    String explanation = message(lines, own).split("SubmissionException: ", 2)[1];
-    return explanation.contains(root.replaceFirst("^([\\w.$]+Exception: )+", ""))
-        ? explanation
-        : "%s (%s)".formatted(explanation, root);
-  }
-
-  private static String message(List<String> lines, int start) {
-    return lines.stream()
-        .skip(start)
-        .takeWhile(line -> !line.matches("\\t+(at |\\.\\.\\. \\d+ |Suppressed: ).*"))
-        .map(String::strip)
-        .reduce((earlier, later) -> earlier + " " + later)
-        .map(message -> message.replaceFirst("^" + CAUSED_BY, ""))
-        .orElse("no reason");
+    return RootCause.inTrace(trace);
   }
 }

@@ -12,13 +12,10 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /** Has a Flink cluster run {@link ProbeJob} and gathers what it found. */
 final class ProbeRun {
 
-  private static final Logger LOG = LoggerFactory.getLogger(ProbeRun.class);
   private static final Duration PATIENCE = Duration.ofSeconds(90);
   private static final long POLL_MILLIS = 200;
   private static final Set<String> ENDED = Set.of("FINISHED", "FAILED", "CANCELED", "SUSPENDED");
@@ -43,11 +40,7 @@ final class ProbeRun {
     try {
       return new ProbeRun(rest).submit(uploaded, slots, arguments);
     } finally {
-      try {
-        rest.delete(uploaded);
-      } catch (IOException e) {
-        LOG.warn("the jar {} stays on Flink's JobManager", uploaded, e);
-      }
+      rest.delete(uploaded);
     }
   }
 

@@ -160,10 +160,11 @@ public record ClusterJobs(FlinkRest flink, Path jar, String checkpointRoot, List
     try {
       return flink.run(uploaded, Main.class.getName(), all, body);
     } catch (FlinkRest.RefusedException e) {
+      FlinkRest.RefusedException refusal = e.without(new Secrets(login));
       if (e.isBadRequest() && !OUTAGE.matcher(e.trace()).find()) {
-        throw new IllegalStateException(e.getMessage(), e);
+        throw new IllegalStateException(refusal.getMessage(), refusal);
       }
-      throw e;
+      throw refusal;
     } finally {
       flink.delete(uploaded);
     }
@@ -174,7 +175,7 @@ public record ClusterJobs(FlinkRest flink, Path jar, String checkpointRoot, List
   }
 
   private String stateOf(String job) throws IOException {
-    return flink.get("/jobs/" + job + "/status").path("status").asText();
+    return flink.get("/jobs/" + job + "/status", "status").path("status").asText();
   }
 
   private boolean hasEnded(String job) throws IOException {

@@ -31,7 +31,7 @@ record OwnJobs(FlinkRest flink, RunJobs.Owner run) {
    */
   Optional<String> newest(Optional<Path> mounted) throws IOException {
     List<JsonNode> jobs = new ArrayList<>();
-    flink.get("/jobs/overview").path("jobs").forEach(jobs::add);
+    flink.get("/jobs/overview", "jobs").path("jobs").forEach(jobs::add);
     jobs.sort(Comparator.comparingLong(job -> -job.path("start-time").asLong()));
     for (JsonNode job : jobs) {
       String id = job.path("jid").asText();
@@ -50,7 +50,7 @@ record OwnJobs(FlinkRest flink, RunJobs.Owner run) {
    * run, and uses its brokers or its directory.
    */
   private boolean isLegacyJob(String id, Optional<Path> mounted) throws IOException {
-    JsonNode details = flink.get("/jobs/" + id);
+    JsonNode details = flink.get("/jobs/" + id, "start-time");
     // Ages can be compared even if the two clocks differ.
     long age = details.path("now").asLong() - details.path("start-time").asLong();
     if (age > Duration.between(run.legacy().submittedAt(), Instant.now()).toMillis()) {
