@@ -10,19 +10,16 @@ import anabranch.job.config.FederationConfig;
 import com.fasterxml.jackson.core.JsonProcessingException;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import java.io.PrintWriter;
-import java.net.URI;
 import java.nio.file.Path;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Spec;
 
 /** {@code anabranch doctor}. */
@@ -48,6 +45,8 @@ final class DoctorCommand implements Callable<Integer> {
               + " Flink is not checked.")
   private String flink;
 
+  @Mixin private FlinkOptions access;
+
   @Option(
       names = {"-p", "--parallelism"},
       paramLabel = "N",
@@ -72,7 +71,7 @@ final class DoctorCommand implements Callable<Integer> {
         new Examination(
             config,
             FederationTopics.table(config),
-            address(),
+            access.client(flink),
             jobJar == null ? JobJar.find() : jobJar,
             parallelism == null ? OptionalInt.empty() : OptionalInt.of(parallelism))) {
       findings = Doctor.examine(examination, finding -> print(finding, out));
@@ -108,18 +107,5 @@ final class DoctorCommand implements Callable<Integer> {
     entry.put("found", finding.found());
     entry.put("advice", finding.advice());
     return entry;
-  }
-
-  private Optional<URI> address() {
-    if (flink == null) {
-      return Optional.empty();
-    }
-    String trimmed = flink.endsWith("/") ? flink.substring(0, flink.length() - 1) : flink;
-    if (!trimmed.matches("https?://[^/?#\\s]+")) {
-      throw new ParameterException(
-          spec.commandLine(),
-          "--flink is '%s', expected an address such as http://localhost:8081".formatted(flink));
-    }
-    return Optional.of(URI.create(trimmed));
   }
 }

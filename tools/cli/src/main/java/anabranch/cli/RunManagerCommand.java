@@ -19,7 +19,6 @@ import anabranch.udf.choice.Plugins;
 import java.io.IOException;
 import java.io.PrintWriter;
 import java.io.StringReader;
-import java.net.URI;
 import java.nio.file.LinkOption;
 import java.nio.file.Path;
 import java.util.HashMap;
@@ -53,7 +52,9 @@ final class RunManagerCommand implements Callable<Integer> {
       paramLabel = "URL",
       required = true,
       description = "Flink's REST address, such as http://localhost:8081.")
-  private URI flink;
+  private String flink;
+
+  @Mixin private FlinkOptions access;
 
   @Option(
       names = "--state",
@@ -117,10 +118,7 @@ final class RunManagerCommand implements Callable<Integer> {
   }
 
   private RunJobs jobs(FederationConfig config) throws IOException {
-    if (flink.getHost() == null || !String.valueOf(flink.getScheme()).matches("https?")) {
-      throw new ParameterException(
-          spec.commandLine(), "--flink must be a URL such as http://localhost:8081, not " + flink);
-    }
+    FlinkRest rest = access.client(flink).orElseThrow();
     String checkpoints =
         config
             .checkpoint()
@@ -136,11 +134,7 @@ final class RunManagerCommand implements Callable<Integer> {
           .println(
               "warning  checkpoint.dir contains a password, which Flink logs and displays, and which the run store keeps in the paths of checkpoints: move it to Flink's own configuration");
     }
-    // A login in the URL is never sent, and would only appear in messages.
-    FlinkRest rest =
-        new FlinkRest(
-            URI.create(flink.toString().replaceFirst("/+$", "").replaceFirst("//[^/]*@", "//")));
-    if (!rest.get("/config").at("/features/web-submit").asBoolean()) {
+    if (!rest.get("/config", "features").at("/features/web-submit").asBoolean()) {
       throw new IOException(
           "the cluster at %s takes no jars: use a session cluster with web.submit.enable"
               .formatted(rest.address()));

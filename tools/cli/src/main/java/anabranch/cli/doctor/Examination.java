@@ -3,7 +3,7 @@ package anabranch.cli.doctor;
 
 import anabranch.job.config.FederationConfig;
 import anabranch.kafka.topics.TopicSettings;
-import java.net.URI;
+import anabranch.server.flink.FlinkRest;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Optional;
@@ -18,14 +18,14 @@ public final class Examination implements AutoCloseable {
 
   /**
    * @param topics as the configuration wants them
-   * @param flink address of Flink's REST API, without which Flink is not looked at
+   * @param flink client of Flink's REST API, without which Flink is not looked at
    * @param jobJar that is submitted to Flink
    * @param parallelism that the job is to run with; empty for the cluster's default
    */
   public Examination(
       FederationConfig config,
       List<TopicSettings> topics,
-      Optional<URI> flink,
+      Optional<FlinkRest> flink,
       Path jobJar,
       OptionalInt parallelism) {
     this.config = config;

@@ -7,7 +7,6 @@ import anabranch.server.flink.FlinkRest;
 import anabranch.udf.choice.Plugins;
 import com.fasterxml.jackson.databind.JsonNode;
 import java.io.IOException;
-import java.net.URI;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -24,23 +23,24 @@ import org.apache.flink.configuration.CoreOptions;
 final class FlinkProbe {
 
   private final FederationConfig config;
-  private final Optional<URI> address;
+  private final Optional<FlinkRest> client;
   private final Path jobJar;
   private final OptionalInt parallelism;
-  private final Once<JsonNode> overview = new Once<>(() -> get("/overview"));
+  private final Once<JsonNode> overview = new Once<>(() -> get("/overview", "flink-version"));
   private final Once<Map<String, String>> settings = new Once<>(this::askForSettings);
   private final Once<List<ProcessView>> processes = new Once<>(this::probe);
 
-  FlinkProbe(FederationConfig config, Optional<URI> address, Path jobJar, OptionalInt parallelism) {
+  FlinkProbe(
+      FederationConfig config, Optional<FlinkRest> client, Path jobJar, OptionalInt parallelism) {
     this.config = config;
-    this.address = address;
+    this.client = client;
     this.jobJar = jobJar;
     this.parallelism = parallelism;
   }
 
   /** Whether there is an address to ask. */
   boolean isGiven() {
-    return address.isPresent();
+    return client.isPresent();
   }
 
   /** Version, TaskManagers and slots. */
@@ -54,9 +54,9 @@ final class FlinkProbe {
   }
 
   /** What stands under a path of the REST API. */
-  JsonNode get(String path) throws NotCheckedException {
+  JsonNode get(String path, String... members) throws NotCheckedException {
     try {
-      return rest().get(path);
+      return rest().get(path, members);
     } catch (IOException e) {
       throw new NotCheckedException(e.getMessage(), e);
     }
@@ -95,9 +95,8 @@ final class FlinkProbe {
   }
 
   private FlinkRest rest() throws NotCheckedException {
-    return new FlinkRest(
-        address.orElseThrow(
-            () -> new NotCheckedException("no address given: --flink http://HOST:8081")));
+    return client.orElseThrow(
+        () -> new NotCheckedException("no address given: --flink http://HOST:8081"));
   }
 
   private Map<String, String> askForSettings() throws NotCheckedException {

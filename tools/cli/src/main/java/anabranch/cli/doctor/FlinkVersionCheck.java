@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cli.doctor;
 
+import anabranch.server.flink.UnavailableException;
 import java.util.List;
 import org.apache.flink.runtime.util.EnvironmentInformation;
 
@@ -25,6 +26,9 @@ final class FlinkVersionCheck implements Check {
     } catch (NotCheckedException e) {
       if (!examination.flink().isGiven()) {
         throw e;
+      }
+      if (e.getCause() instanceof UnavailableException why) {
+        return Finding.failed(name(), why.problem(), why.remedy());
       }
       return Finding.failed(
           name(), e.getMessage(), "start the cluster, or pass its REST address with --flink");

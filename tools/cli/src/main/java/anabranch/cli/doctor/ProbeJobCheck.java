@@ -2,6 +2,7 @@
 package anabranch.cli.doctor;
 
 import anabranch.cli.doctor.FlinkProbe.ProbeFailedException;
+import anabranch.server.flink.UnavailableException;
 import com.fasterxml.jackson.databind.JsonNode;
 import java.util.List;
 import java.util.Set;
@@ -25,6 +26,9 @@ final class ProbeJobCheck implements Check {
     try {
       processes = flink.processes();
     } catch (ProbeFailedException e) {
+      if (e.getCause() instanceof UnavailableException why) {
+        return Finding.failed(name(), why.problem(), why.remedy());
+      }
       return Finding.failed(
           name(),
           e.getMessage(),
