@@ -262,15 +262,15 @@ WAYS = {"glm": [*TERMS, "offset", "cluster"], "cox": [*TERMS, "time", "stratum"]
 @pytest.mark.parametrize("kind", WAYS)
 def test_a_planted_group_is_refused_before_values_are_summed(kind):
     missed = []
-    for seed in range(size(20, full=1000)):
+    for seed in size([*range(16), 38, 51, 166, 554], full=range(1000)):
         random, way = np.random.default_rng([95, seed]), WAYS[kind][seed % len(WAYS[kind])]
         choices = [Limits(5), Limits(10), *[PLAIN] * (kind != "cox-shared")]
         if way != "near copy" and (way, kind) != ("time", "cox-shared"):
             choices += [MASKED, MASKED, MASKED, Limits(min_pooled=8)]
         limits = choices[random.integers(len(choices))]
         design = Design(random, kind, limits.pooled, limits.own == 1)
-        if way == "cluster" and design.site.max() > 3:  # so many other clusters hide a small one
-            limits = Limits(5)
+        if way == "cluster" and design.site.max() > 5:  # so many other clusters hide a small one
+            limits = Limits(limits.pooled)
         design.plant(way)
         try:
             design.check(limits)

@@ -26,6 +26,7 @@ MAX_CELLS = 20_000_000  # in the histograms of one level
 MAX_SQUARES = 1e18  # XGBoost squares sums of gradients in float32
 GOLDEN = (math.sqrt(5) - 1) / 2
 LEAST_HESSIAN = np.float32(1e-16)
+HOLD_OUT_MORE = "raise validation_fraction"
 
 
 def memory(analysis: Analysis) -> Memory:
@@ -107,7 +108,7 @@ class _Boosting:
         classes = 0 if self._objective == REGRESSION else max(2, self._classes)
         labels = np.bincount(y.astype(np.intp), minlength=classes) if classes else np.zeros(0)
         limits.require_own(name, labels)
-        limits.require_own("validation_fraction", len(self._y) - len(y))
+        limits.require_own("validation_fraction", len(self._y) - len(y), HOLD_OUT_MORE)
         # Histograms show single rows of any feature, so the rules protect only the outcome.
         check = Check(self._analysis, limits)
         views = [] if classes else [View([], [column_of(name, y.astype(float))], np.arange(len(y)))]
@@ -118,7 +119,8 @@ class _Boosting:
         rows, held_out, *self._dropped = sizes.tolist()
         self._pooled_training, self._pooled_held_out = rows, held_out
         limits.require_rows(1, pooled=rows)
-        limits.require_pooled([name, "validation_fraction"], [labels, np.array([held_out])])
+        limits.require_pooled([name], [labels])
+        limits.require_pooled(["validation_fraction"], [np.array([held_out])], HOLD_OUT_MORE)
         if not rows or self._analysis["validation_fraction"] and not held_out:
             raise FitError("there are no rows to train on, or none to hold out")
         unit = 2.0 ** (EXACT_BITS - rows.bit_length())

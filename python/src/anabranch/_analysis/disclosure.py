@@ -57,7 +57,7 @@ class Check:
             if found := isolated(view.columns, view.rows, self._own):
                 if not found.names:
                     raise self._own_refusal("this site has too few rows for these terms to rule out a group "
-                                            f"of fewer than {self._own}", "use fewer terms or other sites")
+                                            f"of fewer than {self._own}", "use fewer terms")
                 raise self._own_refusal(f"{_subject(found.names)} sets fewer than {self._own} of this site's "
                                         "rows apart")
         if is_small(self._clusters[self._clusters < self._own].sum(), self._own):
@@ -90,7 +90,10 @@ class Check:
     def require_clusters(self, clusters: int) -> None:
         """The summed products of few clusters' scores can be solved for each. clusters: in such a sum"""
         least = self._limits.pooled if self._limits.checks_design else 1
-        if clusters <= (few := max(self._coefficients, least)) and (self._clusters < least).any():
+        rows = self._clusters[self._clusters < least].sum()
+        # Among large clusters, a few rows are easier to tell apart than among other small ones.
+        few = max(self._coefficients, least) * (2 if rows < least else 1)
+        if rows and clusters <= few:
             raise RefusalError(f"a cluster of {self._analysis['cluster']!r} has fewer than {least} rows, and "
                                f"{few} or fewer clusters cannot hide it ({self._limits.pooled_key})",
                                OTHER_ERRORS)

@@ -55,18 +55,22 @@ def isolated(columns: Sequence[Column], rows: Array, least: int) -> Isolated | N
         return None
     if len(rows) < least:
         return Isolated(rows, [])
-    varied, alone = [], []
+    varied, moderate, alone = [], [], []
     for column in columns:
         values = column.values(rows)
         center = np.partition(values, len(values) // 2)[len(values) // 2]
         distances = np.abs(values - center)
         if np.count_nonzero(distances) >= least:
-            varied.append((column, center, _spread(distances, least - 1)))
+            varied.append((column, center, spread := _spread(distances, least - 1)))
+            moderate += varied[-1:] if distances.max() <= LONGEST_ROW * spread else []
         elif distances.any():
             alone.append(Isolated(rows[distances > 0], [column.name]))
     if alone:
         return Isolated(np.concatenate([each.rows for each in alone]), alone[0].names)
-    return _Search(varied, rows, least - 1).result() if varied else None
+    found = _Search(varied, rows, least - 1).result() if varied else None
+    if not found and 0 < len(moderate) < len(varied):  # an outlier's row was shortened in all columns
+        return _Search(moderate, rows, least - 1).result()
+    return found
 
 
 def _spread(distances: Array, most: int) -> float:

@@ -15,7 +15,7 @@ from anabranch._totals.small_cells import is_small
 
 ROWS_PER_COEFFICIENT = 3
 MAX_NAMES = 8  # in a refusal
-CHANGE_TERMS = "merge rare categories, or leave out one of these columns or terms"
+CHANGE_TERMS = "merge rare categories, or leave out a term that is named here"
 
 
 @dataclasses.dataclass(frozen=True)
@@ -48,7 +48,8 @@ class Limits:
 
     def own_refusal(self, cause: str, remedy: str = CHANGE_TERMS) -> RefusalError:
         if self.min_cell:
-            return RefusalError(f"{cause}, which the site does not permit (privacy.min_cell)", remedy)
+            return RefusalError(f"{cause}, which the site does not permit (privacy.min_cell)",
+                                f"{remedy}, or run without this site")
         return RefusalError(f"{cause}, which the site does not permit without protection.kind=masked",
                             f"set protection.kind=masked, or {remedy}")
 
@@ -56,10 +57,10 @@ class Limits:
         return RefusalError(f"fewer than {self.pooled} rows of all sites are set apart by {subject}, so the "
                             f"sums would show them ({self.pooled_key})", remedy)
 
-    def require_own(self, name: str, rows: Array | int) -> None:
+    def require_own(self, name: str, rows: Array | int, remedy: str = CHANGE_TERMS) -> None:
         """rows: of each group that the column or term sets apart"""
         if is_small(rows, self.own).any():
-            raise self.own_refusal(f"{name!r} sets fewer than {self.own} of this site's rows apart")
+            raise self.own_refusal(f"{name!r} sets fewer than {self.own} of this site's rows apart", remedy)
 
     def require_varied(self, name: str, values: Array) -> None:
         """The sums of a nearly constant column are those of its few other rows."""
@@ -69,11 +70,12 @@ class Limits:
             is_binary = bool(((values == values.min()) | (values == values.max())).all())
             self.require_own(name, np.array([len(values) - common, common * is_binary]))
 
-    def require_pooled(self, names: Sequence[str], rows: Iterable[Array]) -> None:
+    def require_pooled(self, names: Sequence[str], rows: Iterable[Array], remedy: str = CHANGE_TERMS
+                       ) -> None:
         """rows: for each name, the sizes of groups that it sets apart"""
         small = [name for name, own in zip(names, rows, strict=True) if is_small(own, self.pooled).any()]
         if small:
-            raise self.pooled_refusal(listed(small))
+            raise self.pooled_refusal(listed(small), remedy)
 
     def require_rows(self, coefficients: int, own: int | None = None, pooled: int | None = None) -> None:
         least = ROWS_PER_COEFFICIENT * coefficients

@@ -6,18 +6,20 @@ See "Versions of analyses" in docs/protocol.md for the steps, and for what each 
 
 from __future__ import annotations
 
+import itertools
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 import numpy as np
 
 from anabranch._analysis import residues
+from anabranch._analysis.definition import DEFAULT_MIN_CELL
 from anabranch._analysis.isolation import Column, chunks, isolated
 from anabranch._analysis.program import Program, Request, counts
 from anabranch._analysis.residues import PRIME
 from anabranch._base.vectors import Array
 
-MOST_STEPS = 12
+MOST_STEPS, MOST_FREQUENT = 12, 40
 # Is given the sizes of some groups, and a function that names the columns which set one of them apart.
 Judge = Callable[[Array, Callable[[int], list[str]]], None]
 
@@ -81,13 +83,13 @@ class Table:
     def sketch(self) -> Array:
         """Uniformly random vectors that meet the relations which hold in all common rows, and no others."""
         span = residues.null_space(self.relations.T).T
-        return residues.product(residues.secret(self.width + 1, len(span)), span)
+        return _random_sums(span, self.width + 1)
 
 
 class _Candidates:
     """The combinations that are 0 in the common rows of all sites. Every small group has one of them.
 
-    Two of them replace the more frequent one if they cancel in some rows, until no two do.
+    A sum of two or three replaces one of them if it is 0 in more rows, until no such sum is.
     """
 
     def __init__(self, table: Table, basis: Array, least: int, judge: Judge) -> None:
@@ -97,13 +99,15 @@ class _Candidates:
         self._buckets = (np.arange(len(self._values)) + residues.secret(1)) % least
 
     def examine(self) -> Program[None]:
-        # The terms come first, so that no count relates the outcome to a row which they set apart.
         responses = self._basis[self._table.width - len(self._table.view.responses):].any(axis=0)
         sizes = yield from self._count()
+        if (yield from self._in_threes(sizes)):
+            sizes = yield from self._count()
+        # The terms come first, so that no count relates the outcome to a row which they set apart.
         for chosen in [~responses, np.ones_like(responses)][:1 + int(responses.any())]:
             for _ in range(MOST_STEPS):
                 active = np.flatnonzero(chosen & sizes.any(axis=0))
-                if len(active) < 2 or not (yield from self._reduce(active, sizes)):
+                if len(active) < 2 or not (yield from self._in_pairs(active, sizes)):
                     break
                 sizes = yield from self._count()
 
@@ -119,49 +123,74 @@ class _Candidates:
         self._judge(sizes.sum(axis=0), lambda index: self._names(self._basis[:, index]))
         return sizes
 
-    def _units(self, active: Array, sizes: Array) -> Program[Array]:
-        """Returns each combination's usual value other than 0, or 1 if it has none.
+    def _in_threes(self, sizes: Array) -> Program[bool]:
+        """Tries the relations between the first and two more that hold in a whole bucket.
 
-        A randomly weighted mean is that value if all rows have it, and otherwise uniformly random. A small
-        group spoils the mean of all rows, but not that of every bucket.
+        A small group misses at least one bucket. This step finds any coding if all sites are small.
         """
-        is_asked = np.vstack([sizes.sum(axis=0), sizes])[:, active] >= self._least
-        values, own = self._values[:, active], np.zeros((self._least + 1, 2, 2, len(active)), np.int64)
-        for index, sums in enumerate(own):
-            chosen = values[self._buckets == index - 1] if index else values
-            for pair in sums:
-                weights = residues.secret(*chosen.shape) * (chosen != 0) * is_asked[index]
-                pair[:] = weights.sum(axis=0), (weights * chosen % PRIME).sum(axis=0)
-        total, = yield Request("values that many rows share", [counts(residues.disguised(own % PRIME))])
-        units = np.ones(len(active), np.int64)
-        for (weight, value), (other_weight, other) in total.reshape(own.shape)[::-1] % PRIME:
-            agree = weight * other % PRIME == other_weight * value % PRIME
-            for place in np.flatnonzero(agree & (weight > 0) & (value > 0)):
-                units[place] = value[place] * residues.inverse(weight[place]) % PRIME
-        return units
+        is_frequent = sizes >= DEFAULT_MIN_CELL  # otherwise a relation could be that of a single row
+        frequent = np.flatnonzero(is_frequent.any(axis=0))[:MOST_FREQUENT].tolist()
+        if len(frequent) < 2:
+            return False
+        asked = [(bucket, group) for others in itertools.combinations(frequent[1:], min(2, len(frequent) - 1))
+                 for group in [[frequent[0], *others]] for bucket in range(self._least)
+                 if is_frequent[bucket, group].all()]
+        if not asked:
+            return False
+        by_bucket = [self._values[self._buckets == bucket] for bucket in range(self._least)]
+        own = np.array([_random_sums(by_bucket[bucket][:, group], 4) for bucket, group in asked])
+        total, = yield Request("random combinations of many rows", [counts(residues.disguised(own))])
+        found = set()
+        for (_, group), sums in zip(asked, total.reshape(own.shape) % PRIME, strict=True):
+            for weights in residues.null_space(sums).T.tolist():
+                *others, (last, _) = [each for each in zip(group, weights, strict=True) if each[1]]
+                found.add((last, *itertools.chain(*others, *[(0, 0)] * (2 - len(others)))))
+        return bool(found) and (yield from self._try(np.array(sorted(found), np.int64), sizes))
 
-    def _reduce(self, active: Array, sizes: Array) -> Program[bool]:
-        """Counts the rows of each sum and difference of two, as they are and in their units."""
-        units = yield from self._units(active, sizes)
-        ratios = np.multiply.outer(units, np.array(list(map(residues.inverse, units)))) % PRIME
+    def _units(self, active: Array) -> Program[list[int]]:
+        """Returns each combination's only value other than 0, or 1 if it has several.
+
+        Randomly weighted means are that value if all rows have it, and otherwise uniformly random.
+        """
+        own = np.array([_random_sums(np.stack([values != 0, values], axis=1), 2)
+                        for values in self._values.T[active]])
+        total, = yield Request("values that many rows share", [counts(residues.disguised(own))])
+        return [value * residues.inverse(weight) % PRIME
+                if weight and value and weight * other % PRIME == other_weight * value % PRIME else 1
+                for (weight, value), (other_weight, other) in (total.reshape(own.shape) % PRIME).tolist()]
+
+    def _in_pairs(self, active: Array, sizes: Array) -> Program[bool]:
+        """Tries each sum and difference of two, as they are and in their units."""
+        units = yield from self._units(active)
+        inverses = list(map(residues.inverse, units))
         order = np.argsort(sizes.sum(axis=0)[active], kind="stable")
-        pairs = np.array([(active[first], active[second], factor)
-                          for place, first in enumerate(order) for second in order[:place]
-                          for ratio in [ratios[first, second]]
-                          for factor in sorted({1, PRIME - 1, ratio, PRIME - ratio})], np.int64)
-        own = [np.count_nonzero(_combined(self._values, part), axis=0)
-               for part in np.array_split(pairs, 1 + (len(pairs) * len(self._values) >> 17))]
-        found, = yield Request("numbers of rows that differ from two relations",
-                               [counts(np.concatenate(own))], pairs)
-        self._judge(found, lambda index: self._names(_combined(self._basis, pairs[[index]])[:, 0]))
-        better = np.flatnonzero(found < sizes.sum(axis=0)[pairs[:, 0]])
+        return (yield from self._try(np.array([
+            (active[first], active[second], factor) for place, first in enumerate(order)
+            for second in order[:place] for ratio in [units[first] * inverses[second] % PRIME]
+            for factor in sorted({1, PRIME - 1, ratio, PRIME - ratio})], np.int64), sizes))
+
+    def _try(self, changes: Array, sizes: Array) -> Program[bool]:
+        """Counts the rows of each change, and makes the best one to each combination. Returns whether any."""
+        own = [np.count_nonzero(_changed(self._values, part), axis=0)
+               for part in np.array_split(changes, 1 + (len(changes) * len(self._values) >> 17))]
+        found, = yield Request("numbers of rows that differ from further relations",
+                               [counts(np.concatenate(own))], changes)
+        self._judge(found, lambda index: self._names(_changed(self._basis, changes[[index]])[:, 0]))
+        better = np.flatnonzero(found < sizes.sum(axis=0)[changes[:, 0]])
         better = better[np.argsort(found[better], kind="stable")]
-        best = pairs[better[np.unique(pairs[better, 0], return_index=True)[1]]]
+        best = changes[better[np.unique(changes[better, 0], return_index=True)[1]]]
         for matrix in self._basis, self._values:
-            matrix[:, best[:, 0]] = _combined(matrix, best)
+            matrix[:, best[:, 0]] = _changed(matrix, best)
         return bool(len(best))
 
 
-def _combined(matrix: Array, pairs: Array) -> Array:
-    """pairs: each has two columns, and the factor of the second"""
-    return np.asarray((matrix[:, pairs[:, 0]] + matrix[:, pairs[:, 1]] * pairs[:, 2]) % PRIME)
+def _random_sums(rows: Array, count: int) -> Array:
+    return residues.product(residues.secret(count, len(rows)), rows)
+
+
+def _changed(matrix: Array, changes: Array) -> Array:
+    """changes: each has a column, and then other columns with the factors by which they are added to it"""
+    total = matrix[:, changes[:, 0]]
+    for others, factors in zip(changes.T[1::2], changes.T[2::2], strict=True):
+        total = (total + matrix[:, others] * factors) % PRIME
+    return np.asarray(total)
