@@ -20,11 +20,16 @@ import org.apache.kafka.common.errors.TopicDeletionDisabledException;
  * Waits for a cluster's answers and says in plain words what went wrong.
  *
  * @param servers the bootstrap servers, for messages
+ * @param patience decides how long a call may take
  */
-record ClusterCalls(String servers) {
+record ClusterCalls(String servers, AdminPatience patience) {
 
-  private static final Duration PATIENCE = Duration.ofSeconds(30);
+  private static final Duration PATIENCE = Duration.ofMinutes(3);
   private static final long POLL_MILLIS = 50;
+
+  ClusterCalls(String servers) {
+    this(servers, AdminPatience.UNWATCHED);
+  }
 
   /**
    * The answer to a request.
@@ -34,7 +39,9 @@ record ClusterCalls(String servers) {
    */
   <T> T await(KafkaFuture<T> answer, String doing) {
     try {
-      return answer.get();
+      return patience.await(answer);
+    } catch (java.util.concurrent.TimeoutException e) {
+      throw failure(doing, new TimeoutException("the brokers are silent", e));
     } catch (ExecutionException e) {
       throw failure(doing, e.getCause());
     } catch (InterruptedException e) {
@@ -55,7 +62,7 @@ record ClusterCalls(String servers) {
     }
   }
 
-  /** Returns when the cluster has got there, or throws after half a minute. */
+  /** Returns when the cluster has got there, or throws after some minutes. */
   void awaitUntil(BooleanSupplier reached, String doing) {
     if (!isReachedWithin(PATIENCE, reached)) {
       throw new TopicSetupException(
@@ -65,8 +72,8 @@ record ClusterCalls(String servers) {
     }
   }
 
-  boolean isReachedWithin(Duration patience, BooleanSupplier reached) {
-    long deadline = System.nanoTime() + patience.toNanos();
+  boolean isReachedWithin(Duration limit, BooleanSupplier reached) {
+    long deadline = System.nanoTime() + limit.toNanos();
     while (!reached.getAsBoolean()) {
       if (System.nanoTime() > deadline) {
         return false;

@@ -5,7 +5,7 @@ import anabranch.kafka.topics.TopicState.Condition;
 import anabranch.protocol.Internal;
 import anabranch.protocol.Topic.Party;
 import anabranch.protocol.Topics;
-import java.util.HashMap;
+import java.time.Duration;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
@@ -40,8 +40,6 @@ import org.slf4j.LoggerFactory;
 public final class TopicSetup implements AutoCloseable {
 
   private static final Logger LOG = LoggerFactory.getLogger(TopicSetup.class);
-  private static final int ANSWER_MILLIS = 10_000;
-  private static final int REQUEST_MILLIS = 5_000;
 
   private final Admin admin;
   private final ClusterCalls calls;
@@ -72,18 +70,15 @@ public final class TopicSetup implements AutoCloseable {
    *     cluster wants them, the security settings
    */
   public static TopicSetup connect(Map<String, ?> clientProperties) {
-    Map<String, Object> properties = new HashMap<>();
-    properties.put(AdminClientConfig.DEFAULT_API_TIMEOUT_MS_CONFIG, ANSWER_MILLIS);
-    properties.put(AdminClientConfig.REQUEST_TIMEOUT_MS_CONFIG, REQUEST_MILLIS);
-    properties.putAll(clientProperties);
-    ClusterCalls calls =
-        new ClusterCalls(
-            String.valueOf(properties.get(AdminClientConfig.BOOTSTRAP_SERVERS_CONFIG)));
+    String servers =
+        String.valueOf(clientProperties.get(AdminClientConfig.BOOTSTRAP_SERVERS_CONFIG));
     try {
-      return new TopicSetup(Admin.create(properties), calls);
+      Admin admin = Admin.create(AdminPatience.withTimeouts(clientProperties));
+      return new TopicSetup(
+          admin, new ClusterCalls(servers, AdminPatience.of(admin, clientProperties)));
     } catch (KafkaException e) {
       Throwable cause = e.getCause() == null ? e : e.getCause();
-      throw calls.failure("preparing the connection", cause);
+      throw new ClusterCalls(servers).failure("preparing the connection", cause);
     }
   }
 
@@ -248,7 +243,8 @@ public final class TopicSetup implements AutoCloseable {
   /** Closes the connection. */
   @Override
   public void close() {
-    admin.close();
+    // Every call has been waited for, except those that were given up.
+    admin.close(Duration.ZERO);
   }
 
   private Set<String> createAll(List<TopicSettings> missing) {

@@ -20,7 +20,7 @@ class ClusterCallsTest {
 
   @Test
   void unreachableBrokerIsNamed() {
-    // Nothing listens on port 1; a short patience instead of the default of ten seconds.
+    // Nothing listens on port 1; a short patience instead of the default.
     Map<String, String> nobody =
         Map.of(
             "bootstrap.servers", "localhost:1",

@@ -4,6 +4,7 @@ package anabranch.cli.doctor;
 import anabranch.job.config.FederationConfig;
 import anabranch.job.doctor.AdvertisedBrokers;
 import anabranch.job.doctor.BrokerContact;
+import anabranch.kafka.topics.AdminPatience;
 import anabranch.kafka.topics.RightsState;
 import anabranch.kafka.topics.TopicSettings;
 import anabranch.kafka.topics.TopicSetup;
@@ -17,7 +18,6 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.ExecutionException;
 import org.apache.kafka.clients.admin.Admin;
-import org.apache.kafka.clients.admin.AdminClientConfig;
 import org.apache.kafka.clients.admin.Config;
 import org.apache.kafka.clients.admin.ConfigEntry;
 import org.apache.kafka.clients.admin.TopicDescription;
@@ -30,9 +30,6 @@ import org.apache.kafka.common.errors.SecurityDisabledException;
 
 /** The federation's Kafka cluster. */
 final class KafkaProbe implements AutoCloseable {
-
-  private static final int ANSWER_MILLIS = 10_000;
-  private static final int REQUEST_MILLIS = 5_000;
 
   private final FederationConfig config;
   private final Map<String, Object> properties = new HashMap<>();
@@ -180,10 +177,7 @@ final class KafkaProbe implements AutoCloseable {
   }
 
   private Map<String, Object> adminProperties() {
-    Map<String, Object> all = clientProperties();
-    all.putIfAbsent(AdminClientConfig.DEFAULT_API_TIMEOUT_MS_CONFIG, ANSWER_MILLIS);
-    all.putIfAbsent(AdminClientConfig.REQUEST_TIMEOUT_MS_CONFIG, REQUEST_MILLIS);
-    return all;
+    return AdminPatience.withTimeouts(properties);
   }
 
   private List<TopicState> askForTopics() throws NotCheckedException {
