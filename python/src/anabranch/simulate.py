@@ -59,7 +59,7 @@ HELD_OUT = 5  # every so manieth sample, where no test samples are given
 # No site of a simulation needs time to come back.
 QUICK_RETRY = {"round.retry.backoff": "100ms", "round.retry.max-backoff": "500ms"}
 ALL_ROUNDS_DONE = markers.ALL_ROUNDS_DONE  # the job's reason for the regular end
-LAST_REPORT_SECONDS = 5
+LAST_REPORT_SECONDS = 60
 Sites = Mapping[str, Any]
 
 

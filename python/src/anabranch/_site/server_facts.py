@@ -20,7 +20,7 @@ from anabranch._wire.records import Fields, Records
 
 DEFAULTS = {"epochs": 1, "steps": 0, "batchSize": 20, "learningRate": 0.05, "momentum": 0, "proximal": 0}
 UNKNOWN_SERVER = "an older server, or a job that has not started"
-JUDGING_SECONDS = 10  # for which the choice of the best version may trail the end of the run
+JUDGING_SECONDS = 60  # for which the choice of the best version may trail the end of the run
 
 
 class Downloader(Protocol):

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from anabranch.simulation.transport import Transport
 
 IDLE_POLLS_PER_SECOND = 20  # of all sites together; announcements and receipts wake a site at once
-RECEIPT_SECONDS = 10  # for which a receipt may trail the announcement of the same transaction
+RECEIPT_SECONDS = 30  # for which a receipt may trail the announcement of the same transaction
 READ_AFTER_RESTART = "state.json", "run.json"  # a simulated site never restarts
 
 

@@ -32,7 +32,7 @@ final class InitialTransaction {
 
   private static final Duration BROKER_DEFAULT = Duration.ofMinutes(15);
   private static final long SLOWEST_BYTES_PER_SECOND = 8_000;
-  private static final Duration VISIBLE_PATIENCE = Duration.ofSeconds(15);
+  private static final Duration VISIBLE_PATIENCE = Duration.ofMinutes(1);
 
   private final KafkaConnection connection;
   private final Topics topics;

@@ -33,7 +33,7 @@ import org.apache.kafka.common.utils.Time;
  */
 public record AdvertisedBrokers(String clusterId, int controllerId, List<BrokerContact> brokers) {
 
-  private static final Duration PATIENCE = Duration.ofSeconds(10);
+  private static final Duration PATIENCE = Duration.ofSeconds(20);
   private static final long POLL_MILLIS = 100;
   private static final long BACKOFF_MILLIS = 100;
 

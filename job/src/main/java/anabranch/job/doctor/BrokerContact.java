@@ -17,7 +17,7 @@ import java.time.Duration;
  */
 public record BrokerContact(int id, String host, int port, String problem) {
 
-  private static final Duration PATIENCE = Duration.ofSeconds(3);
+  private static final Duration PATIENCE = Duration.ofSeconds(10);
 
   /** Opens a connection to the address and closes it again. */
   public static BrokerContact call(int id, String host, int port) {

@@ -30,7 +30,7 @@ public final class CheckInTerms {
   /** No client id contains a slash, so clients of every release ignore the record. */
   private static final String KEY = "/check-in";
 
-  private static final long PATIENCE_MILLIS = 10_000;
+  private static final long PATIENCE_MILLIS = 30_000;
 
   private CheckInTerms() {}
 

@@ -21,7 +21,7 @@ import org.apache.kafka.common.errors.InterruptException;
  */
 public final class LocalBrokerProcess implements AutoCloseable {
 
-  private static final Duration START_PATIENCE = Duration.ofSeconds(90);
+  private static final Duration START_PATIENCE = Duration.ofMinutes(5);
   private static final Duration STOP_PATIENCE = Duration.ofSeconds(30);
   private static final long POLL_MILLIS = 50;
 

@@ -54,7 +54,7 @@ public final class Logins implements AutoCloseable {
   /** 1 Gbit/s, unless the upload quota is higher. A model may be far larger than its updates. */
   private static final double DOWNLOAD_BYTES_PER_SECOND = 125e6;
 
-  private static final Duration PATIENCE = Duration.ofSeconds(30);
+  private static final Duration PATIENCE = Duration.ofMinutes(3);
   private static final SecureRandom RANDOM = new SecureRandom();
 
   private final Admin admin;

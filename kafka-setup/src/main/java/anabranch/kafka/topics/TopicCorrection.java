@@ -18,7 +18,7 @@ import org.apache.kafka.common.config.ConfigResource;
 record TopicCorrection(Admin admin, ClusterCalls calls, TopicInspection inspection) {
 
   /** Brokers learn of a change within milliseconds, and nothing tells that one was ignored. */
-  private static final Duration PROPAGATION = Duration.ofSeconds(5);
+  private static final Duration PROPAGATION = Duration.ofSeconds(20);
 
   /**
    * Tuning that still differs afterwards counts as refused.

@@ -25,7 +25,7 @@ import org.apache.kafka.common.serialization.ByteArraySerializer;
  */
 final class BrokerClocksCheck implements Check {
 
-  private static final String TIMEOUT_MILLIS = "10000";
+  private static final String TIMEOUT_MILLIS = "60000";
 
   @Override
   public String name() {
@@ -94,7 +94,7 @@ final class BrokerClocksCheck implements Check {
     Map<String, Object> properties = kafka.clientProperties();
     properties.put(ProducerConfig.MAX_BLOCK_MS_CONFIG, TIMEOUT_MILLIS);
     properties.put(ProducerConfig.DELIVERY_TIMEOUT_MS_CONFIG, TIMEOUT_MILLIS);
-    properties.put(ProducerConfig.REQUEST_TIMEOUT_MS_CONFIG, "5000");
+    properties.put(ProducerConfig.REQUEST_TIMEOUT_MS_CONFIG, "30000");
     properties.put(ProducerConfig.LINGER_MS_CONFIG, "0");
     List<Integer> brokers = kafka.reachable();
     List<ClockOffset> offsets = new ArrayList<>();

@@ -67,9 +67,9 @@ final class CompressionTrial {
     properties.put(ProducerConfig.COMPRESSION_TYPE_CONFIG, "gzip");
     properties.put(ProducerConfig.MAX_REQUEST_SIZE_CONFIG, bytes + EXCESS);
     properties.put(ProducerConfig.BUFFER_MEMORY_CONFIG, 2L * bytes);
-    properties.put(ProducerConfig.MAX_BLOCK_MS_CONFIG, 10_000);
-    properties.put(ProducerConfig.DELIVERY_TIMEOUT_MS_CONFIG, 10_000);
-    properties.put(ProducerConfig.REQUEST_TIMEOUT_MS_CONFIG, 5_000);
+    properties.put(ProducerConfig.MAX_BLOCK_MS_CONFIG, 60_000);
+    properties.put(ProducerConfig.DELIVERY_TIMEOUT_MS_CONFIG, 60_000);
+    properties.put(ProducerConfig.REQUEST_TIMEOUT_MS_CONFIG, 30_000);
     properties.put(ProducerConfig.LINGER_MS_CONFIG, 0);
     try (KafkaProducer<byte[], byte[]> producer =
         new KafkaProducer<>(properties, new ByteArraySerializer(), new ByteArraySerializer())) {

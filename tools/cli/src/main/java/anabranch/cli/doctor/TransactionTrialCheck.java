@@ -22,7 +22,7 @@ import org.apache.kafka.common.serialization.ByteArraySerializer;
  */
 final class TransactionTrialCheck implements Check {
 
-  private static final String PATIENCE_MILLIS = "15000";
+  private static final String PATIENCE_MILLIS = "60000";
 
   @Override
   public String name() {
