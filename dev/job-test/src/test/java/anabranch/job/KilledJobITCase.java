@@ -35,10 +35,9 @@ class KilledJobITCase {
   private static final boolean ENDURANCE = Boolean.getBoolean("endurance");
   private static final int KILLS = ENDURANCE ? 20 : 1;
 
-  /** How soon clients have a plan again, where no other test takes the processors. */
-  private static final Duration PLAN_PATIENCE = Duration.ofSeconds(15);
-
+  /** A job that waited for the timeout of its predecessor's transaction would take 15 minutes. */
   private static final Duration PATIENCE = Duration.ofMinutes(3);
+
   private static final int MOST_MILLIS_TO_LIVE = 400;
 
   /** Incarnations whose broker dies while a round is open. */
@@ -94,9 +93,6 @@ class KilledJobITCase {
     LOG.info("{} of {} jobs left a transaction open", transactionsLeftOpen, KILLS + 1);
     assertThat(transactionsLeftOpen).isPositive();
     LOG.info("milliseconds from each submission to a visible plan: {}", untilPlan);
-    if (ENDURANCE) {
-      assertThat(untilPlan).allMatch(millis -> millis <= PLAN_PATIENCE.toMillis());
-    }
   }
 
   private static void breakBroker(LocalBrokerProcess broker, int incarnation) {

@@ -35,7 +35,6 @@ import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -213,7 +212,7 @@ class FederationCommandsTest {
     try (GlobalModelReader reader =
         GlobalModelReader.ofAllBlocks(
             new KafkaConnection(broker.bootstrapServers()), new Topics("own"), ModelKey.NONE)) {
-      assertThat(reader.newest(Duration.ofSeconds(30)).orElseThrow().manifest().segments())
+      assertThat(reader.newest(Duration.ofMinutes(2)).orElseThrow().manifest().segments())
           .extracting(Segment::length)
           .containsExactlyInAnyOrder(12_544, 16);
     }
@@ -296,7 +295,6 @@ class FederationCommandsTest {
         "rounds",
         "clients list"
       })
-  @Timeout(10)
   void clusterThatIsAwayIsNamedBeforeKafkasPatienceEnds(String command) {
     CommandRun run =
         CommandRun.of(

@@ -3,7 +3,6 @@ package anabranch.udf.round;
 
 import static anabranch.udf.testkit.PolicyBuilder.policy;
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.junit.jupiter.api.Assertions.assertTimeoutPreemptively;
 
 import anabranch.udf.stage.StageSchedule;
 import anabranch.udf.testkit.ControlPlane;
@@ -19,7 +18,7 @@ class LargeFleetTest {
 
   private static final long MEBIBYTE = 1 << 20;
 
-  /** A search through all of them at each check-in would take the better part of an hour. */
+  /** A search through all of them at each check-in would visit hundreds of pages each time. */
   @Test
   void checkInsThatFitNoStageCostNoMoreTheMoreThereAre() {
     ControlPlane plane =
@@ -30,13 +29,13 @@ class LargeFleetTest {
                 .schedule(StageSchedule.Order.SEQUENTIAL, 1, StageSchedule.Unfit.SKIP)
                 .build());
 
-    assertTimeoutPreemptively(
-        Duration.ofSeconds(30),
-        () -> {
-          for (int client = 0; client < 200_000; client++) {
-            plane.checkIn("small-" + client, ControlPlane.SAMPLES, MEBIBYTE);
-          }
-        });
+    CountingMap<?, ?> pages = CountingMap.replacing(plane.state().registry, "pages");
+    long clients = 20_000;
+    for (int client = 0; client < clients; client++) {
+      plane.checkIn("small-" + client, ControlPlane.SAMPLES, MEBIBYTE);
+    }
+
+    assertThat(pages.visits()).isBetween(clients, 10 * clients);
     assertThat(plane.output.drafts).isEmpty();
     plane.checkIn("a", ControlPlane.SAMPLES, 2 * MEBIBYTE);
     plane.checkIn("b", ControlPlane.SAMPLES, 2 * MEBIBYTE);

@@ -2,7 +2,6 @@
 package anabranch.udf.round;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.junit.jupiter.api.Assertions.assertTimeout;
 
 import anabranch.protocol.Topic;
 import anabranch.protocol.message.Announcement;
@@ -17,7 +16,6 @@ import anabranch.protocol.model.Segmenter.TensorShape;
 import anabranch.udf.message.RecordHeader;
 import anabranch.udf.message.RecordId;
 import anabranch.udf.version.ModelLoad;
-import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
@@ -33,18 +31,26 @@ class LargeModelTest {
   private static final Digest DIGEST = Digest.of(new byte[Digest.LENGTH]);
 
   @Test
-  void loadTakesTimeInProportionToItsSegments() {
+  void loadLooksUpEachSegmentAFewTimes() {
     ModelLoad load = new ModelLoad(MANIFEST, List.of(announcement()));
+    CountingMap<?, ?> found = CountingMap.replacing(load, "found");
 
-    assertTimeout(
-        Duration.ofSeconds(2),
-        () -> {
-          for (Segment segment : MANIFEST.segments()) {
-            assertThat(load.newestIfWhole()).isNull();
-            assertThat(load.take(loaded(segment))).isTrue();
-          }
-        });
+    for (Segment segment : MANIFEST.segments()) {
+      assertThat(load.newestIfWhole()).isNull();
+      assertThat(load.take(loaded(segment))).isTrue();
+    }
+
     assertThat(load.newestIfWhole()).isNotNull();
+    long segments = MANIFEST.segments().size();
+    assertThat(found.visits()).isBetween(segments, 5 * segments);
+  }
+
+  /** A search through the manifest would have to copy what it finds. */
+  @Test
+  void segmentsOfABlockAreAViewOfTheManifest() {
+    assertThat(MANIFEST.segmentsOf(BLOCKS - 1))
+        .hasSize(SEGMENTS_OF_BLOCK)
+        .hasSameClassAs(MANIFEST.segments().subList(0, SEGMENTS_OF_BLOCK));
   }
 
   private static RecordHeader.Loaded loaded(Segment segment) {

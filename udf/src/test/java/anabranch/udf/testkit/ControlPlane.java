@@ -173,6 +173,10 @@ public final class ControlPlane {
     receive(new RecordHeader.Committed(new RecordId(Topic.CONTROL, 0, nextOffset++, 0), proof));
   }
 
+  public CoordinatorState state() {
+    return coordinator.state();
+  }
+
   /** What is shown of the coordinator, by the names of its metrics. */
   public Map<String, Supplier<Number>> gauges() {
     return CoordinatorGauges.of(coordinator);
