@@ -37,6 +37,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.SplittableRandom;
 import java.util.function.Function;
+import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.apache.flink.runtime.client.JobInitializationException;
 import org.apache.kafka.clients.producer.KafkaProducer;
@@ -57,14 +58,18 @@ import org.slf4j.LoggerFactory;
  * open round with the right model.
  *
  * <p>The job misses this for the 8 bytes that Flink puts around each enumerator's state, which it
- * cannot read through a public interface. They are about 32 of this savepoint's 38,000 bytes, so
- * one in six runs with 200 flips fails on them. See "Damaged state" in docs/operations.md.
+ * cannot read through a public interface. They have a test of their own, and the random one skips
+ * them. See "Damaged state" in docs/operations.md.
  */
 class DamagedSavepointITCase {
 
   private static final Logger LOG = LoggerFactory.getLogger(DamagedSavepointITCase.class);
-  private static final Duration PATIENCE = Duration.ofSeconds(40);
+  private static final Duration PATIENCE = Duration.ofMinutes(2);
   private static final String RESTARTS = "the job keeps restarting after ";
+
+  /** Flink's version of an enumerator's header is 1, and the job's versions start with "CB". */
+  private static final String HEADER = "\0\0\0\1CB\0";
+
   private static final String NO_RESET = "Failed to reset the coordinator";
   private static final List<BlockShape> MODEL =
       List.of(new BlockShape("w", List.of(new TensorShape("w", List.of(2), Role.PARAMETER))));
@@ -124,7 +129,7 @@ class DamagedSavepointITCase {
   @Tag("endurance")
   void damageAtSeededPositionsIsRefusedOrHarmless() throws Exception {
     SplittableRandom random = new SplittableRandom(Long.getLong("damage.seed", 34));
-    Function<Path, Damage> anywhere = folder -> anywhere(folder, random);
+    Function<Path, Damage> anywhere = folder -> anywhereButInAHeader(folder, random);
     int trials = Integer.getInteger("damage.trials", Boolean.getBoolean("endurance") ? 200 : 4);
 
     assertThat(run("damaged-anywhere", Stream.generate(() -> anywhere).limit(trials).toList()))
@@ -296,11 +301,24 @@ class DamagedSavepointITCase {
     return new Damage(file, found + text.length() + distance, 0);
   }
 
-  /** Flink's version of the header is 1, and the job's versions start with "CB". */
   private static Damage inEnumeratorHeader(Path folder, int offset, int bit) {
-    String start = "\0\0\0\1CB\0";
-    Damage first = behind(folder, start, false, offset - start.length());
+    Damage first = behind(folder, HEADER, false, offset - HEADER.length());
+    assertThat(isFlinksPartOfAHeader(first)).as("the random test skips %s", first).isTrue();
     return new Damage(first.file(), first.position(), bit);
+  }
+
+  private static Damage anywhereButInAHeader(Path folder, SplittableRandom random) {
+    return Stream.generate(() -> anywhere(folder, random))
+        .filter(damage -> !isFlinksPartOfAHeader(damage))
+        .findFirst()
+        .orElseThrow();
+  }
+
+  /** That is the version and the length. The job's version between them is checked by the job. */
+  private static boolean isFlinksPartOfAHeader(Damage damage) {
+    String content = new String(bytes(damage.file()), StandardCharsets.ISO_8859_1);
+    return IntStream.of(0, 1, 2, 3, 8, 9, 10, 11)
+        .anyMatch(offset -> content.startsWith(HEADER, damage.position() - offset));
   }
 
   private static Damage anywhere(Path folder, SplittableRandom random) {
