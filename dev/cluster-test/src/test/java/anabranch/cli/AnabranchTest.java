@@ -14,9 +14,12 @@ import picocli.CommandLine;
 
 class AnabranchTest {
 
+  /** Building them takes far longer than printing the help of one. */
+  private static final CommandLine COMMANDS = Anabranch.commandLine();
+
   static Stream<List<String>> everyCommand() {
     List<List<String>> commands = new ArrayList<>();
-    collect(Anabranch.commandLine(), List.of(), commands);
+    collect(COMMANDS, List.of(), commands);
     return commands.stream();
   }
 
@@ -38,7 +41,7 @@ class AnabranchTest {
     List<String> arguments = new ArrayList<>(path);
     arguments.add("--help");
 
-    CommandRun run = CommandRun.of(arguments.toArray(String[]::new));
+    CommandRun run = CommandRun.of(COMMANDS, arguments.toArray(String[]::new));
 
     assertThat(run.exitCode()).isZero();
     assertThat(run.out()).contains("Usage: anabranch " + String.join(" ", path));

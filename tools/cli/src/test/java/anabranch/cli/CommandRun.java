@@ -16,9 +16,12 @@ record CommandRun(int exitCode, String out, String err) {
 
   /** Runs a command as the launcher does, in this JVM. */
   static CommandRun of(String... arguments) {
+    return of(Anabranch.commandLine(), arguments);
+  }
+
+  static CommandRun of(CommandLine commands, String... arguments) {
     StringWriter out = new StringWriter();
     StringWriter err = new StringWriter();
-    CommandLine commands = Anabranch.commandLine();
     commands.setOut(new PrintWriter(out, true)).setErr(new PrintWriter(err, true));
     int exitCode = commands.execute(arguments);
     return new CommandRun(exitCode, out.toString(), err.toString());
