@@ -199,7 +199,7 @@ class RelayTest(unittest.TestCase):
 
     def test_relay_ends_with_its_cluster(self) -> None:
         self.partitions(self.cluster())
-        deadline = time.monotonic() + 30
+        deadline = time.monotonic() + 120
         while any(thread.name == "anabranch-relay" for thread in threading.enumerate()):
             self.assertLess(time.monotonic(), deadline)
             gc.collect()

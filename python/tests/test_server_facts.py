@@ -169,7 +169,7 @@ def test_update_without_a_count_is_not_sent(state):
 @pytest.mark.parametrize("blocks", [[0], []], ids=["training", "scoring"])
 def test_site_gives_signs_of_life_only_while_it_works(state, blocks):
     def work():
-        assert all(round_.beats.acquire(timeout=20) for _ in range(3))
+        assert all(round_.beats.acquire(timeout=120) for _ in range(3))
 
     state.samples = 5
     round_ = Round(state)

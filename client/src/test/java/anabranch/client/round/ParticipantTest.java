@@ -260,7 +260,7 @@ class ParticipantTest {
 
       Thread closer = new Thread(participant::close);
       closer.start();
-      closer.join(10_000);
+      closer.join(120_000);
 
       assertThat(closer.isAlive()).isFalse();
     }

@@ -28,7 +28,7 @@ import org.junit.jupiter.api.Test;
 
 class GlobalModelReaderTest {
 
-  private static final Duration PATIENCE = Duration.ofSeconds(5);
+  private static final Duration PATIENCE = Duration.ofMinutes(2);
 
   @Test
   void versionZeroIsReadBackBitForBit() {

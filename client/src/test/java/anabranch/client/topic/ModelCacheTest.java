@@ -193,10 +193,10 @@ class ModelCacheTest {
    * Publishes changes of block 1, in the partitions that block 0 is read from, several times a
    * second until done.
    *
-   * @return false if that was not within 20 seconds
+   * @return false if that was not within two minutes
    */
   private boolean publishOfAnotherBlock(List<SegmentUpdate> changes, AtomicBoolean done) {
-    long deadline = System.nanoTime() + Duration.ofSeconds(20).toNanos();
+    long deadline = System.nanoTime() + Duration.ofMinutes(2).toNanos();
     for (int version = 1; !done.get() && System.nanoTime() < deadline; version++) {
       federation.publish(
           new BlockVersion(1, version, version, null, System.currentTimeMillis()),

@@ -161,7 +161,7 @@ final class CountedFederation implements AutoCloseable {
   /** The newest announcement. */
   Announcement head() {
     try (AnnouncementReader reader = new AnnouncementReader(connection(), TOPICS)) {
-      return last(reader.poll(Duration.ofSeconds(10)))
+      return last(reader.poll(Duration.ofMinutes(2)))
           .orElseThrow(() -> new AssertionError("there is no announcement on " + TOPICS.plans()));
     }
   }

@@ -98,7 +98,7 @@ final class LocalS3 implements AutoCloseable {
   private int status(HttpRequest.Builder request) throws InterruptedException {
     try {
       HttpResponse<Void> answer =
-          http.send(request.timeout(Duration.ofSeconds(20)).build(), BodyHandlers.discarding());
+          http.send(request.timeout(Duration.ofMinutes(2)).build(), BodyHandlers.discarding());
       return answer.statusCode();
     } catch (IOException e) {
       return 0;

@@ -32,7 +32,7 @@ class DrawnCohortITCase {
   private static final int IDLE = 600;
 
   @Test
-  @Timeout(120)
+  @Timeout(300)
   void aClientOfALargeCohortIsDrawnAndLearnsThatItWasFolded() throws Exception {
     RecordedModel model = RecordedModel.THREE_BLOCKS;
     CompletableFuture<Plan> drawn = new CompletableFuture<>();

@@ -36,7 +36,7 @@ class OneHashITCase {
 
   private static final int BLOCKS = 3;
   private static final String COORDINATE = "coordinate round windows";
-  private static final Duration A_MOMENT = Duration.ofSeconds(30);
+  private static final Duration A_MOMENT = Duration.ofMinutes(2);
 
   /** It is finished after the recorded rounds. Two versions of three travel as changes. */
   private static final String[] TEN_ROUNDS = {

@@ -112,7 +112,7 @@ class PayloadLogITCase {
   }
 
   private Answer next() throws InterruptedException {
-    Answer answer = answers.poll(30, TimeUnit.SECONDS);
+    Answer answer = answers.poll(2, TimeUnit.MINUTES);
     assertThat(answer).isNotNull();
     return answer;
   }

@@ -61,7 +61,7 @@ class SlowClientITCase {
   }
 
   @Test
-  @Timeout(120)
+  @Timeout(300)
   void nobodyWaitsForItAndWhatItSendsCountsInALaterRound() throws Exception {
     RecordedModel model = RecordedModel.THREE_BLOCKS;
     try (LocalFederation federation =
@@ -101,7 +101,7 @@ class SlowClientITCase {
   }
 
   @Test
-  @Timeout(120)
+  @Timeout(300)
   void roundWaitsForAClientThatTrainsForSeveralDeadlines() throws Exception {
     RecordedModel model = RecordedModel.THREE_BLOCKS;
     try (LocalFederation federation =

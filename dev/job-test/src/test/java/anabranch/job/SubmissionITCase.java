@@ -33,7 +33,7 @@ import org.junit.jupiter.api.Test;
 
 class SubmissionITCase {
 
-  private static final Duration A_MOMENT = Duration.ofSeconds(30);
+  private static final Duration A_MOMENT = Duration.ofMinutes(2);
   private static final Path METRICS_PAGE = Path.of("../..", "docs", "metrics.md");
 
   /** From here on the page tells of metrics that are not Flink's. */

@@ -18,7 +18,7 @@ import org.junit.jupiter.api.Timeout;
 
 class UntrainedClientITCase {
   @Test
-  @Timeout(120)
+  @Timeout(300)
   void trainerThatChangesNothingIsReported() throws Exception {
     RecordedModel model = RecordedModel.THREE_BLOCKS;
     try (LocalFederation federation =

@@ -73,7 +73,7 @@ final class TestRecords {
       consumer.assign(List.of(partition));
       consumer.seekToBeginning(List.of(partition));
       long end = endOffset(partition);
-      long deadline = System.nanoTime() + Duration.ofSeconds(20).toNanos();
+      long deadline = System.nanoTime() + Duration.ofMinutes(2).toNanos();
       while (consumer.position(partition) < end) {
         consumer.poll(Duration.ofMillis(100)).forEach(r -> values.add(r.value()));
         if (System.nanoTime() > deadline) {

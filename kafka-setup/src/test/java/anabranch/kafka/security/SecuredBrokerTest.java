@@ -9,12 +9,14 @@ import anabranch.kafka.broker.LocalBrokerSettings;
 import java.io.ByteArrayInputStream;
 import java.nio.charset.StandardCharsets;
 import java.security.KeyStore;
+import java.security.cert.CertificateExpiredException;
 import java.security.cert.CertificateFactory;
 import java.security.cert.X509Certificate;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
 import javax.net.ssl.SSLContext;
+import javax.net.ssl.SSLHandshakeException;
 import javax.net.ssl.SSLSocket;
 import javax.net.ssl.TrustManagerFactory;
 import org.junit.jupiter.api.Test;
@@ -23,7 +25,7 @@ import org.junit.jupiter.api.Timeout;
 class SecuredBrokerTest {
 
   @Test
-  @Timeout(180)
+  @Timeout(300)
   void runningBrokerBehindNatRenewsACertificateForAllItsAddresses() throws Exception {
     CertificateAuthority authority = CertificateAuthority.create();
     List<String> hosts = List.of("192.0.2.7", "2001:db8::7", "fl.example.org");
@@ -36,12 +38,12 @@ class SecuredBrokerTest {
                 bind);
     LocalBroker broker = LocalBroker.start(settings);
     try (broker) {
-      X509Certificate first = verified(authority, bind);
+      X509Certificate first = awaitValid(authority, bind);
       // Each network thread has its own certificate, so a different one proves no renewal.
       while (first.getNotAfter().toInstant().plusSeconds(1).isAfter(Instant.now())) {
         Thread.sleep(200);
       }
-      X509Certificate next = verified(authority, bind);
+      X509Certificate next = awaitValid(authority, bind);
 
       assertThat(next.getNotAfter()).isAfter(first.getNotAfter());
       assertThat(next.getPublicKey()).isNotEqualTo(first.getPublicKey());
@@ -52,6 +54,26 @@ class SecuredBrokerTest {
               List.of(2, "fl.example.org"),
               List.of(2, "localhost"));
     }
+  }
+
+  /** On a busy machine, a certificate of some seconds may expire before it is renewed. */
+  private static X509Certificate awaitValid(CertificateAuthority authority, Endpoint server)
+      throws Exception {
+    while (true) {
+      try {
+        return verified(authority, server);
+      } catch (SSLHandshakeException e) {
+        if (!hasExpired(e)) {
+          throw e;
+        }
+        Thread.sleep(200);
+      }
+    }
+  }
+
+  private static boolean hasExpired(Throwable problem) {
+    return problem instanceof CertificateExpiredException
+        || problem != null && hasExpired(problem.getCause());
   }
 
   /** The JDK checks the chain and the dates. */

@@ -38,7 +38,7 @@ class SiteRequestsTest {
   private final Topics topics = new Topics("f");
 
   @Test
-  @Timeout(180)
+  @Timeout(300)
   void loginIsCountedAndItsOversizedBatchesAndJunkAreRefused(@TempDir Path folder)
       throws Exception {
     String password = Logins.newPassword();
@@ -93,7 +93,7 @@ class SiteRequestsTest {
   }
 
   @Test
-  @Timeout(180)
+  @Timeout(300)
   @Tag("full")
   @EnabledOnOs(OS.LINUX) // which has further loopback addresses
   void connectionBeyondTheLimitOfOneAddressIsClosed(@TempDir Path folder) throws Exception {

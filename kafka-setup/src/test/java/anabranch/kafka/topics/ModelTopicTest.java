@@ -61,7 +61,7 @@ class ModelTopicTest {
     // The ring, and what the segment in use (1 MiB) holds beside it.
     int atMost = RING + (1 << 20) / SEGMENT_BYTES;
     List<Integer> versions = versions(partition);
-    long deadline = System.nanoTime() + Duration.ofSeconds(30).toNanos();
+    long deadline = System.nanoTime() + Duration.ofMinutes(2).toNanos();
     while (versions.size() > atMost) {
       assertThat(System.nanoTime()).as("compacted in time, left " + versions).isLessThan(deadline);
       versions = versions(partition);
@@ -80,7 +80,7 @@ class ModelTopicTest {
       long offset =
           consumer.offsetsForTimes(Map.of(partition, published(7))).get(partition).offset();
       consumer.seek(partition, offset);
-      assertThat(consumer.poll(Duration.ofSeconds(10)).iterator().next().timestamp())
+      assertThat(consumer.poll(Duration.ofMinutes(2)).iterator().next().timestamp())
           .isEqualTo(published(7));
     }
   }

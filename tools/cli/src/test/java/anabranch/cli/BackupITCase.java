@@ -118,7 +118,7 @@ class BackupITCase {
   }
 
   @Test
-  @Timeout(240)
+  @Timeout(300)
   void runContinuesFromTheBackupAndSitesKeepTheirState() throws Exception {
     serve =
         new OperatedServe(

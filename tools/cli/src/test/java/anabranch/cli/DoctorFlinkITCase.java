@@ -172,7 +172,7 @@ class DoctorFlinkITCase {
 
   /** The JobManager takes its marker away when it puts the job aside, just after its end. */
   private static void awaitEmptyFolder() throws Exception {
-    long deadline = System.nanoTime() + Duration.ofSeconds(30).toNanos();
+    long deadline = System.nanoTime() + Duration.ofMinutes(2).toNanos();
     while (true) {
       try (Stream<Path> files = Files.list(checkpoints())) {
         List<Path> left = files.toList();

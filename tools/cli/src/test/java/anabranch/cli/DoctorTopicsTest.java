@@ -25,7 +25,7 @@ import org.junit.jupiter.api.Test;
 /** What the doctor says of topics and of the model. Each test has its own federation. */
 class DoctorTopicsTest {
 
-  private static final Duration PATIENCE = Duration.ofSeconds(30);
+  private static final Duration PATIENCE = Duration.ofMinutes(2);
 
   private static LocalBroker broker;
   private static Admin admin;

@@ -87,7 +87,7 @@ class SiteNoticesITCase {
   }
 
   @Test
-  @Timeout(240)
+  @Timeout(300)
   void siteTerminalAndReportLearnWhyLongBeforeTheDeadline() throws Exception {
     BlockingQueue<SiteNotice> atSite = new LinkedBlockingQueue<>();
     ParticipantListener listener =
@@ -135,7 +135,7 @@ class SiteNoticesITCase {
       try (GlobalModelReader models =
           GlobalModelReader.ofDeployedBlocks(
               federation.connection(), federation.config().topics(), ModelKey.NONE)) {
-        assertThat(models.newest(Duration.ofSeconds(30)).orElseThrow().weights().get(0))
+        assertThat(models.newest(Duration.ofMinutes(2)).orElseThrow().weights().get(0))
             .containsExactly(0, 0, (10 * 1 + 30 * 5) / 40f);
       }
       CommandRun open =

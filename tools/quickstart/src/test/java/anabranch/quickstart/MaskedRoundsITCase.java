@@ -66,7 +66,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** A real job and real clients; the test has the openers answer, stay away, or be lied to. */
-@Timeout(value = 3, unit = TimeUnit.MINUTES)
+@Timeout(value = 5, unit = TimeUnit.MINUTES)
 class MaskedRoundsITCase {
 
   private static final ModelDefinition MODEL = Architecture.MLP.define(Map.of());

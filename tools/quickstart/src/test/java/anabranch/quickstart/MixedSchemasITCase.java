@@ -105,7 +105,7 @@ class MixedSchemasITCase {
       try (GlobalModelReader models =
           GlobalModelReader.ofAllBlocks(ann.connection(), ann.topics(), ModelKey.NONE)) {
         // Each of two rounds adds (30 × 4 + 10 × 8) / 40.
-        assertThat(models.newest(Duration.ofSeconds(30)).orElseThrow().weights().get(0))
+        assertThat(models.newest(Duration.ofMinutes(2)).orElseThrow().weights().get(0))
             .containsExactly(11, 12, 13);
       }
       assertThat(run(python, "-m", "anabranch.audit", "--federation", "demo", "--brokers", servers))

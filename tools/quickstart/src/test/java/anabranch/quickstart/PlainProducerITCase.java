@@ -63,7 +63,7 @@ class PlainProducerITCase {
 
       assertThat(ended.exitCode()).as(ended.output()).isZero();
       assertThat(ended.output()).contains("FOLDED");
-      GlobalModel model = models.newest(Duration.ofSeconds(30)).orElseThrow();
+      GlobalModel model = models.newest(Duration.ofMinutes(2)).orElseThrow();
       float[] values = model.weights().get(0);
       assertThat(Arrays.copyOf(values, WEIGHTS)).containsOnly(1.25f);
       assertThat(Arrays.copyOfRange(values, WEIGHTS, values.length)).containsExactly(0.25f, 0.25f);

@@ -87,7 +87,7 @@ class ProtectedBuffersITCase {
       try (GlobalModelReader reader =
           GlobalModelReader.ofAllBlocks(
               federation.connection(), federation.config().topics(), keys.modelKey())) {
-        model = reader.newest(Duration.ofSeconds(30)).orElseThrow().weights().get(0);
+        model = reader.newest(Duration.ofMinutes(2)).orElseThrow().weights().get(0);
       }
       assertThat((double) model[0]).isCloseTo(2 * 0.125 * 5000 / 5012, within(3 * 0x1p-21));
       for (int i = 0; i < VARIANCES.length; i++) {

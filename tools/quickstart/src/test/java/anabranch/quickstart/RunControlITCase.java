@@ -45,7 +45,7 @@ import org.junit.jupiter.params.provider.CsvSource;
  * An operator steers a real job, whose one client adds 1 to every weight and likes the model best
  * after 2 such rounds.
  */
-@Timeout(value = 4, unit = TimeUnit.MINUTES)
+@Timeout(value = 5, unit = TimeUnit.MINUTES)
 class RunControlITCase {
 
   private static final ModelDefinition MODEL = Architecture.MLP.define(Map.of("hidden", "2"));

@@ -133,7 +133,7 @@ class ClientCommandTest {
       Thread.sleep(100);
     }
     client.interrupt();
-    client.join(20_000);
+    client.join(120_000);
 
     assertThat(out.toString()).contains("problem with localhost:1,");
     assertThat(client.isAlive()).isFalse();

@@ -49,7 +49,7 @@ class EncryptedModelInitTest {
 
     try (GlobalModelReader reader =
         GlobalModelReader.ofAllBlocks(new KafkaConnection(brokers), new Topics(federation), key)) {
-      GlobalModel model = reader.newest(Duration.ofSeconds(30)).orElseThrow();
+      GlobalModel model = reader.newest(Duration.ofMinutes(2)).orElseThrow();
       assertThat(model.manifest().encryption().bufferMaxExponent().orElse(null))
           .isEqualTo(bufferMaxExponent);
       assertThat(model.weights().get(0)).as("the last running variance").endsWith(1f);

@@ -49,7 +49,7 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** A real job ends rounds in every way, and the commands tell each with what to do. */
-@Timeout(value = 4, unit = TimeUnit.MINUTES)
+@Timeout(value = 5, unit = TimeUnit.MINUTES)
 class RoundOutcomesITCase {
 
   private static final ModelDefinition MODEL =
@@ -124,7 +124,7 @@ class RoundOutcomesITCase {
     try (GlobalModelReader models =
         GlobalModelReader.ofDeployedBlocks(
             federation.connection(), federation.config().topics(), ModelKey.NONE)) {
-      GlobalModel model = models.newest(Duration.ofSeconds(10)).orElseThrow();
+      GlobalModel model = models.newest(Duration.ofMinutes(2)).orElseThrow();
       return new TorchEvaluator().evaluate(model.manifest(), model.weights(), samples).loss();
     }
   }

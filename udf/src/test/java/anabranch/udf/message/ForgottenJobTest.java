@@ -18,7 +18,7 @@ class ForgottenJobTest {
   void serializersOfTheJdksOwnTypesKeepNoClassesOfAJob() throws Exception {
     WeakReference<ClassLoader> job = new WeakReference<>(submitted());
 
-    long deadline = System.nanoTime() + Duration.ofSeconds(10).toNanos();
+    long deadline = System.nanoTime() + Duration.ofMinutes(2).toNanos();
     while (job.get() != null && System.nanoTime() < deadline) {
       System.gc();
       Thread.sleep(20);

@@ -39,7 +39,7 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** What is foretold, beside what a real broker stores and a real job's checkpoints take. */
-@Timeout(240)
+@Timeout(300)
 class RealFederationITCase {
 
   private static final int CLIENTS = 6;

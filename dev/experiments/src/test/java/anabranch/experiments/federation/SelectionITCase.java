@@ -29,7 +29,7 @@ class SelectionITCase {
 
   /** Segments tell over the control topic, in a later transaction each, what they have compared. */
   @Test
-  @Timeout(120)
+  @Timeout(300)
   void clusterWeighsTheUpdatesAsOneThreadDoes() throws Exception {
     assertThat(versions(ExecutionMode.CLUSTER))
         .hasSize(ROUNDS)

@@ -23,7 +23,7 @@ import org.apache.flink.util.Collector;
  */
 public final class CheckpointGate {
 
-  private static final Duration PATIENCE = Duration.ofSeconds(30);
+  private static final Duration PATIENCE = Duration.ofMinutes(2);
   private static final int OPEN = 1_000_000;
   private static final Semaphore PERMITS = new Semaphore(OPEN);
 

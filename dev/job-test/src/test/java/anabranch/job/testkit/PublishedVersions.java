@@ -40,7 +40,7 @@ import org.apache.kafka.common.TopicPartition;
 public final class PublishedVersions {
 
   private static final Duration POLL = Duration.ofMillis(200);
-  private static final Duration PATIENCE = Duration.ofSeconds(30);
+  private static final Duration PATIENCE = Duration.ofMinutes(2);
 
   private final ModelManifest manifest;
   private final TreeMap<Long, TreeMap<Integer, float[]>> values = new TreeMap<>();

@@ -28,7 +28,9 @@ class TerminalDisplayTest {
         lines.add(line);
         display.line(line);
         display.done(round);
-        Thread.sleep(20);
+        if (round % 10 == 5) {
+          awaitOutput(round + "/30");
+        }
       }
     }
 
@@ -41,11 +43,17 @@ class TerminalDisplayTest {
     try (Display display =
         new TerminalDisplay(new PrintStream(bytes, true, StandardCharsets.UTF_8), 30, WIDTH)) {
       display.starting("something that has a very long name, longer than any terminal is wide");
-      Thread.sleep(500);
+      awaitOutput("some");
     }
 
     assertThat(output().split("\r"))
         .allSatisfy(drawn -> assertThat(drawn.replace(ERASE, "").length()).isLessThan(WIDTH));
+  }
+
+  private void awaitOutput(String text) throws InterruptedException {
+    while (!output().contains(text)) {
+      Thread.sleep(10);
+    }
   }
 
   private String output() {

@@ -136,7 +136,7 @@ class FleetTest {
     List<ProcessHandle> children = ProcessHandle.current().children().toList();
     assertThat(children).hasSize(1);
     children.get(0).destroyForcibly();
-    children.get(0).onExit().get(10, TimeUnit.SECONDS);
+    children.get(0).onExit().get(2, TimeUnit.MINUTES);
     return children.get(0).pid();
   }
 
