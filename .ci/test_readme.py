@@ -2,9 +2,11 @@
 """Runs the README's study as it is written, in an empty environment. It borrows this Python's PyTorch."""
 
 import copy
+import hashlib
 import pathlib
 import re
 import runpy
+import struct
 import tempfile
 import types
 import unittest
@@ -15,25 +17,34 @@ from test_install import ROOT, Machine
 
 README = (ROOT / "README.md").read_text(encoding="utf-8")
 FIRST, SUBMIT, TRAIN = re.findall(r"```sh\n(.*?)```", README, re.S)[:3]
-EXTRA = {"hidden": "16"}
+EXTRA, SEED = {"hidden": "16"}, 42
 ASK = types.SimpleNamespace(learning_rate=0.05, momentum=0.9, batch_size=20, each_epoch=lambda *kept: [0])
 
 
-def plain_fedavg(code, sites, seed):
-    """The template's ten rounds, without Anabranch."""
-    torch.manual_seed(seed)
-    model, total = code["make_model"](EXTRA), sum(len(y) for _, y in sites)
-    for _ in range(10):
+def seed_of(site, number):
+    """A site's seed in a round: the plan's, which is an output of SplitMix64, hashed with the site's name."""
+    z = (SEED + (number + 1) * 0x9E3779B97F4A7C15) % 2**64
+    for shift, factor in (30, 0xBF58476D1CE4E5B9), (27, 0x94D049BB133111EB), (31, 1):
+        z = (z ^ z >> shift) * factor % 2**64
+    return int.from_bytes(hashlib.sha256(struct.pack(">Q", z) + site.encode()).digest()[:8], "big") % 2**63
+
+
+def plain_fedavg(code, sites):
+    """The template's ten rounds with the run's seeds, without Anabranch."""
+    torch.manual_seed(SEED)
+    model, total = code["make_model"](EXTRA), sum(len(y) for _, y in sites.values())
+    for number in range(1, 11):
         mean = dict.fromkeys(model.state_dict(), 0)
-        for x, y in sites:
+        for site, (x, y) in sites.items():
+            torch.manual_seed(seed_of(site, number))
             code["fit"](own := copy.deepcopy(model), ASK, x, y)
             mean = {name: mean[name] + each * len(y) / total for name, each in own.state_dict().items()}
         model.load_state_dict(mean)
     return model.eval()
 
 
-def accuracy(risks, labels):
-    return float(((risks > 0.5) == (labels == 1)).float().mean())
+def weights(model):
+    return {name: each for name, each in model.state_dict().items() if each.is_floating_point()}
 
 
 class ReadmeTest(unittest.TestCase):
@@ -52,16 +63,15 @@ class ReadmeTest(unittest.TestCase):
         self.assertRegex(terminal.output, r"(?m)^state +finished")
         app = machine.folder / "study/risk"
         code = runpy.run_path(str(app / "app.py"))
-        x, y = code["read_rows"](app / "sites/site-3/test.csv")
+        x, _ = code["read_rows"](app / "sites/site-3/test.csv")
         risks = torch.tensor([float(risk) for risk in re.findall(r"(?m)^\d+,([\d.e-]+)$", terminal.output)])
         model = code["make_model"](EXTRA).eval()
         model.load_state_dict(load_file(app.parent / "result/final.safetensors"), strict=False)
         torch.testing.assert_close(risks, model(x).sigmoid(), rtol=0, atol=1e-5)
 
-        # The result depends on the initial weights and the batches, so the reference is a range.
-        sites = [code["read_rows"](app / f"sites/site-{number}/train.csv") for number in (1, 2)]
-        plain = [accuracy(plain_fedavg(code, sites, seed)(x).sigmoid(), y) for seed in range(12)]
-        self.assertTrue(min(plain) <= accuracy(risks, y) <= max(plain), (accuracy(risks, y), plain))
+        sites = {site: code["read_rows"](app / f"sites/{site}/train.csv") for site in ("site-1", "site-2")}
+        # Only the rounding of each mean differs. Other seeds give differences of about 0.03.
+        torch.testing.assert_close(weights(model), weights(plain_fedavg(code, sites)), rtol=0, atol=1e-4)
 
 
 if __name__ == "__main__":
