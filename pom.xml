@@ -106,6 +106,9 @@
     <test.folder>${java.io.tmpdir}/FL ${user.name} 100% #1 ${test.letter}'a'</test.folder>
     <!-- JVMs of a module that run its test classes at the same time. -->
     <test.forks>2</test.forks>
+    <!-- These only end a hang. The first interrupts a test; the second, in seconds, kills a JVM that ignores that. -->
+    <test.limit>15m</test.limit>
+    <test.jvm.limit>3600</test.jvm.limit>
     <!-- Some tests do more of the same with -Pendurance. -->
     <endurance>false</endurance>
     <!-- The tests of "mvn verify". See "Test tiers" in CONTRIBUTING.md. -->
@@ -591,7 +594,11 @@
             <redirectTestOutputToFile>true</redirectTestOutputToFile>
             <systemPropertyVariables>
               <endurance>${endurance}</endurance>
+              <junit.jupiter.execution.timeout.default>${test.limit}</junit.jupiter.execution.timeout.default>
+              <junit.jupiter.execution.timeout.threaddump.enabled>true</junit.jupiter.execution.timeout.threaddump.enabled>
+              <junit.jupiter.execution.timeout.mode>disabled_on_debug</junit.jupiter.execution.timeout.mode>
             </systemPropertyVariables>
+            <forkedProcessTimeoutInSeconds>${test.jvm.limit}</forkedProcessTimeoutInSeconds>
           </configuration>
         </plugin>
         <plugin>
@@ -607,7 +614,11 @@
             <redirectTestOutputToFile>true</redirectTestOutputToFile>
             <systemPropertyVariables>
               <endurance>${endurance}</endurance>
+              <junit.jupiter.execution.timeout.default>${test.limit}</junit.jupiter.execution.timeout.default>
+              <junit.jupiter.execution.timeout.threaddump.enabled>true</junit.jupiter.execution.timeout.threaddump.enabled>
+              <junit.jupiter.execution.timeout.mode>disabled_on_debug</junit.jupiter.execution.timeout.mode>
             </systemPropertyVariables>
+            <forkedProcessTimeoutInSeconds>${test.jvm.limit}</forkedProcessTimeoutInSeconds>
           </configuration>
         </plugin>
       </plugins>
@@ -752,6 +763,8 @@
     <profile>
       <id>full</id>
       <properties>
+        <test.limit>2h</test.limit>
+        <test.jvm.limit>0</test.jvm.limit>
         <surefire.excludesFile>${test.tiers}/none.txt</surefire.excludesFile>
         <failsafe.includesFile>${test.tiers}/none.txt</failsafe.includesFile>
         <excludedGroups/>
@@ -766,6 +779,8 @@
         </property>
       </activation>
       <properties>
+        <test.limit>2h</test.limit>
+        <test.jvm.limit>0</test.jvm.limit>
         <excludedGroups/>
       </properties>
     </profile>
@@ -777,6 +792,8 @@
         </property>
       </activation>
       <properties>
+        <test.limit>2h</test.limit>
+        <test.jvm.limit>0</test.jvm.limit>
         <excludedGroups/>
       </properties>
     </profile>
@@ -785,6 +802,8 @@
       <id>endurance</id>
       <properties>
         <endurance>true</endurance>
+        <test.limit>12h</test.limit>
+        <test.jvm.limit>0</test.jvm.limit>
         <test.forks>1</test.forks>
         <groups>endurance</groups>
         <surefire.excludesFile>${test.tiers}/none.txt</surefire.excludesFile>

@@ -12,7 +12,8 @@ import pytest
 
 TESTS = pathlib.Path(__file__).parent
 SAMPLE = """
-import unittest, pytest, tiers
+import tiers
+import unittest, pytest
 
 class Sample(unittest.TestCase):
     def test_listed(self): pass
@@ -43,6 +44,34 @@ def run(folder, source, *arguments):
 ])
 def test_selection(tmp_path, arguments, expected):
     assert re.findall(r"::test_(\S+) PASSED", run(tmp_path, SAMPLE, *arguments).stdout) == expected.split()
+
+
+def test_full_only_runs_what_is_marked_or_grows(tmp_path):
+    (tmp_path / "cases.py").write_text("from tiers import size\nCASES = [size(1, full=9)]")
+    (tmp_path / "test_helped.py").write_text(
+        "import pytest\nfrom cases import CASES\n"
+        "@pytest.mark.parametrize('n', CASES)\ndef test_grows(n): pass")
+    fixed = SAMPLE.replace("import tiers", "").replace("tiers.size(2, full=200)", "2")
+    printed = run(tmp_path, fixed, "--full-only").stdout
+    assert re.findall(r"::test_(\S+) PASSED", printed) == ["grows[9]", "listed", "marked"]
+
+
+def test_a_hang_fails_with_its_stack_and_the_full_tier_has_longer(tmp_path):
+    pytest.importorskip("pytest_timeout")
+    source = """
+import conftest, pytest
+conftest.LIMIT_SECONDS = 0.2
+
+def test_hangs():
+    while "no end": pass
+
+@pytest.mark.full
+def test_long(request):
+    assert request.node.get_closest_marker("timeout").args == (conftest.FULL_LIMIT_SECONDS,)
+"""
+    printed = run(tmp_path, source, "-p", "pytest_timeout", "--full").stdout
+    assert "test_hangs FAILED" in printed and "Timeout" in printed and 'while "no end"' in printed
+    assert "test_long PASSED" in printed
 
 
 @pytest.mark.parametrize("skip", [
