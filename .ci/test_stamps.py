@@ -1,0 +1,90 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A change invalidates the parts that cover the file, and no others."""
+
+import pathlib
+import subprocess
+import sys
+import tempfile
+import unittest
+
+STAMPS = pathlib.Path(__file__).resolve().with_name("stamps.py")
+FILES = {
+    ".gitignore": "target\n",
+    "job/src/main/java/Job.java": "// See docs/guide.md.",
+    "job/src/test/java/CrashITCase.java": '@Tag("endurance") class CrashITCase { Recipe recipe; }',
+    "job/src/test/java/PageTest.java": 'class PageTest { String page = "docs/guide.md"; }',
+    "job/src/test/resources/vector.json": "{}",
+    "udf/src/test/java/Recipe.java": 'class Recipe { String page = "recipe.md", site = "tests/site.py"; }',
+    "udf/src/test/java/Storm.java": '@Tag("endurance") abstract class Storm {}',
+    "udf/src/test/java/StormTest.java": "class StormTest extends Storm { Object all = Manual.pages(); }",
+    "python/tests/site.py": "from test_vectors import read",
+    "python/tests/test_vectors.py": "",
+    "python/tests/test_other.py": "",
+    "docs/guide.md": "",
+    "docs/recipe.md": "",
+    "CHANGELOG.md": "",
+}
+PARTS = {"lint", "java-full", "python-full", "endurance:job", "endurance:udf", "run-faults:serve", "unknown"}
+ALWAYS = {"lint", "unknown"}
+OF_MANUAL = ALWAYS | {"java-full", "python-full"}
+
+
+class StampsTest(unittest.TestCase):
+    def setUp(self):
+        self.clone = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        for name, text in FILES.items():
+            self.append(name, text)
+        self.git("init")
+        self.git("add", ".")
+        self.before = self.stamps()
+
+    def git(self, *arguments):
+        subprocess.run(["git", "-c", "user.name=test", "-c", "user.email=test@example.org", *arguments],
+                       cwd=self.clone, check=True, capture_output=True)
+
+    def append(self, name, text="\n"):
+        (self.clone / name).parent.mkdir(parents=True, exist_ok=True)
+        with (self.clone / name).open("a") as file:
+            file.write(text)
+
+    def stamps(self):
+        printed = subprocess.check_output([sys.executable, STAMPS, *PARTS], cwd=self.clone, text=True)
+        return dict(line.split() for line in printed.splitlines())
+
+    def invalidated(self):
+        before, self.before = self.before, self.stamps()
+        return {part for part in PARTS if before[part] != self.before[part]}
+
+    def test_an_edit_or_a_new_file(self):
+        for name, parts in {
+            "CHANGELOG.md": OF_MANUAL,
+            "docs/guide.md": OF_MANUAL | {"endurance:udf"},
+            "docs/new.md": OF_MANUAL | {"endurance:udf"},
+            "docs/recipe.md": OF_MANUAL | {"endurance:udf", "endurance:job"},
+            "job/src/test/java/PageTest.java": ALWAYS | {"java-full", "endurance:job"},
+            "udf/src/test/java/Recipe.java": ALWAYS | {"java-full", "endurance:job", "endurance:udf"},
+            "python/tests/test_other.py": ALWAYS | {"python-full"},
+            "python/tests/test_vectors.py": OF_MANUAL | {"endurance:job"},
+            "job/src/main/java/Job.java": PARTS,
+            "job/src/test/resources/vector.json": PARTS,
+            "unheard/of.txt": PARTS,
+            "target/ignored.txt": set(),
+        }.items():
+            with self.subTest(name):
+                self.append(name)
+                self.assertEqual(self.invalidated(), parts)
+
+    def test_a_commit_changes_nothing(self):
+        self.git("commit", "--no-gpg-sign", "--message=all")
+        self.assertEqual(self.invalidated(), set())
+
+    def test_the_mode_the_name_and_the_existence_of_a_file_count(self):
+        file = self.clone / "job/src/main/java/Job.java"
+        moved = file.with_name("Moved.java")
+        for change in lambda: file.chmod(0o755), lambda: file.rename(moved), moved.unlink:
+            change()
+            self.assertEqual(self.invalidated(), PARTS)
+
+
+if __name__ == "__main__":
+    unittest.main()
