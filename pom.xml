@@ -99,8 +99,9 @@
     <flink.jvm.opens>--add-opens=java.base/java.lang=ALL-UNNAMED --add-opens=java.base/java.net=ALL-UNNAMED --add-opens=java.base/java.io=ALL-UNNAMED --add-opens=java.base/java.nio=ALL-UNNAMED --add-opens=java.base/sun.nio.ch=ALL-UNNAMED --add-opens=java.base/java.lang.reflect=ALL-UNNAMED --add-opens=java.base/java.text=ALL-UNNAMED --add-opens=java.base/java.time=ALL-UNNAMED --add-opens=java.base/java.util=ALL-UNNAMED --add-opens=java.base/java.util.concurrent=ALL-UNNAMED --add-opens=java.base/java.util.concurrent.atomic=ALL-UNNAMED --add-opens=java.base/java.util.concurrent.locks=ALL-UNNAMED</flink.jvm.opens>
     <!-- JDK 25 otherwise warns at every start that Kafka and Flink use JNI and sun.misc.Unsafe. -->
     <launcher.jvm.access>--enable-native-access=ALL-UNNAMED -Dsun.misc.unsafe.memory.access=allow</launcher.jvm.access>
-    <!-- Of JVMs that live for a minute: the second compiler would cost more than it saves. -->
-    <test.jvm>-Xmx1g -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:+UnlockExperimentalVMOptions -XX:SymbolTableSize=524288 -XX:MetaspaceSize=192m</test.jvm>
+    <!-- Of JVMs that live for a minute: the second compiler would cost more than it saves. Verifying
+         bytecode takes a tenth of their start, and the processes that tests start still do it. -->
+    <test.jvm>-Xmx1g -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:+UnlockExperimentalVMOptions -XX:SymbolTableSize=524288 -XX:MetaspaceSize=192m -XX:+UnlockDiagnosticVMOptions -XX:-BytecodeVerificationRemote</test.jvm>
     <!-- The tests' temporary folder has the characters that URIs and shells treat specially. -->
     <test.letter></test.letter>
     <test.folder>${java.io.tmpdir}/FL ${user.name} 100% #1 ${test.letter}'a'</test.folder>

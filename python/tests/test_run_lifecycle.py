@@ -16,9 +16,11 @@ FRAGILE = REGRESSION + """    if ask.round == 2 and (HOME / "broken").exists():
 
 
 @pytest.fixture
-def study(tmp_path):
+def study(tmp_path, monkeypatch):
     if missing := built():
         pytest.skip(missing)
+    # The optimizing compiler does not pay off in so short a life.
+    monkeypatch.setenv("ANABRANCH_JAVA_OPTS", "-XX:TieredStopAtLevel=1")
     with Consortium(tmp_path) as study:
         study.serve()
         study.app = write_app(tmp_path / "app", FRAGILE)
