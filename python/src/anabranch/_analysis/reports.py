@@ -133,6 +133,9 @@ def _merged_times(analysis: Analysis, fit: Document) -> tuple[list[list[Any]], l
     share, shift = fit["events_by_time"][fullest] / fit["events"], fit["shifts"][moved]
     merged = f"merged into {len(times):,} with at least {analysis['min_events']:,} events each"
     remedy = "choose finer times, lower min_events if the sites permit it, or use baseline: stratified"
+    if grouped := fit.get("grouped"):
+        notes.append(f"{grouped} of the sites grouped adjacent times to keep privacy.min_cell. The estimated "
+                     "shift from the exact times includes that")
     if share > curves.LARGE_SHARE:
         notes.append(f"the time {times[fullest]:g} has {share:.0%} of the events, so the hazard ratios may "
                      f"differ from those on the exact times: {remedy}")
