@@ -11,6 +11,7 @@ from typing import Any
 
 import numpy as np
 
+from anabranch._base.shareable import RefusalError
 from anabranch._base.vectors import Sliced
 from anabranch._model.manifest import cuts
 from anabranch._model.model import model_of
@@ -138,7 +139,8 @@ def of_totals(floor: PrivacyFloor, own_metrics: Sequence[str] = (IS_LAST,)) -> P
     own_metrics: fields of the protocol that travel as metrics
     """
     if floor.noise:
-        raise AnabranchError("exact totals have no noise, which this site's privacy floor requires")
+        raise RefusalError("exact totals have no noise, which this site's privacy floor requires",
+                           "leave this site out")
     return dataclasses.replace(floor, min_rows=1,
                                metrics=None if floor.metrics is None else (*floor.metrics, *own_metrics))
 

@@ -7,7 +7,7 @@ from typing import Any
 
 import numpy as np
 
-from anabranch._base.shareable import ShareableError
+from anabranch._base.shareable import RefusalError
 from anabranch._base.vectors import Array
 from anabranch._totals.digits import Totals
 from anabranch._totals.query import Column, Query
@@ -22,6 +22,7 @@ FEWEST_VALUES = 3  # the sum and the squares of two values give both away
 SOLVABLE_VALUES = 3
 MANY_RARE_VALUES = 8
 NEEDS_LAYOUT = "needs release 0.4 at the server and at every site of the run"
+_UPGRADE = "upgrade those that have an older one, or leave this site out"
 
 
 class SiteStatistics:
@@ -33,7 +34,7 @@ class SiteStatistics:
 
     def __init__(self, source: Any, query: Query, min_rows: int = 1, min_cell: int = 1) -> None:
         if query.layout == 1 and min_cell > 1:
-            raise ShareableError(f"privacy.min_cell {NEEDS_LAYOUT}")
+            raise RefusalError(f"privacy.min_cell {NEEDS_LAYOUT}", _UPGRADE)
         self._source, self._query, self._cell = source, query, min_cell
         self._least = max(min_rows, min_cell, FEWEST_VALUES)
         self._categories = {each.name: CategoryCounts(each.categories)
@@ -45,8 +46,8 @@ class SiteStatistics:
         self._ranks: dict[str, Ranks] = dict(self._moments)
         self._withheld = [each.name for each in query.columns if self._is_withheld(each.name)]
         if query.layout == 1 and self._withheld:
-            raise ShareableError(f"the column {self._withheld[0]!r} has fewer than {self._least} values, the "
-                                 f"minimum for this site. To withhold it, the site {NEEDS_LAYOUT}")
+            raise RefusalError(f"the column {self._withheld[0]!r} has fewer than {self._least} values, the "
+                               f"minimum for this site. To withhold it, the site {NEEDS_LAYOUT}", _UPGRADE)
 
     @property
     def shared_rows(self) -> int | None:
