@@ -23,6 +23,7 @@ RUN_ELSEWHERE = [
      ["import avro.io"]),
     ("docs/runs.md", "python/tests/test_study.py", ["anabranch.Runs("]),
     ("docs/security.md", "python/tests/test_token_callback.py", ["MSKAuthTokenProvider"]),
+    ("docs/simulation.md", "python/tests/test_rehearsal_rules.py", ["simulate_analysis("]),
     ("docs/tables.md", "python/tests/test_statistics.py", ["def features("]),
     ("docs/your-own-model.md", ".ci/test_install.py",
      ["class Readmission(", "HEADER =", "anabranch.join(", "model.npz", "anabranch.simulate("]),

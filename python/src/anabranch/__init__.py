@@ -10,6 +10,7 @@
 from anabranch import _moved
 from anabranch._analysis.results import AnalysisResult, BoostingResult, RegressionResult, SurvivalResult
 from anabranch._apps.analyses import simulate_analysis
+from anabranch._apps.statistics import simulate_statistics
 from anabranch._base.version import installed_version as _installed_version
 from anabranch._loop.ask import Ask
 from anabranch._runs.analyses import replay_analysis
@@ -17,7 +18,6 @@ from anabranch._runs.client import Runs
 from anabranch._runs.exported import ExportedRun, load_export
 from anabranch._runs.run import Run
 from anabranch._totals.frames import read_table
-from anabranch._totals.simulation import simulate_statistics
 from anabranch.dp_sgd import dp_sgd
 from anabranch.errors import AnabranchError, AnabranchWarning
 from anabranch.follow import ModelVersion, export_adapter, follow

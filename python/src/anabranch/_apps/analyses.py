@@ -4,32 +4,35 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import os
 import pathlib
 import types
+import warnings
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 from anabranch._analysis import kinds
 from anabranch._analysis.definition import APP, Analysis
-from anabranch._analysis.limits import Limits
+from anabranch._analysis.limits import RELEASED, Limits
 from anabranch._analysis.own_analysis import Analyze
 from anabranch._analysis.reports import report
 from anabranch._analysis.results import AnalysisResult, announced
+from anabranch._analysis.rows import Rows
 from anabranch._analysis.site import AnalysisSite, settings_of_analysis
+from anabranch._apps import site_rules
 from anabranch._apps.archive import MAIN, Archive
 from anabranch._apps.code import imported
 from anabranch._apps.folder import AppFolder, extra_of
+from anabranch._apps.rehearsal import RehearsedSite, at_each, protection_of, sites_of
 from anabranch._apps.yaml_file import read_yaml
 from anabranch._base.documents import Document
-from anabranch._base.shareable import ShareableError
-from anabranch._totals.digits import FEWEST_MASKED, MAX_SITES
+from anabranch._base.shareable import RefusalError, ShareableError
 from anabranch._totals.simulation import run_sites
 from anabranch._transport.console import Console
-from anabranch.errors import AnabranchError
+from anabranch.errors import AnabranchError, AnabranchWarning
 from anabranch.invitation import Invitation
 from anabranch.privacy.floor import PrivacyFloor
-from anabranch.simulate import named
 
 Given = Mapping[str, Any] | str | os.PathLike[str]
 
@@ -73,39 +76,64 @@ def generator_of(archive: Archive | None, extra: Mapping[str, str]) -> Iterator[
 
 
 def simulate_analysis(tables: Mapping[str, Any] | Iterable[Any], analysis: Given, *, masked: bool = False,
-                      app: str | os.PathLike[str] | None = None) -> AnalysisResult:
+                      app: str | os.PathLike[str] | None = None, researcher: str | None = None
+                      ) -> AnalysisResult:
     """Runs an analysis with the broker, the Flink job and a site for each table on this machine.
 
-    The sites apply the default disclosure rules of a masked run. See docs/analyses.md.
+    A site that is given as its site.yaml applies that file's rules. For the others, an `AnabranchWarning`
+    says if they would refuse the analysis with default settings. See docs/simulation.md.
 
     Args:
-        tables: The sites' tables, in a dict by site name or in a list. Each is a pandas DataFrame, or the
-            path of a CSV or Parquet file.
+        tables: The sites' tables, in a dict by site name or in a list. Each is a pandas DataFrame, the path
+            of a CSV or Parquet file, or the path of the site's site.yaml.
         analysis: A dict, or the path of a YAML file.
         masked: Whether to use secure aggregation, which needs three sites.
         app: For the kind "app", the folder of the app that defines `analyze`.
+        researcher: Who would submit the run. By default, it may fit anybody's permission in a site.yaml.
 
     Returns:
         A `RegressionResult`, `SurvivalResult` or `BoostingResult`, or an `AnalysisResult` for an app.
     """
     asked, folder = read_analysis(analysis, app is not None), None if app is None else AppFolder(app)
-    if isinstance(tables, (str, os.PathLike)) or hasattr(tables, "iloc"):
-        raise AnabranchError("tables is one table, but must be a list or a dict with one for each site")
-    sources, fewest = dict(named(tables)), FEWEST_MASKED if masked else 1
-    if not fewest <= len(sources) <= MAX_SITES:
-        raise AnabranchError(f"this analysis needs the tables of {fewest} to {MAX_SITES} sites")
+    sites = sites_of(tables, site_rules.ANALYSIS, asked.run_input(), masked, researcher, folder is not None)
+
+    def read(site: RehearsedSite) -> Rows:
+        with site.formats():
+            return kinds.rows_of(site.table(asked.dataset), asked,
+                                 site.config.max_memory if site.config else None)
+
     archive, extra = (folder.archive, extra_of(folder.settings())) if folder else (None, {})
     with generator_of(archive, extra) as analyze:
-        sites = {}
-        for name, source in sources.items():
-            try:
-                sites[name] = AnalysisSite(asked, kinds.rows_of(source, asked), Limits(), analyze=analyze)
-            except AnabranchError as problem:
-                raise AnabranchError(f"{name}: {problem}") from None
+        run = functools.partial(_outcome, asked, sites, at_each(sites, read), masked, analyze)
+        # Stricter rules change no result, so a second run is needed only after a refusal.
+        try:
+            outcome, refusal = run(Limits(is_masked=masked)), None
+        except RefusalError as problem:
+            if all(site.config for site in sites.values()):
+                raise
+            refusal = problem
+        if refusal:
+            outcome = run(RELEASED)
+            warnings.warn(f"sites with default settings would refuse this analysis: {refusal}",
+                          AnabranchWarning, stacklevel=2)
+    return announced(report(asked, outcome, list(sites)))
 
-        def take_part(where: Invitation, state: pathlib.Path, floor: PrivacyFloor, console: Console
-                      ) -> Document:
-            return sites[str(where.client)].take_part(where, state, floor, console)
 
-        settings = settings_of_analysis({"protection.kind": "masked" if masked else "plain"})
-        return announced(report(asked, run_sites(list(sites), settings, take_part), list(sites)))
+def _outcome(asked: Analysis, sites: Mapping[str, RehearsedSite], rows: Mapping[str, Rows], masked: bool,
+             analyze: Analyze | None, defaults: Limits) -> Document:
+    """defaults: the limits of the sites that have no site.yaml"""
+    def prepare(site: RehearsedSite) -> AnalysisSite:
+        limits = site_rules.limits_of(site.config, masked) if site.config else defaults
+        return AnalysisSite(asked, rows[site.name], limits, site.min_rows, analyze)
+
+    def take_part(where: Invitation, state: pathlib.Path, floor: PrivacyFloor, console: Console) -> Document:
+        name = str(where.client)
+        try:
+            return prepared[name].take_part(where, state, floor, console)
+        except RefusalError as refusal:
+            if not sites[name].config:
+                raise
+            raise RefusalError(f"{name}: {refusal.cause}", refusal.remedy) from None
+
+    prepared = at_each(sites, prepare)
+    return run_sites(list(sites), settings_of_analysis({"protection.kind": protection_of(masked)}), take_part)

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from anabranch._base.documents import Document
-from anabranch._totals.digits import Totals, flagged
+from anabranch._totals.digits import FEWEST_MASKED, Totals, flagged
 
 MOST_NAMED = 20
 
@@ -34,6 +34,12 @@ class Limits(NamedTuple):
     def fields(self) -> Document:
         return {"withheld": list(self.withheld), "partly_withheld": list(self.reduced),
                 "grouped": list(self.grouped), "max_error": self.error}
+
+
+def barely_masked(result: Document) -> list[str]:
+    """Returns the quoted names of the columns that too few sites have sent for masks to hide them."""
+    return [repr(each["column"]) for each in result.get("columns", ())
+            if 0 < len(set(result["sites"]) - set(each.get("withheld", ()))) < FEWEST_MASKED]
 
 
 def notes_of(columns: Sequence[Limits]) -> list[str]:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Federated statistics on one machine."""
+"""Exact totals of sites that are threads on one machine."""
 
 from __future__ import annotations
 
@@ -7,56 +7,23 @@ import concurrent.futures
 import pathlib
 import tempfile
 import threading
-import warnings
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, TypeVar
 
 from anabranch._base._durable import without_syncing
-from anabranch._base.optional import optional
 from anabranch._server.jvm import Jvm
 from anabranch._totals import layout_sums
-from anabranch._totals.digits import MAX_SITES, Layout, Totals
+from anabranch._totals.digits import Layout, Totals
 from anabranch._totals.exchange import contribute, publish_totals, settings_for
-from anabranch._totals.query import Categories, Numeric, Query
-from anabranch._totals.statistics import SiteStatistics, layout_of
-from anabranch._totals.summary import as_frame, summarize
+from anabranch._totals.query import Query
+from anabranch._totals.statistics import layout_of
 from anabranch._transport.console import Console
-from anabranch.errors import AnabranchError, AnabranchWarning
+from anabranch.errors import AnabranchError
 from anabranch.invitation import Invitation
 from anabranch.privacy.floor import PrivacyFloor
-from anabranch.simulate import NAME, named
+from anabranch.simulate import NAME
 
 T = TypeVar("T")
-
-
-def simulate_statistics(tables: Mapping[str, Any] | Iterable[Any], numeric: Numeric = (),
-                        categories: Categories = None, *, masked: bool = False) -> Any:
-    """Computes pooled statistics with the broker, the Flink job and a site for each table on this machine.
-
-    Args:
-        tables: The sites' tables, in a dict by site name or in a list. Each is a pandas DataFrame, or the
-            path of a CSV or Parquet file.
-        numeric: The numeric columns to summarize, as in `Runs.submit_statistics`.
-        categories: A dict with the values to count in each categorical column.
-        masked: Whether to use secure aggregation, which needs three sites.
-
-    Returns:
-        A pandas DataFrame with a row for each column, as from `Runs.statistics`.
-    """
-    optional("pandas", "tables")
-    query, sites = Query.of(NAME, numeric, categories), {}
-    for name, table in named(tables):
-        try:
-            sites[name] = SiteStatistics(table, query)
-        except AnabranchError as problem:
-            raise AnabranchError(f"{name}: {problem}") from None
-    if not 0 < len(sites) <= MAX_SITES:
-        raise AnabranchError(f"statistics need the tables of 1 to {MAX_SITES} sites")
-    totals = sum_over(sites, query, {"protection.kind": "masked" if masked else "plain"})
-    result = summarize(query, totals, [sorted(sites)] * len(totals))
-    for note in result["notes"]:
-        warnings.warn(note, AnabranchWarning, stacklevel=2)
-    return as_frame({**result, "sites": list(sites)})
 
 
 class _Listener(Console):

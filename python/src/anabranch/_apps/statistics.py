@@ -1,0 +1,66 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Federated statistics on one machine."""
+
+from __future__ import annotations
+
+import dataclasses
+import threading
+import warnings
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any
+
+from anabranch._apps import site_rules
+from anabranch._apps.permissions import STATISTICS
+from anabranch._apps.rehearsal import RehearsedSite, at_each, protection_of, sites_of
+from anabranch._base.optional import optional
+from anabranch._totals.digits import FEWEST_MASKED, Totals
+from anabranch._totals.limit_notes import barely_masked
+from anabranch._totals.query import Categories, Numeric, Query
+from anabranch._totals.simulation import sum_over
+from anabranch._totals.statistics import SiteStatistics
+from anabranch._totals.summary import as_frame, summarize
+from anabranch.errors import AnabranchWarning
+
+
+def simulate_statistics(tables: Mapping[str, Any] | Iterable[Any], numeric: Numeric = (),
+                        categories: Categories = None, *, masked: bool = False, dataset: str = "train",
+                        researcher: str | None = None) -> Any:
+    """Computes pooled statistics with the broker, the Flink job and a site for each table on this machine.
+
+    A site that is given as its site.yaml applies that file's rules. See docs/simulation.md.
+
+    Args:
+        tables: The sites' tables, in a dict by site name or in a list. Each is a pandas DataFrame, the path
+            of a CSV or Parquet file, or the path of the site's site.yaml.
+        numeric: The numeric columns to summarize, as in `Runs.submit_statistics`.
+        categories: A dict with the values to count in each categorical column.
+        masked: Whether to use secure aggregation, which needs three sites.
+        dataset: The table's name under `data` in each site.yaml.
+        researcher: Who would submit the run. By default, it may fit anybody's permission in a site.yaml.
+
+    Returns:
+        A pandas DataFrame with a row for each column, as from `Runs.statistics`.
+    """
+    optional("pandas", "tables")
+    query, reading = Query.of(dataset, numeric, categories), threading.Lock()
+    sites = sites_of(tables, STATISTICS, dataclasses.asdict(query), masked, researcher)
+
+    def prepare(site: RehearsedSite) -> Callable[[list[Totals]], Totals]:
+        min_cell = site_rules.min_cell_of(site.config, STATISTICS) if site.config else None
+        with site.formats():
+            own = SiteStatistics(site.table(dataset), query, site.min_rows, min_cell or 1)
+
+        def answer(earlier: list[Totals]) -> Totals:
+            with reading, site.formats():  # a round can read the table again
+                return own(earlier)
+
+        return answer if any(each.config for each in sites.values()) else own
+
+    totals = sum_over(at_each(sites, prepare), query, {"protection.kind": protection_of(masked)})
+    result = summarize(query, totals, [sorted(sites)] * len(totals)) | {"sites": list(sites)}
+    if masked and (columns := barely_masked(result)):
+        result["notes"].append(f"fewer than {FEWEST_MASKED} sites sent {', '.join(columns)}, so secure "
+                               "aggregation would not hide their values")
+    for note in result["notes"]:
+        warnings.warn(note, AnabranchWarning, stacklevel=2)
+    return as_frame(result)
