@@ -11,6 +11,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, TypeVar
 
 from anabranch._base._durable import without_syncing
+from anabranch._base.shareable import RefusalError
 from anabranch._server.jvm import Jvm
 from anabranch._totals import layout_sums
 from anabranch._totals.digits import Layout, Totals
@@ -24,6 +25,7 @@ from anabranch.privacy.floor import PrivacyFloor
 from anabranch.simulate import NAME
 
 T = TypeVar("T")
+REFUSAL_SECONDS = 2  # for the other sites to come to the same refusal
 
 
 class _Listener(Console):
@@ -77,9 +79,16 @@ def run_sites(names: Sequence[str], settings: Mapping[str, object],
                 threading.Thread(target=take_part, args=(name,), daemon=True).start()
             while True:
                 done, waiting = concurrent.futures.wait(outcomes.values(), 0.2)
-                results = [each.result() for each in done]
+                # A rule on the pooled rows ends all sites at once, so the JVM can stay for the next call.
+                if any(isinstance(each.exception(), RefusalError) for each in done) and not (
+                        concurrent.futures.wait(waiting, REFUSAL_SECONDS).not_done):
+                    break
+                for each in done:
+                    each.result()
                 if not waiting:
-                    return results[0]
+                    break
                 jvm.require_health()
         finally:
             ended.set()
+    first, *_ = [each.result() for each in outcomes.values()]
+    return first
