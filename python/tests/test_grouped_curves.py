@@ -11,6 +11,7 @@ from tiers import size
 
 from anabranch._analysis import grouped_times, kinds
 from anabranch._analysis.limits import Limits
+from anabranch._analysis.reports import report
 from anabranch._base.shareable import RefusalError
 from anabranch._totals.small_cells import is_small
 
@@ -205,3 +206,11 @@ def test_no_small_count_leaves_and_the_margins_hold_for_any_counts():
         assert (missing <= absent).all() and (missing >= 0).all()
         moved = np.cumsum(cells - sent, axis=2)[:, missing == 0]
         assert (-below[:, missing == 0] <= moved).all() and (moved <= above[:, missing == 0]).all()
+
+
+def test_the_note_on_a_shared_baseline_names_the_sites_that_grouped():
+    given = BY_ARM | {"kind": "cox", "baseline": "shared", "terms": ["arm"]}
+    del given["group"]
+    outcome, _ = sums_of(sites := trials(9, (200, 300)), given, {"site-0": Limits(5), "site-1": Limits()})
+    notes = report(defined(given), outcome | {"grouped": ["site-0"]}, list(sites))["notes"]
+    assert notes[0].startswith("site-0 grouped adjacent times")

@@ -34,7 +34,11 @@ def report(analysis: Analysis, outcome: Document, sites: Sequence[str]) -> Docum
     if raised := fit.get("dropped", [0, 0])[1]:
         known["notes"].append(f"{raised} of the sites dropped only a few incomplete rows and reported their "
                               "privacy.min_cell instead, so the number of dropped rows is too high")
-    own = (_kaplan_meier(analysis, fit, outcome.get("grouped", [])) if analysis.kind == KAPLAN_MEIER
+    grouped = outcome.get("grouped", [])
+    if count := fit.get("grouped"):  # of a shared baseline
+        known["notes"].append(f"{', '.join(grouped) or f'{count} of the sites'} grouped adjacent times to "
+                              "keep privacy.min_cell. The estimated shift from the exact times includes that")
+    own = (_kaplan_meier(analysis, fit, grouped) if analysis.kind == KAPLAN_MEIER
            else _REPORTS[analysis.kind](analysis, fit))
     return known | {"fit": fit} | own | {"notes": known["notes"] + own.get("notes", [])}
 
@@ -133,9 +137,6 @@ def _merged_times(analysis: Analysis, fit: Document) -> tuple[list[list[Any]], l
     share, shift = fit["events_by_time"][fullest] / fit["events"], fit["shifts"][moved]
     merged = f"merged into {len(times):,} with at least {analysis['min_events']:,} events each"
     remedy = "choose finer times, lower min_events if the sites permit it, or use baseline: stratified"
-    if grouped := fit.get("grouped"):
-        notes.append(f"{grouped} of the sites grouped adjacent times to keep privacy.min_cell. The estimated "
-                     "shift from the exact times includes that")
     if share > curves.LARGE_SHARE:
         notes.append(f"the time {times[fullest]:g} has {share:.0%} of the events, so the hazard ratios may "
                      f"differ from those on the exact times: {remedy}")
