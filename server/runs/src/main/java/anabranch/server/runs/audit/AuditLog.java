@@ -7,6 +7,7 @@ import anabranch.server.runs.store.Documents;
 import anabranch.server.runs.store.Researcher;
 import com.fasterxml.jackson.annotation.JsonInclude;
 import com.fasterxml.jackson.core.JacksonException;
+import com.fasterxml.jackson.databind.JsonNode;
 import java.io.BufferedReader;
 import java.io.FileOutputStream;
 import java.io.IOException;
@@ -18,11 +19,12 @@ import java.nio.file.Path;
 import java.time.Instant;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Objects;
 import java.util.Set;
 
 /**
  * The append-only record of who has done what: {@code audit.jsonl}, with one JSON object per line.
- * The Python package appends the operator's exports, which need no running server.
+ * The Python package appends the operator's reads and exports, which need no running server.
  */
 @Internal
 public final class AuditLog {
@@ -32,25 +34,38 @@ public final class AuditLog {
    * @param run null unless the action is on a run
    * @param member the name that was invited or revoked, or null
    * @param event identifies an action that the server may come across again, or null
+   * @param count of the requests that it stands for, or null for one
+   * @param asked what a run asks of its sites, or null
    */
   @JsonInclude(JsonInclude.Include.NON_NULL)
-  record Entry(
+  public record Entry(
       String at,
       String who,
       String action,
       Integer run,
       String member,
       String detail,
-      String event) {
+      String event,
+      Long count,
+      JsonNode asked) {
 
     static Entry ofMember(Instant at, String action, String member, String detail, String event) {
       return new Entry(
-          at.toString(), Researcher.OPERATOR, action, null, member, detail, action + " " + event);
+          at.toString(),
+          Researcher.OPERATOR,
+          action,
+          null,
+          member,
+          detail,
+          action + " " + event,
+          null,
+          null);
     }
   }
 
   private final Path file;
   private final Set<String> events = new HashSet<>();
+  private final RequestLog requests = new RequestLog(this, Instant::now);
 
   public AuditLog(Path file) throws IOException {
     this.file = file;
@@ -78,7 +93,13 @@ public final class AuditLog {
 
   /** Call this before the action. The entry is on the disk when it returns. */
   public void record(String who, String action, int run, String detail) throws IOException {
-    append(List.of(new Entry(Instant.now().toString(), who, action, run, null, detail, null)));
+    append(
+        List.of(
+            new Entry(Instant.now().toString(), who, action, run, null, detail, null, null, null)));
+  }
+
+  public RequestLog requests() {
+    return requests;
   }
 
   public synchronized boolean has(String event) {
@@ -88,17 +109,17 @@ public final class AuditLog {
   /** Appends the entries whose events it does not have yet. */
   public synchronized void recordOnce(List<Entry> entries) throws IOException {
     Set<String> added = new HashSet<>();
-    List<Entry> news =
+    append(
         entries.stream()
             .filter(entry -> !events.contains(entry.event()) && added.add(entry.event()))
-            .toList();
-    if (!news.isEmpty()) {
-      append(news);
-      events.addAll(added);
-    }
+            .toList());
   }
 
-  private synchronized void append(List<Entry> entries) throws IOException {
+  /** The entries are on the disk when this returns. */
+  public synchronized void append(List<Entry> entries) throws IOException {
+    if (entries.isEmpty()) {
+      return;
+    }
     boolean isNew = Files.notExists(file);
     StringBuilder text = new StringBuilder(isNew || endsWithLineBreak() ? "" : "\n");
     entries.forEach(entry -> text.append(Documents.encode(entry)).append('\n'));
@@ -111,6 +132,7 @@ public final class AuditLog {
     if (isNew) {
       Directories.sync(file.getParent());
     }
+    entries.stream().map(Entry::event).filter(Objects::nonNull).forEach(events::add);
   }
 
   private boolean endsWithLineBreak() throws IOException {
