@@ -178,6 +178,7 @@ public record RunAdmission(
                 upload,
                 request.statistics()),
             null);
+    RunQuestion.requireReadable(definition, request.input());
     definition = new RunSources(store).admit(definition, request.input(), researcher);
 
     List<String> warnings = new ArrayList<>(ConfigWarnings.atStartup(config));

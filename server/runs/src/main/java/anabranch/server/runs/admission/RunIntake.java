@@ -13,7 +13,6 @@ import anabranch.server.runs.sites.RunTopics;
 import anabranch.server.runs.store.Labels;
 import anabranch.server.runs.store.Researcher;
 import anabranch.server.runs.store.Run;
-import anabranch.server.runs.store.RunDefinition;
 import anabranch.server.runs.store.RunStore;
 import anabranch.server.runs.store.Submission;
 import java.io.IOException;
@@ -38,7 +37,7 @@ public final class RunIntake implements AutoCloseable {
   private final RunHost host;
   private final KafkaMembers members;
   private final FeatureQueries queries;
-  private final AuditLog audit;
+  private final AuditedRuns audited;
 
   /** Taken before the queue's lock. */
   private final Lock turn = new ReentrantLock();
@@ -60,7 +59,8 @@ public final class RunIntake implements AutoCloseable {
     this.host = host;
     this.members = members;
     this.queries = queries;
-    this.audit = audit;
+    this.audited = new AuditedRuns(store, audit);
+    audited.describeAll();
   }
 
   /**
@@ -86,11 +86,10 @@ public final class RunIntake implements AutoCloseable {
 
   private void create(RunAdmission.Admitted admitted, Submission request, Labels labels)
       throws IOException {
-    RunDefinition definition = admitted.run();
-    Run run = queue.create(definition, request, labels);
+    Run run = queue.create(admitted.run(), request, labels);
     boolean isWhole = false;
     try {
-      audit.record(definition.submitter(), "submitted", run.id(), definition.summary());
+      audited.recordSubmission(run);
       topics.create(run, admitted.config(), request);
       members.adopt(run);
       isWhole = true;

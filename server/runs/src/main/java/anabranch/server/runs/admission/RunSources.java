@@ -108,18 +108,32 @@ public record RunSources(RunStorage store) {
     }
   }
 
+  /** The run whose result a run gets as its statistics, whatever its submission has stated. */
+  Optional<Integer> statisticsOf(RunDefinition run) throws IOException {
+    Optional<Run> stated = run.statisticsRun().flatMap(id -> earlier(run, id));
+    if (stated.isPresent() && isSource(stated.get(), run)) {
+      return run.statisticsRun();
+    }
+    return withResult(run).map(Run::id);
+  }
+
   /** Release 0.3 states only the digest of the statistics. */
   private Optional<Run> withResult(RunDefinition run) throws IOException {
     for (Run each : store.all(warning -> {})) {
-      if (each.definition().task().equals(RunDefinition.STATISTICS)
-          && Files.exists(each.result())) {
-        byte[] line = Files.readAllBytes(each.result());
-        if (Digest.ofContent(line, 0, Math.max(0, line.length - 1)).toHex().equals(run.input())) {
-          return Optional.of(each);
-        }
+      if (isSource(each, run)) {
+        return Optional.of(each);
       }
     }
     return Optional.empty();
+  }
+
+  private static boolean isSource(Run source, RunDefinition run) throws IOException {
+    if (!source.definition().task().equals(RunDefinition.STATISTICS)
+        || !Files.exists(source.result())) {
+      return false;
+    }
+    byte[] line = Files.readAllBytes(source.result());
+    return Digest.ofContent(line, 0, Math.max(0, line.length - 1)).toHex().equals(run.input());
   }
 
   /** Statistics list the sites of their first round. Any other site of their run causes a note. */

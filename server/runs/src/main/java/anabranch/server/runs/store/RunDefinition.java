@@ -76,7 +76,7 @@ public record RunDefinition(
     return origin == null ? Researcher.OPERATOR : origin.submitter();
   }
 
-  private boolean hasApp() {
+  public boolean hasApp() {
     return !code.equals(Digest.ofContent(new byte[0], 0, 0).toHex());
   }
 

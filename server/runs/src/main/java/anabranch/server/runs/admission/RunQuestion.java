@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.server.runs.admission;
+
+import anabranch.server.runs.audit.Abridged;
+import anabranch.server.runs.store.Documents;
+import anabranch.server.runs.store.Run;
+import anabranch.server.runs.store.RunDefinition;
+import com.fasterxml.jackson.databind.JsonNode;
+import com.fasterxml.jackson.databind.node.ObjectNode;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.stream.Stream;
+
+/**
+ * Says what a run asks of its sites, from the definition and the input that they get. It takes
+ * nothing from the statistics or the fitted model that an input may hold.
+ */
+final class RunQuestion {
+  /** Each member has its own limit, so that a long model cannot push the columns out. */
+  private static final int MAX_MEMBER_BYTES = 32 << 10;
+
+  private static final int MAX_NAME_BYTES = 1 << 10;
+  private static final List<String> LONG_MEMBERS =
+      List.of("sites", "sourceSites", "columns", "model", "query");
+
+  /** The keys of an analysis that name columns. Sites take {@code features} for {@code terms}. */
+  private static final List<String> COLUMN_KEYS =
+      List.of(
+          "outcome", "time", "event", "terms", "features", "offset", "group", "cluster", "columns");
+
+  private RunQuestion() {}
+
+  /** Sites read JSON more leniently, and could otherwise answer what the record does not show. */
+  static void requireReadable(RunDefinition run, byte[] input) throws IOException {
+    if (isInInput(run)) {
+      Documents.decode("the run's input", input, JsonNode.class);
+    }
+  }
+
+  /** Otherwise only the app's code says what the run computes. */
+  private static boolean isInInput(RunDefinition run) {
+    return !run.task().equals(RunDefinition.TRAINING)
+        && !(run.task().equals(RunDefinition.EVALUATION) && run.hasApp());
+  }
+
+  static ObjectNode of(Run stored, RunSources sources) throws IOException {
+    RunDefinition run = stored.definition();
+    ObjectNode asked = Documents.JSON.createObjectNode().put("task", run.task());
+    asked.set("sites", Documents.JSON.valueToTree(run.sites()));
+    if (isInInput(run)) {
+      addInput(asked, stored);
+    }
+    if (run.hasApp()) {
+      asked.put("app", run.app()).put("code", run.code());
+    }
+    addSources(asked, run, sources);
+    asked.put("protection", run.effective().getOrDefault("protection.kind", "plain"));
+    asked.set("noise", noiseOf(run));
+
+    ObjectNode bounded = Documents.JSON.createObjectNode();
+    for (Map.Entry<String, JsonNode> each : asked.properties()) {
+      int limit = LONG_MEMBERS.contains(each.getKey()) ? MAX_MEMBER_BYTES : MAX_NAME_BYTES;
+      bounded.set(each.getKey(), Abridged.json(each.getValue(), limit));
+    }
+    return bounded.equals(asked) ? bounded : bounded.put("abridged", true);
+  }
+
+  private static void addInput(ObjectNode asked, Run run) throws IOException {
+    byte[] content = Files.notExists(run.input()) ? null : Files.readAllBytes(run.input());
+    JsonNode input;
+    try {
+      input = Documents.decode(run.input(), content, JsonNode.class);
+    } catch (IOException e) {
+      // Older releases have not checked it.
+      asked.put("unreadableInput", true);
+      return;
+    }
+    // Sites strip names, and take this dataset for an analysis that names none.
+    asked.putArray("datasets").add(input.path("dataset").asText("train").strip());
+    Set<String> columns = new LinkedHashSet<>();
+    String task = run.definition().task();
+    if (task.equals(RunDefinition.STATISTICS)) {
+      input.path("columns").forEach(column -> columns.add(column.path("name").asText().strip()));
+      asked.set("columns", Documents.JSON.valueToTree(columns));
+      asked.set("query", input.has("columns") ? input.get("columns") : asked.arrayNode());
+    } else {
+      JsonNode model = task.equals(RunDefinition.ANALYSIS) ? input : input.path("analysis");
+      COLUMN_KEYS.forEach(key -> addColumns(columns, key, model.path(key)));
+      asked.set("columns", Documents.JSON.valueToTree(columns));
+      if (model instanceof ObjectNode members) {
+        asked.set("model", members.without(List.of("format", "fit")));
+      }
+    }
+  }
+
+  private static void addColumns(Set<String> columns, String key, JsonNode names) {
+    if (names.isTextual()) {
+      boolean isTerm = key.equals("terms") || key.equals("features");
+      Stream.of(isTerm ? names.asText().split(":") : new String[] {names.asText()})
+          .forEach(name -> columns.add(name.strip()));
+    } else {
+      names.forEach(name -> addColumns(columns, key, name));
+    }
+  }
+
+  private static void addSources(ObjectNode asked, RunDefinition run, RunSources sources)
+      throws IOException {
+    if (run.from() != null) {
+      asked.put("from", run.from());
+    }
+    if (run.hasStatistics()) {
+      Optional<Integer> found = sources.statisticsOf(run);
+      found.or(run::statisticsRun).ifPresent(id -> asked.put("statistics", id));
+      if (found.isEmpty()) {
+        asked.put("unverifiedStatistics", true);
+      }
+    }
+    if (run.lineage() != null) {
+      asked.set("sourceSites", Documents.JSON.valueToTree(run.lineage().sites()));
+    }
+    if (run.input() != null) {
+      asked.put("input", run.input());
+    }
+  }
+
+  private static ObjectNode noiseOf(RunDefinition run) {
+    String prefix = "noise.";
+    String by = run.effective().getOrDefault(prefix + "by", "none");
+    ObjectNode noise = Documents.JSON.createObjectNode().put("by", by);
+    new TreeMap<>(run.effective())
+        .forEach(
+            (key, value) -> {
+              if (key.startsWith(prefix) && !by.equals("none")) {
+                noise.put(key.substring(prefix.length()), value);
+              }
+            });
+    return noise;
+  }
+}
