@@ -22,6 +22,15 @@ public record ResearcherAccess(RunStorage store) {
     }
   }
 
+  /** Only the audit record tells it from a missing run. */
+  static final class HiddenException extends IllegalArgumentException {
+    private static final long serialVersionUID = 1L;
+
+    HiddenException(int id) {
+      super(RunStore.missing(id).getMessage());
+    }
+  }
+
   public List<Run> visible(Researcher who) throws IOException {
     return store.all(warning -> {}).stream().filter(who::sees).toList();
   }
@@ -30,7 +39,7 @@ public record ResearcherAccess(RunStorage store) {
   public Run visible(Researcher who, int id) throws IOException {
     Run run = store.get(id);
     if (!who.sees(run)) {
-      throw RunStore.missing(id);
+      throw new HiddenException(id);
     }
     return run;
   }

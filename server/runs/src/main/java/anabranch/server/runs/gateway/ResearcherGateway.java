@@ -202,6 +202,7 @@ public final class ResearcherGateway implements AutoCloseable {
   public void close() {
     closed = true;
     LockSupport.unpark(thread);
+    audit.requests().flush();
   }
 
   /** Answers the requests of one invitation in their order. */
@@ -223,13 +224,20 @@ public final class ResearcherGateway implements AutoCloseable {
     void take(ConsumerRecord<byte[], byte[]> record) {
       if (unanswered.get() < MAX_WAITING_REQUESTS) {
         RemoteRequest.of(record, researcher.key())
-            .ifPresent(
+            .ifPresentOrElse(
                 request -> {
                   if (unanswered.getAndIncrement() == 0) {
                     sentAt = System.nanoTime();
                   }
                   worker.execute(() -> answer(request));
-                });
+                },
+                () ->
+                    audit
+                        .requests()
+                        .refused(
+                            researcher.name(),
+                            "a record",
+                            "it is not a request that their invitation has signed"));
       }
     }
 

@@ -6,6 +6,7 @@ import anabranch.protocol.Internal;
 import anabranch.server.dashboard.Dashboard;
 import anabranch.server.runs.admission.RunIntake;
 import anabranch.server.runs.audit.AuditLog;
+import anabranch.server.runs.audit.RequestLog;
 import anabranch.server.runs.gateway.ResearcherAccess.ForbiddenException;
 import anabranch.server.runs.host.RunHost;
 import anabranch.server.runs.queue.RunQueue;
@@ -20,9 +21,7 @@ import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.io.IOException;
 import java.net.HttpURLConnection;
 import java.net.URI;
-import java.time.Duration;
 import java.time.Instant;
-import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.regex.Matcher;
@@ -36,9 +35,6 @@ public final class ResearcherRoutes {
   private static final String GET = "GET";
   private static final String POST = "POST";
   private static final String RUN = "(?<run>\\d{1,9})";
-
-  /** One download takes many requests, and gets one entry in the audit record. */
-  private static final Duration SAME_EXPORT = Duration.ofMinutes(10);
 
   /** Who may use a route. One that names a run also requires that they see it. */
   private enum Right {
@@ -62,12 +58,11 @@ public final class ResearcherRoutes {
 
   private final RunQueue queue;
   private final RunIntake intake;
-  private final AuditLog audit;
+  private final RequestLog requests;
   private final ResearcherAccess access;
   private final RunRoutes operator;
   private final Dashboard page;
   private final Uploads uploads;
-  private final Map<List<Object>, Instant> exports = new HashMap<>();
   private final List<Route> routes;
 
   public ResearcherRoutes(
@@ -80,7 +75,7 @@ public final class ResearcherRoutes {
       Dashboard page) {
     this.queue = queue;
     this.intake = intake;
-    this.audit = audit;
+    this.requests = audit.requests();
     this.access = new ResearcherAccess(store);
     this.operator = operator;
     this.page = page;
@@ -137,16 +132,28 @@ public final class ResearcherRoutes {
         response.json(HttpURLConnection.HTTP_OK, content);
       }
     } catch (ForbiddenException e) {
-      response.json(HttpURLConnection.HTTP_FORBIDDEN, Map.of("error", e.getMessage()));
+      refuse(who, request, response, HttpURLConnection.HTTP_FORBIDDEN, e);
     } catch (ConfigException | IllegalArgumentException e) {
-      response.json(HttpURLConnection.HTTP_BAD_REQUEST, Map.of("error", Problems.message(e)));
+      refuse(who, request, response, HttpURLConnection.HTTP_BAD_REQUEST, e);
     } catch (IOException | RuntimeException e) {
       if (queue.isClosed()) {
         // Without an answer, the request is repeated after the restart.
         throw e;
       }
-      response.json(HttpURLConnection.HTTP_CONFLICT, Map.of("error", Problems.message(e)));
+      refuse(who, request, response, HttpURLConnection.HTTP_CONFLICT, e);
     }
+  }
+
+  private void refuse(
+      Researcher who, RemoteRequest request, RemoteResponse response, int status, Exception why)
+      throws IOException {
+    requests.refused(
+        who.name(),
+        request.method() + " " + request.path(),
+        why instanceof ResearcherAccess.HiddenException
+            ? "the run is hidden from them"
+            : Problems.message(why));
+    response.json(status, Map.of("error", Problems.message(why)));
   }
 
   private Object route(Researcher who, RemoteRequest request, RemoteResponse response)
@@ -178,7 +185,7 @@ public final class ResearcherRoutes {
   }
 
   private Object read(Call call) throws IOException {
-    return operator.read(call.request.path().substring("/runs/".length()));
+    return operator.read(call.request.path().substring("/runs/".length()), call.who.name());
   }
 
   /** The page shows only the buttons that the researcher can use. */
@@ -199,9 +206,7 @@ public final class ResearcherRoutes {
     RunFiles files = new RunFiles(call.run);
     String name = call.path.group("name");
     files.require(name);
-    if (RunFiles.isResult(name)) {
-      recordDownload(call, name);
-    }
+    files.recordRead(name, call.who.name(), requests);
     files.send(
         name,
         Long.parseLong(call.path.group("offset")),
@@ -210,21 +215,11 @@ public final class ResearcherRoutes {
     return null;
   }
 
-  private synchronized void recordDownload(Call call, String name) throws IOException {
-    Instant now = Instant.now();
-    exports.values().removeIf(at -> at.plus(SAME_EXPORT).isBefore(now));
-    List<Object> export = List.of(call.who.name(), call.run.id(), name);
-    if (!exports.containsKey(export)) {
-      audit.record(call.who.name(), "downloaded", call.run.id(), name);
-      exports.put(export, now);
-    }
-  }
-
   private Object exported(Call call) throws IOException {
     record Export(String what) {}
     String what = Documents.decode("the request", call.request.body(), Export.class).what();
     Problems.require(String.valueOf(what).matches("[\\w ,.]{1,100}"), "unknown kind of export");
-    audit.record(call.who.name(), "exported", call.run.id(), what);
+    requests.exported(call.who.name(), call.run.id(), what);
     return Map.of();
   }
 
@@ -256,7 +251,7 @@ public final class ResearcherRoutes {
   }
 
   private Object delete(Call call) throws IOException {
-    queue.delete(call.run.id(), call.who.name());
+    operator.delete(call.run.id(), call.who.name());
     return Map.of("id", call.run.id());
   }
 }

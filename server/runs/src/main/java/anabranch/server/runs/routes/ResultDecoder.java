@@ -27,6 +27,9 @@ public final class ResultDecoder {
   /** The system property with the interpreter, which the package's launcher sets. */
   private static final String PYTHON = "anabranch.python";
 
+  /** Tells the package that nobody reads the result, so that the audit record gets no entry. */
+  private static final String DECODING = "_ANABRANCH_SERVER_DECODES";
+
   private static final Duration TIMEOUT = Duration.ofMinutes(5);
   private static final Duration RETRY = Duration.ofMinutes(1);
 
@@ -86,7 +89,7 @@ public final class ResultDecoder {
     String problem = "'%s -m anabranch run show %d' has failed".formatted(python, run.id());
     try {
       // The working directory is on Python's path, and this one has no modules.
-      Process process =
+      ProcessBuilder command =
           new ProcessBuilder(
                   python,
                   "-m",
@@ -98,8 +101,9 @@ public final class ResultDecoder {
                   store.folder().toAbsolutePath().getParent().toString())
               .directory(store.folder().toFile())
               .redirectErrorStream(true)
-              .redirectOutput(ProcessBuilder.Redirect.DISCARD)
-              .start();
+              .redirectOutput(ProcessBuilder.Redirect.DISCARD);
+      command.environment().put(DECODING, "1");
+      Process process = command.start();
       process.getOutputStream().close();
       if (!process.waitFor(TIMEOUT.toSeconds(), TimeUnit.SECONDS)) {
         process.destroyForcibly();

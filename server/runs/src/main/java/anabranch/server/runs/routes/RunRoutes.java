@@ -8,9 +8,11 @@ import anabranch.job.config.ConfigException;
 import anabranch.kafka.security.Logins;
 import anabranch.protocol.Internal;
 import anabranch.server.dashboard.RunSource;
+import anabranch.server.runs.admission.AuditedRuns;
 import anabranch.server.runs.admission.RunAdmission;
 import anabranch.server.runs.admission.RunIntake;
 import anabranch.server.runs.audit.AuditLog;
+import anabranch.server.runs.audit.RequestLog;
 import anabranch.server.runs.queue.RunQueue;
 import anabranch.server.runs.sites.SiteList;
 import anabranch.server.runs.store.Documents;
@@ -64,7 +66,8 @@ public final class RunRoutes implements RunSource {
   private final String token = Logins.newPassword();
   private final RunQueue queue;
   private final RunIntake intake;
-  private final AuditLog audit;
+  private final RequestLog requests;
+  private final AuditedRuns audited;
   private final RunStore store;
   private final SiteList sites;
   private final RunSummaries summaries;
@@ -78,7 +81,8 @@ public final class RunRoutes implements RunSource {
     this.decoder = new ResultDecoder(store);
     this.queue = queue;
     this.intake = intake;
-    this.audit = audit;
+    this.requests = audit.requests();
+    this.audited = new AuditedRuns(store, audit);
     this.store = store;
   }
 
@@ -121,7 +125,7 @@ public final class RunRoutes implements RunSource {
   @Override
   public void recordDownload(int id, String model, String researcher) throws IOException {
     String who = Objects.requireNonNullElse(researcher, Researcher.OPERATOR);
-    audit.record(who, "downloaded", id, model + ", from the dashboard");
+    requests.read(who, id, model + ", from the dashboard");
   }
 
   @Override
@@ -135,12 +139,18 @@ public final class RunRoutes implements RunSource {
 
   @Override
   public Answer answer(String route, HttpExchange request) {
+    return answer(route, request, Researcher.OPERATOR);
+  }
+
+  private Answer answer(String route, HttpExchange request, String who) {
     try {
       if (!request.getRequestMethod().equals("POST")) {
-        return new Answer(HttpURLConnection.HTTP_OK, Documents.encode(read(route)));
+        return new Answer(HttpURLConnection.HTTP_OK, Documents.encode(read(route, who)));
       }
       if (!isOperator(request)) {
-        return error(
+        return refuse(
+            RequestLog.ANONYMOUS,
+            request,
             HttpURLConnection.HTTP_FORBIDDEN,
             "this action requires the token in the server's folder");
       }
@@ -148,9 +158,9 @@ public final class RunRoutes implements RunSource {
           HttpURLConnection.HTTP_OK,
           Documents.encode(execute(route, request.getRequestBody().readNBytes(MAX_REQUEST_BYTES))));
     } catch (ConfigException | IllegalArgumentException e) {
-      return error(HttpURLConnection.HTTP_BAD_REQUEST, e.getMessage());
+      return refuse(who, request, HttpURLConnection.HTTP_BAD_REQUEST, Problems.message(e));
     } catch (IOException | RuntimeException e) {
-      return error(HttpURLConnection.HTTP_CONFLICT, Problems.message(e));
+      return refuse(who, request, HttpURLConnection.HTTP_CONFLICT, Problems.message(e));
     }
   }
 
@@ -162,7 +172,9 @@ public final class RunRoutes implements RunSource {
         shown.getBytes(StandardCharsets.UTF_8));
   }
 
-  private static Answer error(int status, String message) {
+  private Answer refuse(String who, HttpExchange request, int status, String message) {
+    requests.refused(
+        who, request.getRequestMethod() + " " + request.getRequestURI().getPath(), message);
     return new Answer(status, Documents.encode(Map.of("error", message)));
   }
 
@@ -194,9 +206,14 @@ public final class RunRoutes implements RunSource {
         Resumption how = Documents.decode("the request", body, Resumption.class);
         queue.resume(id, how.without(), how.savepoint(), null);
       }
-      default -> queue.delete(id, Researcher.OPERATOR);
+      default -> delete(id, Researcher.OPERATOR);
     }
     return Map.of("id", id);
+  }
+
+  public void delete(int id, String who) throws IOException {
+    audited.describe(id);
+    queue.delete(id, who);
   }
 
   /** The home page for somebody who sees only some runs and sites. */
@@ -211,7 +228,8 @@ public final class RunRoutes implements RunSource {
     return Map.of("runs", runs, "sites", rows, "sitesProblem", sites.problem());
   }
 
-  public Object read(String route) throws IOException {
+  /** Lists and summaries have at most a run's main score, and are not in the audit record. */
+  public Object read(String route, String who) throws IOException {
     if (route.equals("list")) {
       return Map.of("runs", store.all(warning -> {}).stream().map(RunSummaries::full).toList());
     }
@@ -228,7 +246,11 @@ public final class RunRoutes implements RunSource {
     Problems.require(curve.matches(), "not found");
     Run run = store.get(Integer.parseInt(curve.group(1)));
     if (curve.group(2).equals("result")) {
-      return decoder.resultOf(run);
+      Object result = decoder.resultOf(run);
+      if (result instanceof JsonNode) {
+        recordDownload(run.id(), Run.RESULT, who);
+      }
+      return result;
     }
     if (curve.group(2).equals("summary")) {
       return RunSummaries.full(run).putPOJO("models", run.models().keySet());
@@ -243,6 +265,9 @@ public final class RunRoutes implements RunSource {
       boolean isPartial = report.at("/plan/partialNetwork").asBoolean();
       report.retain("round", "outcome", "modelVersion", "metrics");
       rounds.add(isPartial ? report.put("partialNetwork", true) : report);
+    }
+    if (!rounds.isEmpty()) {
+      recordDownload(run.id(), "metrics", who);
     }
     return Map.of("rounds", rounds);
   }
