@@ -47,6 +47,9 @@ class Study(Consortium):
     def actions(self, run):
         return [(row["who"], row["action"]) for row in self.runs.audit_log() if row["run"] == run.id]
 
+    def changes(self, run):
+        return [each for each in self.actions(run) if each[1] not in ("downloaded", "refused")]
+
 
 @pytest.fixture(scope="module")
 def study(tmp_path_factory):
@@ -182,7 +185,7 @@ def test_a_request_needs_the_key_of_the_invitation(study):
         with pytest.raises(AnabranchError, match="does not answer"):
             channel.json(Request("POST", f"/runs/{run.id}/delete"), patience=2)
     study.of("alice").delete(run)
-    assert study.actions(run) == [("alice", "submitted"), ("alice", "deleted")]
+    assert study.changes(run) == [("alice", "submitted"), ("alice", "deleted")]
 
 
 def test_a_sites_invitation_and_a_researchers_are_not_interchangeable(study):
@@ -234,7 +237,10 @@ def test_limits_and_the_servers_settings_are_refused_before_a_run_exists(study):
         with pytest.raises(AnabranchError, match="exceeds your limit of 1 mb"):
             channel.call([Request("POST", f"/runs/upload/{name}/{offset}", bytes(400_000))
                           for offset in (0, 400_000, 800_000)])
-    assert study.runs.audit_log() == before
+    news = [row for row in study.runs.audit_log() if row not in before and row["action"] != "downloaded"]
+    assert {row["action"] for row in news} == {"refused"}
+    for reason in "is a setting of the server", "exceeds your limit of 1 mb":
+        assert any(row["who"] == "bob" and reason in row["detail"] for row in news)
 
     queued = [bob.submit(study.unapproved()) for _ in range(2)]
     with pytest.raises(AnabranchError, match="you have 2 unfinished or suspended runs"):
@@ -254,7 +260,7 @@ def test_a_site_accepts_only_the_researchers_that_it_names(study):
     with pytest.raises(AnabranchError, match="only the operator can name a savepoint"):
         dave.resume(run, savepoint="/etc")
     assert dave.wait(dave.resume(run, without=["west"]), PATIENCE).state == "finished"
-    assert study.actions(run) == [("dave", "submitted"), ("dave", "resumed")]
+    assert study.changes(run) == [("dave", "submitted"), ("dave", "resumed")]
 
 
 @pytest.mark.full

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.server.runs.audit;
 
+import anabranch.job.config.Secrets;
 import anabranch.protocol.Internal;
-import anabranch.server.runs.store.FlinkStatus;
 import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
@@ -101,8 +101,8 @@ public final class RequestLog {
   }
 
   private static String recordable(String text, int maxBytes) {
-    // Hiding shortens the text, so it comes first: a secret that is cut would not be recognized.
-    String hidden = TOKEN.matcher(FlinkStatus.withoutSecrets(text)).replaceAll("[hidden]");
+    // Hiding comes before the cut, because a part of a secret would not be recognized.
+    String hidden = TOKEN.matcher(Secrets.hideParameters(text)).replaceAll("[hidden]");
     return Abridged.text(hidden, maxBytes);
   }
 

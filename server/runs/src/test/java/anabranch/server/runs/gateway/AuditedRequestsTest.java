@@ -120,7 +120,7 @@ class AuditedRequestsTest {
     serve("sums-1");
     server.browse(server.linkToken(), "POST /runs/" + server.folderToken());
     server.ask(ALICE, "GET /runs?token=sesame");
-    server.ask(ALICE, "GET /password=sesame");
+    server.ask(ALICE, "GET /rule(api-token=sesame)");
 
     assertThat(server.entries("refused")).hasSize(3);
     assertThat(Files.readString(server.file))
