@@ -7,6 +7,7 @@ import anabranch.job.config.ConfigException;
 import anabranch.job.config.FederationConfig;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.Contribution;
+import anabranch.protocol.message.Marker;
 import anabranch.protocol.message.RoundReport;
 import anabranch.protocol.message.RoundReport.PlanSummary;
 import java.io.PrintWriter;
@@ -132,12 +133,11 @@ final class RoundsCommand implements Callable<Integer> {
         head = plans.poll(Duration.ZERO).stream().reduce(head, (older, newer) -> newer);
         List<RoundReport> news = reader.poll(Duration.ofSeconds(1));
         news.forEach(report -> show(report, reports, out));
-        // Reports come with their announcement, or a moment behind it. Only the reason tells
-        // a pause after failed rounds from an operator's: the job announces both as PAUSED.
+        // Reports come with their announcement, or a moment behind it.
         if (news.isEmpty()
             && head != null
             && (head.state() == Announcement.State.FINISHED
-                || head.stateReason().contains("failed in a row"))) {
+                || Marker.FAILED_ROUNDS.isIn(head.stateReason()))) {
           out.printf("%s: %s%n", head.state(), head.stateReason());
           return head.state() == Announcement.State.FINISHED ? 0 : 1;
         }
