@@ -19,7 +19,7 @@ import javax.net.ssl.SSLContext;
 
 /** Sends requests to one address, with its login. It follows no redirect. */
 final class FlinkConnection {
-  private static final Duration CONNECT_PATIENCE = Duration.ofSeconds(5);
+  private static final Duration CONNECT_PATIENCE = Duration.ofSeconds(20);
   private static final int MAX_PORT = 65_535;
 
   /** No name is looked up, because it could resolve differently for the next request. */

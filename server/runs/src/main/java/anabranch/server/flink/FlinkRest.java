@@ -29,7 +29,7 @@ import org.slf4j.LoggerFactory;
 public final class FlinkRest {
 
   private static final Logger LOG = LoggerFactory.getLogger(FlinkRest.class);
-  private static final Duration PATIENCE = Duration.ofSeconds(20);
+  private static final Duration PATIENCE = Duration.ofMinutes(1);
 
   /** An upload, and the answer to a submission, which waits for the job's main method. */
   private static final Duration LONG_PATIENCE = Duration.ofMinutes(3);
