@@ -25,6 +25,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.TreeMap;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.regex.Pattern;
 import org.apache.flink.util.FileUtils;
 
@@ -34,9 +35,16 @@ import org.apache.flink.util.FileUtils;
  *
  * @param checkpointRoot below which each run has a directory
  * @param plugins jars that are uploaded with the job jar
+ * @param unanswered by a run's uid, the job id of a submission that Flink may still be working on.
+ *     The next attempt repeats it, so that Flink accepts only one of the two
  */
 @Internal
-public record ClusterJobs(FlinkRest flink, Path jar, String checkpointRoot, List<Path> plugins)
+public record ClusterJobs(
+    FlinkRest flink,
+    Path jar,
+    String checkpointRoot,
+    List<Path> plugins,
+    Map<String, String> unanswered)
     implements RunJobs {
   private static final Duration CANCEL_PATIENCE = Duration.ofMinutes(1);
   private static final Duration SLOT_PATIENCE = Duration.ofSeconds(10);
@@ -44,7 +52,11 @@ public record ClusterJobs(FlinkRest flink, Path jar, String checkpointRoot, List
   /** A submission that fails with one of these may succeed later. */
   private static final Pattern OUTAGE =
       Pattern.compile(
-          "\\b(Timeout|SocketTimeout|Connect|Disconnect|UnknownHost|NoRouteToHost|NoResourceAvailable)Exception\\b");
+          "\\b(Timeout|SocketTimeout|Connect|Disconnect|UnknownHost|NoRouteToHost|NoResourceAvailable|DuplicateJobSubmission)Exception\\b");
+
+  public ClusterJobs(FlinkRest flink, Path jar, String checkpointRoot, List<Path> plugins) {
+    this(flink, jar, checkpointRoot, plugins, new ConcurrentHashMap<>());
+  }
 
   @Override
   public Job start(Map<String, String> settings, Owner run, boolean hasBegun)
@@ -151,15 +163,19 @@ public record ClusterJobs(FlinkRest flink, Path jar, String checkpointRoot, List
     RunSettings.lines(resolved).forEach(line -> all.add("--set=" + line));
     all.add("--set=checkpoint.dir=" + directory(run) + "/checkpoints");
     Map<String, Object> body = new HashMap<>();
-    body.put("jobId", new OwnJobs(flink, run).newId());
+    body.put(
+        "jobId", unanswered.computeIfAbsent(run.uid(), uid -> new OwnJobs(flink, run).newId()));
     checkpoint.ifPresent(path -> body.put("savepointPath", path));
     String uploaded;
     try (JobBundle bundle = JobBundle.of(jar, plugins)) {
       uploaded = flink.upload(bundle.path());
     }
     try {
-      return flink.run(uploaded, Main.class.getName(), all, body);
+      String job = flink.run(uploaded, Main.class.getName(), all, body);
+      unanswered.remove(run.uid());
+      return job;
     } catch (FlinkRest.RefusedException e) {
+      unanswered.remove(run.uid());
       FlinkRest.RefusedException refusal = e.without(new Secrets(login));
       if (e.isBadRequest() && !OUTAGE.matcher(e.trace()).find()) {
         throw new IllegalStateException(refusal.getMessage(), refusal);
@@ -171,7 +187,9 @@ public record ClusterJobs(FlinkRest flink, Path jar, String checkpointRoot, List
   }
 
   private Optional<String> newestJob(Owner run) throws IOException {
-    return new OwnJobs(flink, run).newest(mounted(run));
+    Optional<String> job = new OwnJobs(flink, run).newest(mounted(run));
+    job.ifPresent(id -> unanswered.remove(run.uid(), id));
+    return job;
   }
 
   private String stateOf(String job) throws IOException {

@@ -49,6 +49,7 @@ class SharedFlinkTest {
   private HttpServer flink;
   private ClusterJobs cluster;
   private Run run;
+  private volatile boolean proxyTimesOut;
 
   @BeforeEach
   void start() throws IOException {
@@ -82,6 +83,11 @@ class SharedFlinkTest {
     } else if (path.endsWith("/run")) {
       JsonNode submission = Documents.JSON.readTree(body);
       submissions.add(submission);
+      if (proxyTimesOut) {
+        request.sendResponseHeaders(504, -1);
+        request.close();
+        return;
+      }
       String id = submission.path("jobId").asText(new JobID().toHexString());
       answer = Map.of("jobid", add(id, "RUNNING", OUR_BROKERS, -submissions.size()));
     }
@@ -163,6 +169,21 @@ class SharedFlinkTest {
     cluster.cancel(owner());
     cluster.cancel(owner());
     assertThat(running()).containsExactlyInAnyOrderElementsOf(others);
+  }
+
+  @Test
+  void unansweredSubmissionIsRepeatedUnderItsIdSoThatFlinkRunsOnlyOne() throws Exception {
+    giveSlot();
+    proxyTimesOut = true;
+    assertThatThrownBy(() -> startJob(false)).hasMessageContaining("answers 504");
+    assertThatThrownBy(() -> startJob(false)).hasMessageContaining("answers 504");
+    String id = submissions.get(0).path("jobId").asText();
+    assertThat(submissions.get(1).path("jobId").asText()).isEqualTo(id);
+
+    proxyTimesOut = false;
+    add(id, "CANCELED", OUR_BROKERS, 5);
+    startJob(true);
+    assertThat(running()).hasSize(1).doesNotContain(id);
   }
 
   @Test
