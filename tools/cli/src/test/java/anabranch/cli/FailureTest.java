@@ -33,6 +33,16 @@ class FailureTest {
   }
 
   @Test
+  void plainExceptionThatKafkaHasThrownIsAWrapperToo() {
+    Exception wrapper = new RuntimeException("Fatal error", new IOException("disk full"));
+    wrapper.setStackTrace(
+        new StackTraceElement[] {new StackTraceElement("kafka.server.A", "start", null, 1)});
+
+    assertThat(printed(new IOException("no broker: Fatal error", wrapper)))
+        .isEqualTo("anabranch: no broker: Fatal error (IOException: disk full)");
+  }
+
+  @Test
   void ownExplanationIsPrintedAsItIs() {
     assertThat(printed(new IOException("2 errors\n  a\n  b", new IOException("Zq7"))))
         .isEqualTo("anabranch: 2 errors\n  a\n  b");

@@ -13,6 +13,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 
 /**
  * Finds what has gone wrong below the wrappers of Flink and Kafka. Every text that it returns is
@@ -28,7 +29,8 @@ public final class RootCause {
   private static final Pattern LIBRARY =
       Pattern.compile("(org\\.apache\\.(flink|kafka)|kafka|java\\.util\\.concurrent)\\..*");
   private static final Pattern LOGIN =
-      Pattern.compile("(?i)(?<=://)[^/\\s]+(?=@)|(?<=authorization[:=] ?(bearer|basic) )\\S+");
+      Pattern.compile(
+          "(?i)((?<=https?://)|(?<=://)[^/\\s:]*:)[^/\\s]+(?=@)|(?<=authorization[:=] ?(bearer|basic) )\\S+");
 
   private RootCause() {}
 
@@ -54,8 +56,15 @@ public final class RootCause {
     List<Throwable> chain = chain(failure);
     String message = Objects.toString(failure.getMessage(), "");
     return chain.subList(0, chain.size() - 1).stream()
-        .filter(each -> LIBRARY.matcher(each.getClass().getName()).matches())
+        .filter(RootCause::isOfLibrary)
         .anyMatch(each -> each == failure || message.contains(String.valueOf(each.getMessage())));
+  }
+
+  private static boolean isOfLibrary(Throwable failure) {
+    Stream<String> thrower =
+        Stream.of(failure.getStackTrace()).limit(1).map(StackTraceElement::getClassName);
+    return Stream.concat(Stream.of(failure.getClass().getName()), thrower)
+        .anyMatch(LIBRARY.asMatchPredicate());
   }
 
   /** Ends with the first explanation, and before a parser's error, which may quote a file. */

@@ -72,6 +72,12 @@ class JobFailureTest {
   }
 
   @Test
+  void keepsAnAddressThatHasNoLogin() {
+    assertThat(of(wrapped(new IOException("abfs://data@account/a"))).message())
+        .contains("abfs://data@account/a");
+  }
+
+  @Test
   void doesNotQuoteWhatAParserHasRead() {
     Throwable parser = catchThrowable(() -> Documents.JSON.readTree("{\"key\": Zq7}"));
 
