@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+from anabranch._runs.audit_record import record_read
 from anabranch._runs.client import Runs
 from anabranch._runs.manager import Manager
 from anabranch._runs.run import ENDED
@@ -22,4 +23,6 @@ def invitation_to(name: str, state: str | None) -> Invitation:
     if run.effective_settings.get("kafka.keep-updates") == "false":
         raise AnabranchError(f"run {run.id} deletes its updates after each round: to audit a run, submit it "
                              "with --set kafka.keep-updates=true")
-    return Manager(run.folder.parent).invitation(run.federation)
+    invitation = Manager(run.folder.parent).invitation(run.federation)
+    record_read(run.folder, run.id, "its topics, for an audit")
+    return invitation
