@@ -144,7 +144,7 @@ class Submission:
         own |= settings_of_analysis(settings)
         features = self._features("analysis", own)
         features.require_sums("an analysis")
-        analysis = versions.agreed(analysis, features.lacking(versions.FEATURE))
+        analysis = versions.agreed(analysis, *map(features.lacking, versions.FEATURES))
         if app:  # the operator needs it to run on an empty table
             with generator_of(app.archive, extra_of(own)) as analyze:
                 kinds.start(analysis, Rows.empty(analysis), NO_LIMITS, analyze)
