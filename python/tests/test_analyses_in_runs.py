@@ -158,7 +158,7 @@ def test_sites_refuse_what_they_have_not_permitted_and_the_rest_can_go_on(study)
 
     analysis = GLM | {"terms": ["age", "tiny", "huge"], "categories": {}}
     run = study.ended(study.runs.submit_analysis(analysis))
-    assert "clinic (failed, this site has fewer than 12 complete rows" in run.reason
+    assert run.phase == "refused" and "clinic (this site has fewer than 12 complete rows" in run.reason
     study.runs.resume(run, without="clinic")
     study.until(lambda: study.runs.show(run).state == "finished")
     rest = {site: file for site, file in files(study).items() if site != "clinic"}

@@ -62,7 +62,7 @@ def test_an_idle_server_warms_up_and_leaves_nothing_behind(study):
 
 def test_single_run_commands_steer_a_submitted_run(study, tmp_path):
     run = held_by_west(study, "--set", "kafka.keep-updates=true", "--set", "round.limit=50")
-    assert "resume --run" in operator(study, "pause", "--run", run)
+    assert re.search(rf"resume (--run )?{run}", operator(study, "pause", "--run", run))
     assert "add --run ID" in operator(study, "pause", status=1)
     (study.home("west") / "go").touch()
     study.until(lambda: len(study.runs.show(run).reports()) == 2)
@@ -119,7 +119,7 @@ def test_a_declined_run_is_suspended_and_survives_pruning(study):
     run = held_by_west(study)
     study.command("west", "site", "decline", run, "--reason", "the ethics vote is pending")
     assert "the site has declined this run: the ethics vote is pending" in study.ended(run).reason
-    assert "is suspended" in operator(study, "pause", "--run", run, status=1)
+    assert re.search("suspended|refused", operator(study, "pause", "--run", run, status=1))
 
     study.until(lambda: status_of(study, "north")["runs"][-1]["state"] == "suspended")
     for site in SITES:

@@ -58,8 +58,8 @@ def test_commands_return_when_too_many_sites_refuse(study):
     run = study.runs.submit_statistics("table", ["dose"])
     study.until(lambda: all(site["state"] == "refused" for site in study.runs.show(run).sites.values())
                 or study.runs.show(run).ended_at)
-    assert "too many sites have refused" in study.runs.wait(run, 60).reason
-    with pytest.raises(anabranch.AnabranchError, match="refused, statistics.table in .* lacks dose"):
+    assert study.runs.wait(run, 60).phase == "refused"
+    with pytest.raises(anabranch.AnabranchError, match="refused.*statistics.table in .* lacks dose"):
         study.runs.statistics(run)
     printed = study.command("operator", "run", "statistics", "table", "--numeric=dose", "--sites=east",
                             status=1)
@@ -71,11 +71,11 @@ def test_a_running_run_that_a_site_refuses_keeps_its_progress(study):
     run = hold(study, study.app, MOMENTUM)
     study.command("west", "site", "reject", study.code)
     printed = study.command("operator", "run", "show", run.id, "--wait", status=1)
-    assert printed.count("west (refused, the site has rejected the code)") == 1, printed
-    assert f"anabranch run resume {run.id}" in printed
+    assert printed.count("west (the site has rejected the code)") == 1, printed
+    assert f"run {run.id} refused: " in printed and "anabranch run resume" not in printed
     release(study)
-    # While the cause remains, the run is suspended again.
-    assert "too many sites have refused" in study.ended(study.runs.resume(run)).reason
+    # While the cause remains, the run is refused again.
+    assert study.ended(study.runs.resume(run)).phase == "refused"
 
     study.command("west", "site", "approve", study.code)
     study.command("operator", "run", "resume", run.id, "--wait")
