@@ -61,6 +61,7 @@ def check(page, study):
         page.screenshot(path=sys.argv[1], full_page=True)
 
     check_list(page, study)
+    check_phases(page, address, study)
     check_run_pages(page, address, study)
     page.goto(address)
     select(8, 9)
@@ -92,8 +93,12 @@ def check_list(page, study):
         scores[run] = [(run * 7 + 331 * i) % 1009 / 1009 for i in range(len(reports))]
         (draft := store / "draft").mkdir()
         (draft / "run.json").write_text(json.dumps({**fixed, "id": run}))
+        score = {"metric": "heldOutScore", "lowerIsBetter": False,
+                 "best": {"value": max(scores[run]), "version": 0},
+                 "last": {"value": scores[run][-1], "version": 3}}
+        tags = {"fold": str(run % 4), MARKUP: ""}
         (draft / "status.json").write_text(json.dumps(
-            {**status, "name": f"{MARKUP} {run}", "tags": {"fold": str(run % 4), MARKUP: ""}}))
+            {**status, "name": f"{MARKUP} {run}", "tags": tags, "score": score}))
         (draft / "reports.jsonl").write_text("".join(
             json.dumps({**report, "plan": None, "metrics": {"heldOutScore": score}}) + "\n"
             for report, score in zip(reports, scores[run], strict=True)))
@@ -125,6 +130,44 @@ def check_list(page, study):
     fits_a_phone(page)
     assert page.locator("img").count() == 0
     for run in scores:
+        shutil.rmtree(store / str(run))
+
+
+def check_phases(page, address, study):
+    """A refused run is not held up, unlike a suspended one. A score of the sites' models has no version."""
+    store, cause, remedy = study.runs.show(8).folder.parent, "a ward has too few rows", f"merge {MARKUP}"
+    fixed, status = (json.loads((store / "8" / name).read_text()) for name in ("run.json", "status.json"))
+    kept = {"state": "FAILED", "outcome": "FAILED", "resumableUntil": "2099-01-01T00:00:00Z"}
+    value = {"value": 0.625, "version": None}
+    changes = {
+        20: {**kept, "phase": "refused", "reasonCode": "refused", "reason": f"north ({cause})",
+             "remedy": remedy, "sites": {"north": {"state": "refused", "detail": f"{cause}: {remedy}"}}},
+        21: {**kept, "phase": "suspended", "reasonCode": "sites-lost", "reason": "only north (KeyError)",
+             "sites": {"north": {"state": "failed", "detail": "KeyError"}}},
+        22: {"score": {"metric": "f1", "lowerIsBetter": False, "best": value, "last": value}}}
+    for run, change in changes.items():
+        draft = shutil.copytree(store / "8", store / "draft")
+        (draft / "run.json").write_text(json.dumps({**fixed, "id": run}))
+        (draft / "status.json").write_text(json.dumps(status | change))
+        draft.rename(store / str(run))
+    page.goto(address.replace("#", "runs#"))
+    scored, _, refused = (page.locator("#list tbody tr").nth(index).locator("td") for index in range(3))
+    expect(scored.nth(4)).to_have_text("0.625f1")
+    expect(refused.nth(2)).to_have_text("refused")
+    expect(refused.last).to_have_text(f"{remedy}; cause: north ({cause})")
+    expect(page.locator("#waiting li > *")).to_have_text(
+        ["Run 21", "suspended: too few sites are left", "northfailed, KeyError"])
+    if sys.argv[1:]:
+        page.screenshot(path=pathlib.Path(sys.argv[1]).with_stem("phases"), full_page=True)
+    page.goto(address.replace("#", "run/20/#"))
+    expect(page.locator("#state")).to_have_text("refused")
+    expect(page.locator("#reason")).to_have_text(f"{remedy}; cause: north ({cause})")
+    for button in "Resume", "Stop":
+        expect(page.get_by_role("button", name=button)).to_be_enabled()
+    assert page.locator("img").count() == 0
+    if sys.argv[1:]:
+        page.screenshot(path=pathlib.Path(sys.argv[1]).with_stem("refused"), full_page=True)
+    for run in changes:
         shutil.rmtree(store / str(run))
 
 
