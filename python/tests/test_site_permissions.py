@@ -7,6 +7,7 @@ import json
 import pathlib
 import re
 import shutil
+import tarfile
 
 import pytest
 from test_site_rules import glm, permission, query
@@ -357,3 +358,27 @@ def test_the_comments_of_the_template_are_valid_settings(tmp_path):
     (tmp_path / "site.yaml").write_text(re.sub("^# (?!To )", "", scaffold.SITE_CONFIG, flags=re.MULTILINE))
     config = SiteConfig.read(tmp_path / "site.yaml")
     assert config.analyses_need_approval and [each.name for each in config.permissions] == ["pilot"]
+
+
+def test_the_questions_and_approvals_of_format_1_open(hospital):
+    shutil.copytree(FIXTURES / "site-questions-1/site-state", hospital.site.folder.path, dirs_exist_ok=True)
+    hospital.configure(permission(), permission("other", datasets="[labs]", **TRAINS),
+                       more="analyses_need_approval: true")
+    printed = hospital.command("status")
+    for text in "categories of sex: F, M", "then: alice, board", "permission sepsis", "permission pilot":
+        assert text in printed
+    approved, trained = hospital.command("review").split("Run ")[1:]
+    assert approved.rstrip().endswith("permitted") and "no longer covers it" in trained
+
+
+@pytest.mark.parametrize("release, questions", [("ce4a6585", []), ("fd2abbff", ["boosting"])])
+def test_the_status_of_an_earlier_release_has_its_questions(hospital, release, questions):
+    with tarfile.open(FIXTURES / release / "study.tar.xz") as archive:
+        for member in archive:
+            if member.isfile() and (name := member.name.partition("north/site-state/")[2]):
+                (file := hospital.site.folder.path / name).parent.mkdir(parents=True, exist_ok=True)
+                file.write_bytes(archive.extractfile(member).read())
+    answers = [each for run in hospital.status()["runs"] for each in run["answers"]]
+    assert [each["question"]["kind"] for each in answers] == questions
+    assert hospital.command("status").count("without a named permission") == len(questions)
+    assert "Run 2" in hospital.command("review")
