@@ -9,6 +9,7 @@ from anabranch._analysis.definition import Analysis
 from anabranch._analysis.limits import Limits
 from anabranch._analysis.reports import report
 from anabranch._analysis.results import result_from
+from anabranch._analysis.rows import Rows
 from anabranch.privacy import exact_sums, masks
 
 pd = pytest.importorskip("pandas")
@@ -75,3 +76,18 @@ def fitted(sites, given, limits=None, analyze=None):
     result = result_from(report(defined(given), outcome, list(sites)))
     result.sums = sums
     return result
+
+
+def checked(rows, given, limits):
+    """Runs the sites up to the first sum with values. Returns the earlier sums by their names."""
+    analysis, sums = defined(given), []
+    own = limits if isinstance(limits, list) else [limits] * len(rows)
+    steps = [kinds.start(analysis, Rows({name: np.asarray(site[name], float) for name in analysis.columns}),
+                         each) for site, each in zip(rows, own, strict=True)]
+    while steps[0].request.about != "sums and sums of squares":
+        assert steps[0].outcome is None, steps[0].outcome
+        sums.append(steps[0].request.about)
+        total = added([each.request for each in steps])
+        for each in steps:
+            each.take(total)
+    return sums

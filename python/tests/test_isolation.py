@@ -5,11 +5,14 @@ import itertools
 
 import numpy as np
 import pytest
+from analysis_sites import checked
 from tiers import size
 
 from anabranch._analysis import residues
 from anabranch._analysis.disclosure import column_of
 from anabranch._analysis.isolation import isolated
+from anabranch._analysis.limits import Limits
+from anabranch._base.shareable import RefusalError
 
 
 def search(matrix, least):
@@ -61,3 +64,20 @@ def test_residues_keep_the_relations_of_decimals():
     left, right = residues.secret(3, 9000), residues.secret(9000, 2)
     exact = left.astype(object) @ right.astype(object) % residues.PRIME
     assert residues.product(left, right).tolist() == exact.tolist()
+
+
+def test_the_search_of_several_sites_agrees_with_brute_force_on_their_pooled_rows():
+    """Every site has so few rows that it has small groups of its own."""
+    outcomes = []
+    for seed in range(size(12, full=600)):
+        random = np.random.default_rng([1, seed])
+        matrix = (random.random((22, 3)) < random.uniform(0.2, 0.5, 3)) * random.choice([1, 10], 3)
+        matrix = np.column_stack([matrix + random.integers(2, size=3), random.normal(size=22)])
+        sites = [dict(zip("abcy", rows.T, strict=True)) for rows in np.split(matrix, [12, 18])]
+        try:
+            is_refused = not checked(sites, {"kind": "glm", "family": "gaussian", "outcome": "y",
+                                             "terms": list("abc")}, Limits())
+        except RefusalError:
+            is_refused = True
+        outcomes.append((has_group(matrix, 5), is_refused))
+    assert set(outcomes) == {(False, False), (True, True)}

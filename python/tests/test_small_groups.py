@@ -5,36 +5,19 @@ import re
 
 import numpy as np
 import pytest
-from analysis_sites import added, defined, fitted, pd, tables
+from analysis_sites import added, checked, defined, fitted, pd, tables
 from tiers import size
 
 from anabranch._analysis import kinds, residues
 from anabranch._analysis.limits import RELEASED, Limits
-from anabranch._analysis.rows import Rows
 from anabranch._base.shareable import RefusalError
 
 MASKED, PLAIN = Limits(), Limits(is_masked=False)
-VALUES = "sums and sums of squares"  # the first sum that has the rows' values
 GLM = {"kind": "glm", "family": "gaussian", "outcome": "stay", "terms": ["age", "sex"]}
 COX = {"kind": "cox", "time": "days", "event": "died", "terms": ["age", "sex"]}
 SHARED = COX | {"baseline": "shared", "times": {"every": 10, "until": 2000}}
 TREES = {"kind": "boosting", "objective": "reg:squarederror", "outcome": "stay", "terms": ["age"],
          "num_boost_round": 1}
-
-
-def checked(rows, given, limits):
-    """Runs the sites up to the first sum with values. Returns the earlier sums by their names."""
-    analysis, sums = defined(given), []
-    own = limits if isinstance(limits, list) else [limits] * len(rows)
-    steps = [kinds.start(analysis, Rows({name: np.asarray(site[name], float) for name in analysis.columns}),
-                         each) for site, each in zip(rows, own, strict=True)]
-    while steps[0].request.about != VALUES:
-        assert steps[0].outcome is None, steps[0].outcome
-        sums.append(steps[0].request.about)
-        total = added([each.request for each in steps])
-        for each in steps:
-            each.take(total)
-    return sums
 
 
 def hospitals(sizes=(200, 120, 80), **changes):
