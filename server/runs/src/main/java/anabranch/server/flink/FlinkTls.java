@@ -101,9 +101,12 @@ final class FlinkTls {
               default -> key.getAlgorithm();
             });
     signature.initSign(key);
+    byte[] sample = certificate.getEncoded();
+    signature.update(sample);
     byte[] signed = signature.sign();
     try {
       signature.initVerify(certificate.getPublicKey());
+      signature.update(sample);
       return signature.verify(signed);
     } catch (InvalidKeyException | SignatureException e) {
       return false;

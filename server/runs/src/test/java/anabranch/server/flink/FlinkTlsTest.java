@@ -12,16 +12,27 @@ import com.sun.net.httpserver.HttpsConfigurator;
 import com.sun.net.httpserver.HttpsParameters;
 import com.sun.net.httpserver.HttpsServer;
 import java.io.IOException;
+import java.io.StringWriter;
+import java.math.BigInteger;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.security.KeyPair;
+import java.security.KeyPairGenerator;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.Base64;
+import java.util.Date;
 import java.util.List;
 import javax.net.ssl.SSLParameters;
+import org.bouncycastle.asn1.x500.X500Name;
+import org.bouncycastle.cert.jcajce.JcaX509v3CertificateBuilder;
+import org.bouncycastle.openssl.jcajce.JcaPEMWriter;
+import org.bouncycastle.operator.jcajce.JcaContentSignerBuilder;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 class FlinkTlsTest {
   private static final CertificateAuthority CA = CertificateAuthority.create();
@@ -44,17 +55,24 @@ class FlinkTlsTest {
     return Files.writeString(Files.createTempFile(folder, "", ".pem"), content);
   }
 
-  private void serve(Issued own, boolean isMutual) throws IOException {
+  /**
+   * @param clients the certificates that it trusts, or null if it asks for none
+   */
+  private void serve(Issued own, String clients) throws IOException {
     var files =
         new FlinkAccess(
-            write(CA.certificate()), write(own.certificate()), write(own.key()), null, null);
+            clients == null ? null : write(clients),
+            write(own.certificate()),
+            write(own.key()),
+            null,
+            null);
     HttpsServer https = HttpsServer.create();
     https.setHttpsConfigurator(
         new HttpsConfigurator(new FlinkTls(files).context()) {
           @Override
           public void configure(HttpsParameters connection) {
             SSLParameters parameters = getSSLContext().getDefaultSSLParameters();
-            parameters.setNeedClientAuth(isMutual);
+            parameters.setNeedClientAuth(clients != null);
             connection.setSSLParameters(parameters);
           }
         });
@@ -79,7 +97,7 @@ class FlinkTlsTest {
 
   @Test
   void privateCaIsReadAsPeopleSaveIt() throws IOException {
-    serve(issue(CA, "127.0.0.1"), false);
+    serve(issue(CA, "127.0.0.1"), null);
     String pem = CA.certificate();
     String bundle = OTHER.certificate().strip() + "\ufeff" + pem;
     for (byte[] saved :
@@ -95,7 +113,7 @@ class FlinkTlsTest {
 
   @Test
   void untrustedServerIsTrustedOnceTheFileHasItsCa() throws IOException {
-    serve(issue(CA, "127.0.0.1"), false);
+    serve(issue(CA, "127.0.0.1"), null);
     Path ca = write(OTHER.certificate());
     FlinkRest rest = client(ca, null, null);
 
@@ -108,21 +126,21 @@ class FlinkTlsTest {
 
   @Test
   void hostNameIsVerified() throws IOException {
-    serve(issue(CA, "flink.invalid"), false);
+    serve(issue(CA, "flink.invalid"), null);
 
     assertFails(client(write(CA.certificate()), null, null), "is not trusted", "host name");
   }
 
   @Test
   void expiredCertificateIsCalledExpired() throws IOException {
-    serve(CA.issue(List.of("127.0.0.1"), Instant.now().minus(MONTH), Duration.ofDays(1)), false);
+    serve(CA.issue(List.of("127.0.0.1"), Instant.now().minus(MONTH), Duration.ofDays(1)), null);
 
     assertFails(client(write(CA.certificate()), null, null), "expired", "renew");
   }
 
   @Test
   void clientShowsItsCertificate() throws IOException {
-    serve(issue(CA, "127.0.0.1"), true);
+    serve(issue(CA, "127.0.0.1"), CA.certificate());
     Path ca = write(CA.certificate());
     Issued own = issue(CA, "manager");
     Issued stranger = issue(OTHER, "manager");
@@ -133,9 +151,29 @@ class FlinkTlsTest {
     assertFails(client(ca, write(stranger.certificate() + stranger.key()), null), "--flink-cert");
   }
 
+  /** RSA keys are written as PKCS#1, and the others as PKCS#8. */
+  @ParameterizedTest
+  @CsvSource({"RSA, SHA256withRSA", "Ed25519, Ed25519"})
+  void selfSignedKeyOfAnotherTypeIsUsed(String type, String signature) throws Exception {
+    KeyPair pair = KeyPairGenerator.getInstance(type).generateKeyPair();
+    X500Name name = new X500Name("CN=manager");
+    Date until = Date.from(Instant.now().plus(MONTH));
+    StringWriter pem = new StringWriter();
+    try (JcaPEMWriter writer = new JcaPEMWriter(pem)) {
+      writer.writeObject(pair.getPrivate());
+      writer.writeObject(
+          new JcaX509v3CertificateBuilder(
+                  name, BigInteger.ONE, new Date(0), until, name, pair.getPublic())
+              .build(new JcaContentSignerBuilder(signature).build(pair.getPrivate())));
+    }
+    serve(issue(CA, "127.0.0.1"), pem.toString());
+
+    assertAnswered(client(write(CA.certificate()), write(pem.toString()), null));
+  }
+
   @Test
   void unusableFileIsNamedByItsOption() throws IOException {
-    serve(issue(CA, "127.0.0.1"), false);
+    serve(issue(CA, "127.0.0.1"), null);
     Path own = write(issue(CA, "manager").certificate());
     String cut = CA.certificate().substring(0, 200);
 
