@@ -14,7 +14,7 @@ from anabranch._runs import analyses
 from anabranch._runs.run import Run, explanation
 from anabranch._runs.scores import SCORES, metrics_of
 from anabranch._runs.weights import open_safetensors
-from anabranch._totals import layout_sums, outcomes, pooled_scores, sum_log
+from anabranch._totals import layout_sums, limit_notes, outcomes, pooled_scores, sum_log
 from anabranch._totals.digits import CONTRIBUTORS, FEWEST_MASKED, Layout, Totals
 from anabranch._totals.exchange import TENSOR
 from anabranch._totals.query import Query
@@ -79,8 +79,7 @@ def _of_totals(run: Run, task: str) -> Document:
 
 def _barely_masked(run: Run, result: Document, totals: list[Totals]) -> list[str]:
     """The job counts a site that withholds its values among those that hide each other."""
-    columns = [repr(each["column"]) for each in result.get("columns", ())
-               if 0 < len(set(result["sites"]) - set(each.get("withheld", ()))) < FEWEST_MASKED]
+    columns = limit_notes.barely_masked(result)
     if columns or any(0 < each[CONTRIBUTORS][0] < FEWEST_MASKED for each in totals):
         return [f"fewer than {FEWEST_MASKED} sites sent {', '.join(columns) or 'totals'} in run {run.id}, so "
                 "secure aggregation has not hidden their values"]
