@@ -201,7 +201,7 @@ def test_every_stored_run_gets_a_report_and_an_audit_entry(tmp_path, run):
     runs = anabranch.Runs(shutil.copytree(FIXTURES / "runs-1", tmp_path / "state"))
     runs.export(run, tmp_path / "out")
     assert f"<h1>Run {run}: " in (tmp_path / "out/report.html").read_text("utf-8")
-    entry, = runs.audit_log()
+    entry, = [row for row in runs.audit_log() if row["action"] != "downloaded"]
     assert (entry["action"], entry["run"], entry["detail"]) == ("exported", run, "folder")
 
 
@@ -210,7 +210,7 @@ def test_the_audit_record_continues_after_a_line_that_a_crash_has_cut(tmp_path):
     (state / "run-store/audit.jsonl").write_bytes('{"format":1,"who":"ü'.encode()[:-1])
     runs.export(8, tmp_path / "model.safetensors", version="best")
     with pytest.warns(AnabranchWarning, match="line 1 of"):
-        assert [row["detail"] for row in runs.audit_log()] == ["best model"]
+        assert [row["detail"] for row in runs.audit_log()] == ["best.safetensors", "best model"]
 
 
 def test_a_sites_weights_become_an_equal_safetensors_file(tmp_path):

@@ -22,6 +22,7 @@ from anabranch._commands.totals_options import (
     print_statistics,
 )
 from anabranch._runs import comparison
+from anabranch._runs.audit_rows import printed_rows
 from anabranch._runs.client import VARIABLE, Runs
 from anabranch._runs.manager import is_serving
 from anabranch._runs.remote_dashboard import RemoteDashboard
@@ -114,7 +115,7 @@ def _parser() -> argparse.ArgumentParser:
     dashboard = add(_dashboard, "open the server's dashboard on a researcher's machine, until Ctrl-C",
                     takes_run=False, prints=False)
     dashboard.add_argument("--port", type=int, default=0, help="the port on localhost (default: a free one)")
-    add(_audit_log, "list who has submitted, stopped, exported, deleted, invited and revoked what",
+    add(_audit_log, "list who has asked for what, who has read each result, and what was refused",
         takes_run=False)
     return root
 
@@ -257,7 +258,7 @@ def _dashboard(runs: Runs, given: Given) -> None:
 
 
 def _audit_log(runs: Runs, given: Given) -> None:
-    print_rows(runs.audit_log(), given.format)
+    print_rows(printed_rows(runs.audit_log(), given.format), given.format)
 
 
 def _delete(runs: Runs, given: Given) -> None:

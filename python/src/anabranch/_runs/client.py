@@ -32,7 +32,7 @@ from anabranch._runs.channel import Unanswered
 from anabranch._runs.export import export_folder, require_new
 from anabranch._runs.manager import Manager, find_store, is_serving
 from anabranch._runs.provenance import changed_sites
-from anabranch._runs.remote import Remote, remote_of
+from anabranch._runs.remote import FILES, Remote, remote_of
 from anabranch._runs.results import result_of
 from anabranch._runs.run import ENDED, OPERATOR, Run, explanation, read_run
 from anabranch._runs.sites import FILE as SITES
@@ -477,8 +477,8 @@ class Runs:
                                  "results to a folder without a suffix")
         elif target:
             require_new(target)
-            if self._remote:
-                self._remote.fetch_all(found)
+            for name in FILES:
+                found._file(name)  # fetches a researcher's copy, and records the operator's read
             export_folder(found, result, target)
             if found.state not in ENDED:
                 warnings.warn(f"run {found.id} is {found.phase}, so the folder has no model or result yet",
@@ -497,10 +497,11 @@ class Runs:
             audit_record.record_export(self._store, found.id, what)
 
     def audit_log(self) -> builtins.list[dict[str, Any]]:
-        """Returns the record of who has submitted, stopped, exported, deleted, invited and revoked what.
+        """Returns the record of who has asked for what, who has read each result, and what was refused.
 
         Only the operator can read it. A row has the time "at", "who", the "action", the "run" or the "member"
-        that it concerns, and a "detail".
+        that it concerns, and a "detail". "count" is the number of repeated requests that it stands for, and
+        "asked" is a dict with what a run has asked of its sites. Both are None in other rows.
         """
         if self._remote:
             raise AnabranchError("only the operator can read the audit record")

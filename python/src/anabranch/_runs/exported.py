@@ -142,7 +142,7 @@ def load_export(folder: str | os.PathLike[str], *, version: str = "final", code:
 
 def _content(run: Run, name: str) -> bytes:
     try:
-        return (run.folder / name).read_bytes()
+        return run._file(name).read_bytes()
     except FileNotFoundError:
         raise AnabranchError(f"{run.folder} lacks {name}: copy the whole folder, or export run {run.id} "
                              "again once it has finished") from None

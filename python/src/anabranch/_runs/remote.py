@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import atexit
+import contextlib
 import os
 import pathlib
 import shutil
@@ -16,6 +17,7 @@ from typing import Any
 from anabranch._base import documents
 from anabranch._base._durable import replacing
 from anabranch._base.documents import Document
+from anabranch._runs import audit_record
 from anabranch._runs.channel import Channel, Request
 from anabranch._runs.run import ENDED, FETCHERS, REPORTS, Run, read_run
 from anabranch.errors import AnabranchError
@@ -25,6 +27,7 @@ FRESH_SECONDS = 2  # for which the listing of an unfinished run's files is used
 SMALLEST_RANGE, LARGEST_RANGE = 64 << 10, 8 << 20
 RANGE_SECONDS = 2  # a range that takes longer is halved, so that a slow link is not taken for an outage
 DOWNLOAD_PATIENCE = 300  # seconds, which outlast a restart of the server
+REPORT_PATIENCE = 5  # seconds for which the use of a copy waits to be recorded
 OVERLAP = 4096  # bytes by which a report file is recognized as the continuation of the copy
 FILES = ("app.tar", "input.json", REPORTS, "result.json", "sums.bin", "final.safetensors",
          "best.safetensors", "average.safetensors")
@@ -48,6 +51,7 @@ class Remote:
         self.store = pathlib.Path(tempfile.mkdtemp(prefix="anabranch-runs-"))
         self._indexes: dict[str, Document] = {}
         self._copied: dict[pathlib.Path, Document] = {}
+        self._read_at: dict[pathlib.Path, float] = {}
         self._lock = threading.RLock()
         FETCHERS[self.store] = self._fetch
         atexit.register(self._close, os.getpid())
@@ -86,10 +90,6 @@ class Remote:
             self._indexes[folder.name] = index | {"at": time.monotonic()}
             return read_run(folder)
 
-    def fetch_all(self, run: Run) -> None:
-        for name in FILES:
-            self._fetch(run.folder / name)
-
     def _fetch(self, file: pathlib.Path) -> None:
         """Makes the copy of a file current. One that the server lacks is left as it is."""
         with self._lock:
@@ -98,14 +98,25 @@ class Remote:
             if not has_ended and time.monotonic() > index["at"] + FRESH_SECONDS:
                 self.run(int(file.parent.name))
             listed = self._indexes[file.parent.name]["files"].get(file.name)
-            if listed is None or self._copied.get(file) == listed and file.exists():
+            if listed is None:
+                return
+            if self._copied.get(file) == listed and file.exists():
+                self._report_use(file)
                 return
             if not (file.name == REPORTS and file.exists() and self._extend(file)):
                 with replacing(file, durable=False) as stream:
                     stream.writelines(self._ranges(file, 0))
                     if file.name != REPORTS:
                         self._require_unchanged(file, listed, stream.tell())
-            self._copied[file] = listed
+            self._copied[file], self._read_at[file] = listed, time.time()
+
+    def _report_use(self, file: pathlib.Path) -> None:
+        """An empty range gets an entry in the audit record. The copy has one, so it outlasts an outage."""
+        if time.time() - self._read_at[file] >= audit_record.SAME_READ_SECONDS:
+            with contextlib.suppress(AnabranchError):
+                self.channel.call([Request("GET", f"/runs/{file.parent.name}/file/{file.name}/0/0")],
+                                  REPORT_PATIENCE)
+            self._read_at[file] = time.time()
 
     def _require_unchanged(self, file: pathlib.Path, listed: Document, size: int) -> None:
         """A resumed run replaces its models, which may happen between two ranges."""

@@ -11,6 +11,7 @@ from typing import Any
 from anabranch._base import documents
 from anabranch._base.formats import json_record
 from anabranch._base.presence import exists
+from anabranch._runs.audit_record import record_file
 from anabranch.errors import AnabranchError
 
 ENDED = "finished", "stopped", "failed"
@@ -112,18 +113,20 @@ class Run:
     completed_rounds: int | None = dataclasses.field(default=None, repr=False)
     score: dict[str, Any] | None = dataclasses.field(default=None, repr=False)
 
-    def _file(self, name: str) -> pathlib.Path:
-        """The path of one of the run's files, which need not exist."""
+    def _file(self, name: str, *, for_list: bool = False) -> pathlib.Path:
+        """The path of one of the run's files, which need not exist. The audit record counts it as read."""
         if fetch := FETCHERS.get(self.folder.parent):
             fetch(self.folder / name)
+        elif not for_list:
+            record_file(self.folder, name)
         return self.folder / name
 
     def reports(self) -> list[dict[str, Any]]:
         """The round reports so far; see docs/rounds.md."""
         return [self._report(line) for line in self._report_lines()]
 
-    def _report_lines(self) -> list[bytes]:
-        file = self._file(REPORTS)
+    def _report_lines(self, *, for_list: bool = False) -> list[bytes]:
+        file = self._file(REPORTS, for_list=for_list)
         # The text after the last line break is being written.
         return file.read_bytes().split(b"\n")[:-1] if exists(file) else []
 

@@ -88,7 +88,7 @@ def overview(run: Run) -> tuple[int, Score | None]:
 
 def _overview_of_reports(run: Run) -> tuple[int, Score | None]:
     """For a server up to release 0.4. It parses few reports, because a list of runs calls it for each."""
-    lines = run._report_lines()
+    lines = run._report_lines(for_list=True)
     completed = sum(found[1] == b"COMPLETED" for found in map(_OUTCOME.search, lines) if found)
     # The rounds of an evaluation have a mean of site scores, which would be taken for its pooled score.
     for name in SCORES if run.task == "training" else ():
