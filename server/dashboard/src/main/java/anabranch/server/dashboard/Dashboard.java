@@ -29,6 +29,7 @@ import java.util.HexFormat;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
@@ -187,6 +188,34 @@ public final class Dashboard implements AutoCloseable {
     return exchange instanceof RelayedExchange ? exchange.getPrincipal().getUsername() : null;
   }
 
+  /** Who has sent a request, as far as its headers tell. */
+  private String sender(HttpExchange exchange) {
+    boolean isKnown =
+        researcher(exchange) != null
+            || hasToken(String.valueOf(exchange.getRequestHeaders().getFirst("Authorization")))
+            || runs != null && runs.isOperator(exchange);
+    return isKnown ? authorized(exchange) : RunSource.ANONYMOUS;
+  }
+
+  /** Who has sent a request that has passed {@link #authorize}. */
+  private static String authorized(HttpExchange exchange) {
+    return Objects.requireNonNullElse(researcher(exchange), RunSource.OPERATOR);
+  }
+
+  private boolean hasToken(String authorization) {
+    return MessageDigest.isEqual(
+        ("Bearer " + token).getBytes(StandardCharsets.UTF_8),
+        authorization.getBytes(StandardCharsets.UTF_8));
+  }
+
+  private void refuse(HttpExchange exchange, String who, int status, String why)
+      throws IOException {
+    if (runs != null) {
+      runs.recordRefusal(who, exchange, why);
+    }
+    send(exchange, status, "text/plain", why);
+  }
+
   private void answer(HttpExchange exchange) throws IOException {
     String path = exchange.getRequestURI().getPath();
     Matcher run = RUN.matcher(path);
@@ -195,10 +224,10 @@ public final class Dashboard implements AutoCloseable {
         && !LOCAL
             .matcher(String.valueOf(exchange.getRequestHeaders().getFirst("Host")))
             .matches()) {
-      send(
+      refuse(
           exchange,
+          sender(exchange),
           HttpURLConnection.HTTP_FORBIDDEN,
-          "text/plain",
           "open the dashboard as localhost");
     } else if (runs != null && (path.equals("/runs") || path.equals("/") && runs.isInUse())) {
       send(exchange, HttpURLConnection.HTTP_OK, "text/html", Pages.home());
@@ -216,7 +245,7 @@ public final class Dashboard implements AutoCloseable {
         sendState(exchange, view, path);
       }
     } else if (!path.equals("/model") && !isCommand(exchange, path)) {
-      send(exchange, HttpURLConnection.HTTP_NOT_FOUND, "text/plain", "not found");
+      refuse(exchange, sender(exchange), HttpURLConnection.HTTP_NOT_FOUND, "not found");
     } else if (authorize(exchange)) {
       control(exchange, topics, path);
     }
@@ -235,7 +264,7 @@ public final class Dashboard implements AutoCloseable {
     boolean reads = STATE.matcher(path).matches();
     boolean stops = path.equals("/stop") && exchange.getRequestMethod().equals("POST");
     if (!reads && !stops && !isCommand(exchange, path) && !path.matches("/model(/\\w+)?")) {
-      send(exchange, HttpURLConnection.HTTP_NOT_FOUND, "text/plain", "not found");
+      refuse(exchange, sender(exchange), HttpURLConnection.HTTP_NOT_FOUND, "not found");
       return;
     }
     if (reads ? !authorizeReading(exchange) : !authorize(exchange)) {
@@ -244,6 +273,7 @@ public final class Dashboard implements AutoCloseable {
     try {
       RunSource.Location run = runs.locate(id);
       if (reads) {
+        runs.recordDownload(id, "the run's page", sender(exchange));
         sendState(exchange, runViews.of(id, runs), path);
       } else if (stops) {
         runs.stop(id);
@@ -257,7 +287,11 @@ public final class Dashboard implements AutoCloseable {
       if (exchange.getResponseCode() != -1) {
         throw e;
       }
-      send(exchange, HttpURLConnection.HTTP_CONFLICT, "text/plain", String.valueOf(e.getMessage()));
+      refuse(
+          exchange,
+          reads ? sender(exchange) : authorized(exchange),
+          HttpURLConnection.HTTP_CONFLICT,
+          String.valueOf(e.getMessage()));
     }
   }
 
@@ -283,7 +317,7 @@ public final class Dashboard implements AutoCloseable {
     }
     if (run.isLive() && !path.startsWith("/model/")) {
       if (path.equals("/model")) {
-        runs.recordDownload(id, "the newest version", researcher(exchange));
+        runs.recordDownload(id, "the newest version", authorized(exchange));
       }
       control(exchange, run.topics(), path);
     } else if (path.startsWith("/model")) {
@@ -291,7 +325,7 @@ public final class Dashboard implements AutoCloseable {
       if (!run.models().containsKey(version)) {
         throw new IllegalArgumentException("run %d has no %s model".formatted(id, version));
       }
-      runs.recordDownload(id, version + ".safetensors", researcher(exchange));
+      runs.recordDownload(id, version + ".safetensors", authorized(exchange));
       String name = "run-%d-%s.safetensors".formatted(id, version);
       download(exchange, () -> ModelDownload.sendFile(exchange, run.models().get(version), name));
     } else {
@@ -310,7 +344,7 @@ public final class Dashboard implements AutoCloseable {
 
   private void sendRuns(HttpExchange exchange, String route) throws IOException {
     if (exchange.getRequestMethod().equals("POST") || authorizeReading(exchange)) {
-      RunSource.Answer answer = runs.answer(route, exchange);
+      RunSource.Answer answer = runs.answer(route, exchange, sender(exchange));
       send(exchange, answer.status(), "application/json", answer.json());
     }
   }
@@ -343,15 +377,13 @@ public final class Dashboard implements AutoCloseable {
       byte[] form = exchange.getRequestBody().readNBytes(MAX_FORM_BYTES);
       shown = "Bearer " + parameter(new String(form, StandardCharsets.UTF_8), "token");
     }
-    if (MessageDigest.isEqual(
-        ("Bearer " + token).getBytes(StandardCharsets.UTF_8),
-        shown.getBytes(StandardCharsets.UTF_8))) {
+    if (hasToken(shown)) {
       return true;
     }
-    send(
+    refuse(
         exchange,
+        sender(exchange),
         HttpURLConnection.HTTP_FORBIDDEN,
-        "text/plain",
         "this request requires the access token: open the URL that the command printed");
     return false;
   }
@@ -362,10 +394,10 @@ public final class Dashboard implements AutoCloseable {
 
   private void download(HttpExchange exchange, Transfer transfer) throws IOException {
     if (!downloads.tryAcquire()) {
-      send(
+      refuse(
           exchange,
+          authorized(exchange),
           HttpURLConnection.HTTP_UNAVAILABLE,
-          "text/plain",
           "Two downloads are running. Try again when one has finished.");
       return;
     }
@@ -377,14 +409,17 @@ public final class Dashboard implements AutoCloseable {
         // The server closes the connection of a handler that throws.
         throw e;
       }
-      send(exchange, HttpURLConnection.HTTP_CONFLICT, "text/plain", String.valueOf(e.getMessage()));
+      refuse(
+          exchange,
+          authorized(exchange),
+          HttpURLConnection.HTTP_CONFLICT,
+          String.valueOf(e.getMessage()));
     } finally {
       downloads.release();
     }
   }
 
-  private static void steer(HttpExchange exchange, RemoteControl job, Matcher command)
-      throws IOException {
+  private void steer(HttpExchange exchange, RemoteControl job, Matcher command) throws IOException {
     try {
       send(
           exchange,
@@ -394,7 +429,11 @@ public final class Dashboard implements AutoCloseable {
               ? job.rollBack(command.group(2))
               : job.send(RunCommand.Action.valueOf(command.group(1).toUpperCase(Locale.ROOT)), 0));
     } catch (IllegalStateException | KafkaException e) {
-      send(exchange, HttpURLConnection.HTTP_CONFLICT, "text/plain", String.valueOf(e.getMessage()));
+      refuse(
+          exchange,
+          authorized(exchange),
+          HttpURLConnection.HTTP_CONFLICT,
+          String.valueOf(e.getMessage()));
     }
   }
 

@@ -11,6 +11,12 @@ import java.util.Map;
 /** What the dashboard needs of the run manager. */
 @Internal
 public interface RunSource {
+  /** The audit record's name for whoever has the dashboard's token or the source's own. */
+  String OPERATOR = "operator";
+
+  /** Its name for whoever has shown no valid token. No researcher can have it. */
+  String ANONYMOUS = "(anonymous)";
+
   /** An HTTP status with a body. */
   record Answer(int status, String json) {}
 
@@ -27,8 +33,10 @@ public interface RunSource {
   /**
    * Answers a request below {@code /runs/}. The source itself must authorize a POST. The dashboard
    * has authorized any other request.
+   *
+   * @param who has sent it, for the audit record
    */
-  Answer answer(String route, HttpExchange request);
+  Answer answer(String route, HttpExchange request, String who);
 
   /** Whether the request has the source's own token, which permits reading too. */
   boolean isOperator(HttpExchange request);
@@ -41,12 +49,11 @@ public interface RunSource {
    */
   Location locate(int run) throws IOException;
 
-  /**
-   * Adds a model's download to the audit record.
-   *
-   * @param researcher null for the operator
-   */
-  void recordDownload(int run, String model, String researcher) throws IOException;
+  /** Adds a reader of a model or of reports to the audit record, before those are sent. */
+  void recordDownload(int run, String what, String who) throws IOException;
+
+  /** Adds a refused request to the audit record. */
+  void recordRefusal(String who, HttpExchange request, String why);
 
   /** Ends a run for good. */
   void stop(int run) throws IOException;

@@ -20,7 +20,7 @@ class StoredRunSource implements RunSource {
   }
 
   @Override
-  public Answer answer(String route, HttpExchange request) {
+  public Answer answer(String route, HttpExchange request, String who) {
     return new Answer(200, "{}");
   }
 
@@ -48,8 +48,13 @@ class StoredRunSource implements RunSource {
   }
 
   @Override
-  public void recordDownload(int run, String model, String researcher) {
+  public void recordDownload(int run, String what, String who) {
     // The tests of the run manager check the audit record.
+  }
+
+  @Override
+  public void recordRefusal(String who, HttpExchange request, String why) {
+    // As above.
   }
 
   @Override

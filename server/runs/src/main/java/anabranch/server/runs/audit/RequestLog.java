@@ -25,9 +25,6 @@ import org.slf4j.LoggerFactory;
  */
 @Internal
 public final class RequestLog {
-  /** Whoever has shown no valid token. No researcher can have this name. */
-  public static final String ANONYMOUS = "(anonymous)";
-
   static final Duration PERIOD = Duration.ofMinutes(10);
 
   /** Of one person and action in a period. Further requests are only counted. */

@@ -36,7 +36,6 @@ import java.security.MessageDigest;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.Predicate;
@@ -123,9 +122,14 @@ public final class RunRoutes implements RunSource {
   }
 
   @Override
-  public void recordDownload(int id, String model, String researcher) throws IOException {
-    String who = Objects.requireNonNullElse(researcher, Researcher.OPERATOR);
-    requests.read(who, id, model + ", from the dashboard");
+  public void recordDownload(int id, String what, String who) throws IOException {
+    requests.read(who, id, what + ", from the dashboard");
+  }
+
+  @Override
+  public void recordRefusal(String who, HttpExchange request, String why) {
+    requests.refused(
+        who, request.getRequestMethod() + " " + request.getRequestURI().getPath(), why);
   }
 
   @Override
@@ -138,18 +142,14 @@ public final class RunRoutes implements RunSource {
   }
 
   @Override
-  public Answer answer(String route, HttpExchange request) {
-    return answer(route, request, Researcher.OPERATOR);
-  }
-
-  private Answer answer(String route, HttpExchange request, String who) {
+  public Answer answer(String route, HttpExchange request, String who) {
     try {
       if (!request.getRequestMethod().equals("POST")) {
         return new Answer(HttpURLConnection.HTTP_OK, Documents.encode(read(route, who)));
       }
       if (!isOperator(request)) {
         return refuse(
-            RequestLog.ANONYMOUS,
+            who,
             request,
             HttpURLConnection.HTTP_FORBIDDEN,
             "this action requires the token in the server's folder");
@@ -173,8 +173,7 @@ public final class RunRoutes implements RunSource {
   }
 
   private Answer refuse(String who, HttpExchange request, int status, String message) {
-    requests.refused(
-        who, request.getRequestMethod() + " " + request.getRequestURI().getPath(), message);
+    recordRefusal(who, request, message);
     return new Answer(status, Documents.encode(Map.of("error", message)));
   }
 

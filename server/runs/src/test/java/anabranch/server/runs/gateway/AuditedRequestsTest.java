@@ -116,6 +116,31 @@ class AuditedRequestsTest {
   }
 
   @Test
+  void dashboardRecordsItsReadersAndRefusals() throws Exception {
+    serve("runs-1");
+    for (int poll = 0; poll < 2; poll++) {
+      server.ask(VICTOR, "GET /run/8/state/" + poll);
+      server.browse(server.linkToken(), "GET /run/8/state/" + poll);
+      server.ask(VICTOR, "POST /run/8/model");
+      server.ask(VICTOR, "POST /run/8/model/worst");
+      server.browse("wrong", "GET /runs/8/metrics");
+      server.browse(server.linkToken(), "GET /nothing");
+    }
+
+    assertThat(server.lines("downloaded"))
+        .containsExactly(
+            "victor 8 the run's page, from the dashboard",
+            "operator 8 the run's page, from the dashboard",
+            "victor 8 final.safetensors, from the dashboard");
+    assertThat(server.lines("refused"))
+        .map(line -> line.substring(0, line.indexOf(':')))
+        .containsExactly(
+            "victor 8 POST /run/8/model/worst",
+            "(anonymous) 8 GET /runs/8/metrics",
+            "operator - GET /nothing");
+  }
+
+  @Test
   void refusalsHoldNoSecrets() throws Exception {
     serve("sums-1");
     server.browse(server.linkToken(), "POST /runs/" + server.folderToken());
