@@ -106,18 +106,18 @@ def test_too_few_rows_are_a_refusal_that_can_pass_between_processes():
     assert (type(copy), str(copy), copy.remedy) == (TooFewRows, str(caught.value), caught.value.remedy)
 
 
-def answer(floor, folder, asked, blocks):
-    """Returns the skips that a client sends."""
+def answer(floor, folder, asked, blocks, versions=(0,)):
+    """Returns the skips that a client sends. versions: of the model in each announcement"""
     own = mock.Mock(_protector=Protector(floor, folder), _only_evaluates=False)
     own.state.samples = 100
     asked |= {"planId": 1, "round": 1, "assignment": {"trainBlocks": blocks}}
     with mock.patch.object(client, "requested", return_value=(None, {})):
-        client.Client._train(own, {"plan": asked})
+        for version in versions:
+            client.Client._train(own, {"plan": asked, "modelVersion": version})
     return [call.args[0]["reason"] for call in own.uplink.skip.call_args_list]
 
 
 @pytest.mark.parametrize("limits, noise, cause", [
-    ({"noise": "clients", "epsilon": 0.1}, "CLIENTS", "beyond its ε of 0.1"),
     ({"noise": "clients"}, "JOB", "no noise by clients"),
     ({"protection": "sealed", "job_key": "ab"}, None, "requires at least sealed"),
     ({"min_rows": 101}, None, "cover fewer than 101 rows")])
@@ -127,6 +127,14 @@ def test_a_standing_site_refuses_a_run_below_its_floor_where_join_skips_a_round(
         answer(SharedFloor(**limits, journal=tmp_path / "releases"), tmp_path, plan(noise), [0])
     assert cause in caught.value.cause and caught.value.remedy
     assert answer(PrivacyFloor(**limits), tmp_path, plan(noise), [0]) == [caught.value.cause]
+
+
+def test_a_spent_budget_is_a_refusal_only_if_the_run_cannot_go_on_without_the_site(tmp_path):
+    """Otherwise the site would lose the final model, to which it has contributed."""
+    floor = SharedFloor(noise="clients", epsilon=0.1, journal=tmp_path / "releases")
+    assert len(answer(floor, tmp_path, plan("CLIENTS"), [0], versions=(7, 8, 9))) == 3
+    with pytest.raises(RefusalError, match="beyond its ε of 0.1: leave this site out"):
+        answer(floor, tmp_path, plan("CLIENTS"), [0], versions=(7, 8, 8))
 
 
 def test_an_evaluation_round_below_the_floor_is_only_skipped(tmp_path):

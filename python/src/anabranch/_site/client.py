@@ -482,7 +482,7 @@ class Client:
             self.listener.say(f"round {plan['round']}: {reason}")
             again = True
         except SitOut as reason:
-            self._protector._refuse_run(plan, reason)
+            self._protector._refuse_run(announcement, reason)
             self._sat_out = plan["planId"]
             self.listener.say(f"round {plan['round']} is skipped: {reason}")
             self._note(Notice(plan["round"], self.me, "SKIPPED", str(reason)))

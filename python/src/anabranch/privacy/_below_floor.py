@@ -15,3 +15,7 @@ class BelowFloor(SitOut):
     def __init__(self, cause: str, remedy: str = "leave this site out") -> None:
         super().__init__(cause)
         self.remedy = remedy
+
+
+class BudgetSpent(BelowFloor):
+    """Unlike the other limits, this one can be reached after the site has contributed to a run."""

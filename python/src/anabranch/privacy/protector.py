@@ -19,7 +19,7 @@ from anabranch.errors import SitOut
 from anabranch._wire.features import PREFIX
 from anabranch._base.formats import read_journal
 from anabranch.codec.innovation import is_asked
-from anabranch.privacy._below_floor import BelowFloor
+from anabranch.privacy._below_floor import BelowFloor, BudgetSpent
 from anabranch.privacy._disclosure import permitted, require_rows
 from anabranch.privacy._shared_floor import SharedFloor
 from anabranch.privacy.floor import BASES, NOISES, PrivacyFloor, kind_of
@@ -39,6 +39,7 @@ class Protector:
         self._file = floor.journal if isinstance(floor, SharedFloor) else folder / "releases"
         self._spent()  # refuses a damaged journal before the site joins
         self._warned: set[str] = set()
+        self._skipped_version: int | None = None
 
     def admit(self, plan: Fields, samples: int) -> None:
         """SitOut if a plan protects too little: before training, so that it tells nothing of the data."""
@@ -89,16 +90,20 @@ class Protector:
         floor, withdrawal = self._floor, plan["training"]["extra"].get(PREFIX + "epsilon-withdrawn")
         if floor.epsilon and not is_within([*self._spent(), release], floor.epsilon, floor.delta):
             label = "withdrawn" if withdrawal else BASES[str(floor.noise)].partition(":")[0]
-            raise BelowFloor(f"it would take this client beyond its ε of {floor.epsilon} ({label})",
-                             "leave this site out, or have it raise privacy.epsilon")
+            raise BudgetSpent(f"it would take this client beyond its ε of {floor.epsilon} ({label})",
+                              "leave this site out, or have it raise privacy.epsilon")
 
-    def _refuse_run(self, plan: Fields, reason: SitOut) -> None:
+    def _refuse_run(self, announcement: Fields, reason: SitOut) -> None:
         """A standing site would skip every round of such a run, so it raises RefusalError instead.
 
-        An evaluation round can have less protection than the training rounds, and is only skipped.
+        An evaluation round can have less protection than the training rounds, and is only skipped. A site
+        whose budget is spent stays for the final model, for as long as the run advances without it.
         """
-        if (isinstance(reason, BelowFloor) and isinstance(self._floor, SharedFloor)
-                and plan["assignment"]["trainBlocks"]):
+        if not (isinstance(reason, BelowFloor) and isinstance(self._floor, SharedFloor)
+                and announcement["plan"]["assignment"]["trainBlocks"]):
+            return
+        skipped, self._skipped_version = self._skipped_version, announcement["modelVersion"]
+        if not isinstance(reason, BudgetSpent) or skipped == self._skipped_version:
             raise RefusalError(str(reason), reason.remedy) from None
 
     def _require_rows(self, samples: int) -> None:
