@@ -133,7 +133,7 @@ def test_a_spent_budget_is_a_refusal_only_if_the_run_cannot_go_on_without_the_si
     """Otherwise the site would lose the final model, to which it has contributed."""
     floor = SharedFloor(noise="clients", epsilon=0.1, journal=tmp_path / "releases")
     assert len(answer(floor, tmp_path, plan("CLIENTS"), [0], versions=(7, 8, 9))) == 3
-    with pytest.raises(RefusalError, match="beyond its ε of 0.1: leave this site out"):
+    with pytest.raises(RefusalError, match="beyond its ε of 0.1 .*: leave this site out"):
         answer(floor, tmp_path, plan("CLIENTS"), [0], versions=(7, 8, 8))
 
 
