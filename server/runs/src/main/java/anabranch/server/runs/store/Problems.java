@@ -2,6 +2,7 @@
 package anabranch.server.runs.store;
 
 import anabranch.protocol.Internal;
+import anabranch.server.flink.RootCause;
 import java.util.Objects;
 
 /** Raises errors for users, and describes those of others. */
@@ -21,6 +22,8 @@ public final class Problems {
   /** A text that may be stored and shown. */
   public static String message(Throwable problem) {
     return FlinkStatus.withoutSecrets(
-        Objects.requireNonNullElse(problem.getMessage(), problem.toString()));
+        RootCause.isHiddenBy(problem)
+            ? RootCause.describe(problem)
+            : Objects.requireNonNullElse(problem.getMessage(), problem.toString()));
   }
 }
