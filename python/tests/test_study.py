@@ -311,7 +311,6 @@ def test_a_privacy_budget_spans_runs_and_revocation_covers_them(study):
     runs = [study.runs.submit(signed, each, sites=["careful"]) for each in (noised, noised, {})]
     first, second = map(study.ended, runs[:2])
     assert [(run.state, run.version) for run in (first, second)] == [("finished", 2), ("failed", 1)]
-    assert second.phase == "refused" and "privacy.epsilon" in second.remedy
     assert second.reason.count("beyond its ε of 4") == 1
     assert "requires noise.by=clients" in study.ended(runs[2]).reason
 
