@@ -77,6 +77,20 @@ def test_stored_sums_of_version_2_give_the_bits_that_they_gave(name, tmp_path):
     assert (found._fit, found.sites) == (stored["fit"], stored["sites"])
 
 
+@pytest.mark.filterwarnings("ignore::anabranch.AnabranchWarning")
+@pytest.mark.parametrize("name, grouped", [("glm", False), ("cox", False), ("cox-shared", True),
+                                           ("kaplan-meier", True), ("boosting", False)])
+def test_stored_sums_of_version_3_give_the_bits_that_they_gave(name, grouped, tmp_path):
+    """The site county has min_cell. Two terms of the GLM are rare at every site."""
+    with tarfile.open(pathlib.Path(__file__).parent / "fixtures/analyses-3.tar.xz") as archive:
+        archive.extractall(tmp_path, filter="data")
+    stored = json.loads((tmp_path / name / "result.json").read_text())
+    found = anabranch.replay_analysis(tmp_path / name)
+    assert (stored["version"], stored["empty_sites"]) == (3, ["clinic"])
+    assert (found._fit, found.sites) == (stored["fit"], stored["sites"])
+    assert any("county" in note for note in found.notes) == grouped
+
+
 @pytest.mark.full
 def test_a_site_of_release_0_4_takes_part_with_its_algorithms(tmp_path):
     """This needs the Git history."""
