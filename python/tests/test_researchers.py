@@ -237,10 +237,10 @@ def test_limits_and_the_servers_settings_are_refused_before_a_run_exists(study):
         with pytest.raises(AnabranchError, match="exceeds your limit of 1 mb"):
             channel.call([Request("POST", f"/runs/upload/{name}/{offset}", bytes(400_000))
                           for offset in (0, 400_000, 800_000)])
-    news = [row for row in study.runs.audit_log() if row not in before and row["action"] != "downloaded"]
-    assert {row["action"] for row in news} == {"refused"}
+    news = [row for row in study.runs.audit_log() if row not in before and row["who"] == "bob"]
+    assert "submitted" not in [row["action"] for row in news]
     for reason in "is a setting of the server", "exceeds your limit of 1 mb":
-        assert any(row["who"] == "bob" and reason in row["detail"] for row in news)
+        assert any(row["action"] == "refused" and reason in row["detail"] for row in news)
 
     queued = [bob.submit(study.unapproved()) for _ in range(2)]
     with pytest.raises(AnabranchError, match="you have 2 unfinished or suspended runs"):

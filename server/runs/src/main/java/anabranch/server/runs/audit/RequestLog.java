@@ -28,7 +28,7 @@ public final class RequestLog {
   static final Duration PERIOD = Duration.ofMinutes(10);
 
   /** Of one person and action in a period. Further requests are only counted. */
-  static final int MAX_DIFFERENT = 50;
+  static final int MAX_DIFFERENT = 100;
 
   private static final Logger LOG = LoggerFactory.getLogger(RequestLog.class);
   private static final int MAX_REQUEST_BYTES = 150;

@@ -50,7 +50,7 @@ class RequestLogTest {
   void countsAddUpToAllRefusals() throws IOException {
     Random random = new Random(1);
     for (int count = 0; count < 1000; count++) {
-      requests.refused("bob", "GET /" + random.nextInt(80), "unknown");
+      requests.refused("bob", "GET /" + random.nextInt(3 * RequestLog.MAX_DIFFERENT), "unknown");
     }
     requests.flush();
     requests.flush();

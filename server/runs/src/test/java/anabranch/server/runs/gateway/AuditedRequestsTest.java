@@ -162,8 +162,8 @@ class AuditedRequestsTest {
     server.ask(ALICE, "POST /runs/drain");
 
     assertThat(server.lines("refused")).last().asString().startsWith("alice");
-    assertThat(server.lines("exported")).hasSizeLessThan(100);
-    assertThat(Files.size(server.file)).isLessThan(50_000);
+    assertThat(server.lines("exported")).hasSize(100);
+    assertThat(Files.size(server.file)).isLessThan(100 * 500);
   }
 
   @Test
