@@ -29,7 +29,7 @@ class FederationPageTest {
       page.showRuns(
           new StoredRunSource(null) {
             @Override
-            public Answer answer(String route, HttpExchange request) {
+            public Answer answer(String route, HttpExchange request, String who) {
               return new Answer(200, Thread.currentThread().getContextClassLoader().getName());
             }
           });
