@@ -245,7 +245,7 @@ WAYS = {"glm": [*TERMS, "offset", "cluster"], "cox": [*TERMS, "time", "stratum"]
 @pytest.mark.parametrize("kind", WAYS)
 def test_a_planted_group_is_refused_before_values_are_summed(kind):
     missed = []
-    for seed in size([*range(16), 38, 51, 166, 554], full=range(1000)):
+    for seed in size([*range(16), 38, 51, 166, 263, 554], full=range(1000)):
         random, way = np.random.default_rng([95, seed]), WAYS[kind][seed % len(WAYS[kind])]
         choices = [Limits(5), Limits(10), *[PLAIN] * (kind != "cox-shared")]
         if way != "near copy" and (way, kind) != ("time", "cox-shared"):

@@ -89,7 +89,7 @@ class Table:
 class _Candidates:
     """The combinations that are 0 in the common rows of all sites. Every small group has one of them.
 
-    A sum of two or three replaces one of them if it is 0 in more rows, until no such sum is.
+    A sum of a few replaces one of them if it is 0 in more rows, until no such sum is.
     """
 
     def __init__(self, table: Table, basis: Array, least: int, judge: Judge) -> None:
@@ -101,7 +101,7 @@ class _Candidates:
     def examine(self) -> Program[None]:
         responses = self._basis[self._table.width - len(self._table.view.responses):].any(axis=0)
         sizes = yield from self._count()
-        if (yield from self._in_threes(sizes)):
+        if (yield from self._in_buckets(sizes)):
             sizes = yield from self._count()
         # The terms come first, so that no count relates the outcome to a row which they set apart.
         for chosen in [~responses, np.ones_like(responses)][:1 + int(responses.any())]:
@@ -123,8 +123,8 @@ class _Candidates:
         self._judge(sizes.sum(axis=0), lambda index: self._names(self._basis[:, index]))
         return sizes
 
-    def _in_threes(self, sizes: Array) -> Program[bool]:
-        """Tries the relations between the first and two more that hold in a whole bucket.
+    def _in_buckets(self, sizes: Array) -> Program[bool]:
+        """Tries the relations between the first and two or three more that hold in a whole bucket.
 
         A small group misses at least one bucket. This step finds any coding if all sites are small.
         """
@@ -132,19 +132,25 @@ class _Candidates:
         frequent = np.flatnonzero(is_frequent.any(axis=0))[:MOST_FREQUENT].tolist()
         if len(frequent) < 2:
             return False
-        asked = [(bucket, group) for others in itertools.combinations(frequent[1:], min(2, len(frequent) - 1))
+        more = min(3 if len(frequent) <= MOST_FREQUENT // 2 else 2, len(frequent) - 1)
+        asked = [(bucket, group) for others in itertools.combinations(frequent[1:], more)
                  for group in [[frequent[0], *others]] for bucket in range(self._least)
                  if is_frequent[bucket, group].all()]
         if not asked:
             return False
-        by_bucket = [self._values[self._buckets == bucket] for bucket in range(self._least)]
-        own = np.array([_random_sums(by_bucket[bucket][:, group], 4) for bucket, group in asked])
+        buckets, groups = map(np.array, zip(*asked, strict=True))
+        own = np.zeros((len(asked), more + 2, more + 1), np.int64)
+        for bucket, row in zip(self._buckets, self._values, strict=True):
+            chosen = buckets == bucket
+            weights = residues.secret(int(chosen.sum()), more + 2, 1)
+            own[chosen] = (own[chosen] + weights * row[groups[chosen]][:, None]) % PRIME
         total, = yield Request("random combinations of many rows", [counts(residues.disguised(own))])
-        found = set()
-        for (_, group), sums in zip(asked, total.reshape(own.shape) % PRIME, strict=True):
-            for weights in residues.null_space(sums).T.tolist():
-                *others, (last, _) = [each for each in zip(group, weights, strict=True) if each[1]]
-                found.add((last, *itertools.chain(*others, *[(0, 0)] * (2 - len(others)))))
+        found, total = set(), total.reshape(own.shape) % PRIME
+        singular = residues.may_be_singular(total)
+        for group, sums in zip(groups[singular].tolist(), total[singular], strict=True):
+            for factors in residues.null_space(sums).T.tolist():
+                *others, (last, _) = [each for each in zip(group, factors, strict=True) if each[1]]
+                found.add((last, *itertools.chain(*others, *[(0, 0)] * (more - len(others)))))
         return bool(found) and (yield from self._try(np.array(sorted(found), np.int64), sizes))
 
     def _units(self, active: Array) -> Program[list[int]]:

@@ -51,6 +51,16 @@ def null_space(matrix: Array) -> Array:
     return both[rows:]
 
 
+def may_be_singular(matrices: Array) -> Array:
+    """For many tall matrices at once, whether elimination meets a 0. It does if the columns are dependent."""
+    found = np.zeros(len(matrices), bool)
+    while matrices.shape[2]:
+        found |= matrices[:, 0, 0] == 0
+        matrices = (matrices[:, 1:, 1:] * matrices[:, :1, :1]
+                    - matrices[:, 1:, :1] * matrices[:, :1, 1:]) % PRIME
+    return found
+
+
 def secret(*shape: int) -> Array:
     words = np.frombuffer(secrets.token_bytes(8 * int(np.prod(shape))), np.uint64)
     return (words % np.uint64(PRIME)).astype(np.int64).reshape(shape)
