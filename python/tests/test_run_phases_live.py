@@ -92,8 +92,7 @@ def test_no_reader_outlives_the_topics_of_a_run_whose_page_was_open(study, end):
     study.until(lambda: dashboard(study, f"runs/{run.id}/summary")["released"])
     study.runs.delete(run)
     study.ended(study.runs.submit(study.app))  # meanwhile, a reader would have warned
-    # The fetches of a fraction of a second can still fail, if the topics go right after the run's end.
-    assert study.output("operator").count(f"{run.federation}.") < 50
+    assert f"{run.federation}." not in study.output("operator")
 
 
 def test_a_run_below_a_sites_floor_is_refused_until_the_site_changes_it(study):

@@ -112,7 +112,9 @@ public final class RunRoutes implements RunSource {
   @Override
   public Location locate(int id) throws IOException {
     Run run = store.get(id);
-    boolean isLive = !run.status().hasEnded() && run.status().state() != RunStatus.State.SUBMITTING;
+    // Its topics may go a moment after it has ended, and their readers must have closed by then.
+    boolean isLive =
+        run.status().outcome() == null && run.status().state() != RunStatus.State.SUBMITTING;
     return new Location(run.topics(), isLive, run.trains(), run.reports(), run.models());
   }
 
