@@ -13,6 +13,7 @@ import anabranch.protocol.json.JsonRecords;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.Deliveries;
+import anabranch.protocol.message.Marker;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.RoundProgress;
 import anabranch.protocol.message.RoundReport;
@@ -116,6 +117,10 @@ final class FederationView {
             news.state(),
             "reason",
             news.displayedReason(),
+            "outlook",
+            Marker.PAUSING.isIn(news.stateReason())
+                ? "pauses"
+                : Marker.FINISHING.isIn(news.stateReason()) ? "finishes" : "",
             "version",
             news.modelVersion(),
             "plan",

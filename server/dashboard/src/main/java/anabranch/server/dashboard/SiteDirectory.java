@@ -6,6 +6,7 @@ import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.Contribution;
 import anabranch.protocol.message.Deliveries;
 import anabranch.protocol.message.Enrolment;
+import anabranch.protocol.message.Marker;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.RoundOutcome;
 import anabranch.protocol.message.RoundProgress;
@@ -38,7 +39,7 @@ final class SiteDirectory {
   /** An outlier's effect outlasts its round, and the operator may not be watching. */
   private static final int OUTLIER_ROUNDS = 100;
 
-  private static final Pattern SIGNER = Pattern.compile("; signed by key ([0-9a-f]{64})$");
+  private static final Pattern SIGNER = Pattern.compile("; " + Marker.SIGNER + " ([0-9a-f]{64})$");
 
   /** In the order in which sites are listed: those that need attention come first. */
   enum Status {
@@ -338,7 +339,9 @@ final class SiteDirectory {
       String detail = deliveries.details().getOrDefault(id, "skipped or rejected");
       answers.put(
           id,
-          new Answer(detail.startsWith("skipped the") ? Status.SKIPPED : Status.REJECTED, detail));
+          new Answer(
+              detail.startsWith(Marker.SKIPPED.toString()) ? Status.SKIPPED : Status.REJECTED,
+              detail));
     }
     return answers;
   }

@@ -60,9 +60,8 @@ globalThis.runPage = {
 
   /** What follows the open round. A hanging site can delay that for long. */
   outlook(run) {
-    const reason = run.state === "RUNNING" && view.now?.state === "RUNNING" && view.now.reason || "";
-    return reason.includes("paused after this round") ? "it pauses after this round"
-      : reason.includes("this round is the last") ? "it finishes after this round" : "";
+    const verb = run.state === "RUNNING" && view.now?.state === "RUNNING" && view.now.outlook;
+    return verb ? `it ${verb} after this round` : "";
   },
 
   drawButtons(run) {

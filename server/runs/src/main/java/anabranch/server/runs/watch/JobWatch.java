@@ -6,6 +6,7 @@ import anabranch.client.topic.RoundReportReader;
 import anabranch.job.config.FederationConfig;
 import anabranch.local.versions.VersionKeeper;
 import anabranch.protocol.message.Announcement;
+import anabranch.protocol.message.Marker;
 import anabranch.protocol.message.Openers;
 import anabranch.protocol.message.RoundProgress;
 import anabranch.protocol.message.RoundReport;
@@ -107,11 +108,11 @@ final class JobWatch implements Watch {
         newest.announcement().modelVersion(),
         isIn(newest, Announcement.State.PAUSED),
         isIn(newest, Announcement.State.FINISHED),
-        // The job does not know that it belongs to a submitted run.
+        // The job names a command that does not apply to a submitted run.
         newest
             .announcement()
             .displayedReason()
-            .replace("'./anabranch resume'", "'anabranch run resume " + run.id() + "'"),
+            .replace(Marker.OPERATOR_PAUSE.toString(), "by an operator"),
         Duration.ofNanos(System.nanoTime() - activeAt),
         isShown ? new Round(round, age) : null);
   }
