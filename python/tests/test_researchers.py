@@ -255,7 +255,8 @@ def test_a_site_accepts_only_the_researchers_that_it_names(study):
     study.invite("dave", "--role=researcher")
     dave = study.of("dave")
     run = dave.wait(dave.submit(study.app), PATIENCE)
-    assert run.sites["west"] == {"state": "refused", "detail": "researchers in site.yaml lacks dave"}
+    assert run.sites["west"] == {"state": "refused", "detail": "researchers in site.yaml lacks dave: ask the "
+                                 "site to accept runs from dave, or leave this site out"}
     assert f"run {run.id} (app, from dave)" in study.output("east")
     with pytest.raises(AnabranchError, match="only the operator can name a savepoint"):
         dave.resume(run, savepoint="/etc")
