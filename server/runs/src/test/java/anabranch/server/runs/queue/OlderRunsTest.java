@@ -4,8 +4,10 @@ package anabranch.server.runs.queue;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import anabranch.server.runs.store.Documents;
+import anabranch.server.runs.store.Phase;
 import anabranch.server.runs.store.Run;
 import anabranch.server.runs.store.RunStore;
+import anabranch.server.runs.store.Scores;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.io.IOException;
@@ -14,6 +16,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -22,6 +25,23 @@ class OlderRunsTest {
   private static final Path FIXTURES = Path.of("../../python/tests/fixtures");
 
   @TempDir Path folder;
+
+  @Test
+  void storedPhasesOpenWhole() throws IOException {
+    List<Run> runs = new RunStore(FIXTURES.resolve("phases-1/run-store")).all(warning -> {});
+
+    assertThat(runs)
+        .extracting(run -> run.status().phase())
+        .containsExactly(Phase.FINISHED, Phase.FINISHED, Phase.REFUSED);
+    assertThat(runs.get(1).definition().lineage().sites()).containsExactly("east");
+    for (Run run : runs) {
+      assertThat(Documents.JSON.readTree(Documents.encode(run.status())))
+          .isEqualTo(Documents.read(run.folder().resolve(Run.STATUS), JsonNode.class));
+      Scores scores = new Scores(run);
+      scores.refresh();
+      assertThat(run.status().score()).isEqualTo(scores.tally().score());
+    }
+  }
 
   @ParameterizedTest
   @ValueSource(strings = {"runs-1", "cluster-run-1"})
