@@ -14,7 +14,7 @@ from test_standing_site import site as site
 
 from anabranch import PrivacyFloor
 from anabranch._base.shareable import RefusalError
-from anabranch._daemon import failure
+from anabranch._daemon import failure, past_runs
 from anabranch._daemon.gate import Status
 from anabranch._daemon.status_log import as_reported
 from anabranch._join.distributed.channel import Channel, RankFailed
@@ -140,3 +140,9 @@ def test_a_spent_budget_is_a_refusal_only_if_the_run_cannot_go_on_without_the_si
 def test_an_evaluation_round_below_the_floor_is_only_skipped(tmp_path):
     floor = SharedFloor("sealed", "ab", journal=tmp_path / "releases")
     assert len(answer(floor, tmp_path, plan(), [])) == 1
+
+
+@pytest.mark.parametrize("state, shown", [
+    ("refused", ("refused", "why")), ("failed", ("suspended", "failed: why")), ("ready", ("suspended", ""))])
+def test_a_site_lists_a_run_that_it_has_refused_as_refused_while_it_can_be_resumed(state, shown):
+    assert past_runs._state({"state": state, "detail": "why"}, {}, False, True) == shown

@@ -95,7 +95,7 @@ def _state(last: Document, finished: Document, is_offered: bool, is_suspended: b
     has_dropped_out = state in ("failed", "refused", "absent")
     if finished:
         return "finished", str(finished.get("result", ""))
-    if is_suspended:
+    if is_suspended and state != "refused":
         return "suspended", f"{state}: {detail}" if has_dropped_out else ""
     return (state, detail) if is_offered or has_dropped_out else ("ended", "")
 
