@@ -35,7 +35,8 @@ public record Inbox(
    * @param attempt how often the run has been resumed
    * @param submitter a researcher's name, or {@code operator}
    * @param readers the researchers and viewers who see the run; null if they are not stated
-   * @param encoding the run's {@code encoding.*} keys; null if they are not stated
+   * @param encoding the run's preset, and the {@code encoding.*} keys that it sets; null if they
+   *     are not stated
    */
   public record Offer(
       int id,

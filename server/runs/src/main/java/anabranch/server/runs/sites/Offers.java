@@ -102,7 +102,8 @@ public final class Offers {
         .effective()
         .forEach(
             (key, value) -> {
-              if (key.startsWith("encoding.")) {
+              boolean isStated = run.definition().settings().containsKey(key);
+              if (key.equals("encoding.preset") || key.startsWith("encoding.") && isStated) {
                 encoding.put(key, value);
               }
             });
