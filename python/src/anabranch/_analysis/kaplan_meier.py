@@ -95,7 +95,8 @@ def _with_grouping(analysis: Analysis, cells: Array, is_rounded: bool, dropped: 
         _require_groups(analysis, own, _least_rows(limits), "at this site", _OWN_REMEDY)
     sizes, (grouping_sites,) = yield Request("the rows of each group", [counts(own), counts([has_grouped])])
     if limits.is_masked:
-        _require_groups(analysis, sizes, _least_rows(limits), "at all sites together", "add sites")
+        _require_groups(analysis, sizes, _least_rows(limits), "at all sites together",
+                        "add sites, or have this site set privacy.min_cell, which groups its times")
 
     parts = [dropped, cells, [is_rounded]]
     if grouping_sites:

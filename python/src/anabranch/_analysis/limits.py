@@ -15,7 +15,7 @@ from anabranch._totals.small_cells import is_small
 
 ROWS_PER_COEFFICIENT = 3
 MAX_NAMES = 8  # in a refusal
-CHANGE_TERMS = "merge rare categories, or leave out a term that is named here"
+CHANGE_TERMS = "leave out a column that the cause names, or merge its rare values"
 
 
 @dataclasses.dataclass(frozen=True)
