@@ -107,7 +107,8 @@ def test_a_run_below_a_sites_floor_is_refused_until_the_site_changes_it(study):
     assert f"run {run.id} refused: leave this site out, or have it lower min_rows; cause: " in said
     assert "fewer than 5000 rows" in run.reason and run.remedy not in run.reason and "resume" not in said
     assert [(row["phase"], row["remedy"]) for row in rows(study, run)] == [("refused", run.remedy)] * 2
-    assert "refused: the training data has fewer" in study.command("north", "site", "status")
+    listed = study.command("north", "site", "status").splitlines()
+    assert any(" refused " in line and "the training data has fewer" in line for line in listed)
     config.write_text(before)
     study.kill("north")
     study.start("north", "site", "own.invite")
