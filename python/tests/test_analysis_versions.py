@@ -127,4 +127,4 @@ def test_a_site_of_release_0_4_takes_part_with_its_algorithms(tmp_path):
 
         run = study.runs.submit_analysis(GLM, sites=[new, late])
         study.start(late, "site", "own.invite", program=older)
-        assert f"{late} (refused, the site may need a newer release" in study.ended(run).reason
+        assert f"refused by {late} (the site may need a newer release" in study.ended(run).reason
