@@ -50,19 +50,30 @@ def seed(own: ExchangeKey, of_set: bytes, bound_to: bytes) -> bytes:
     return hmac.digest(own.agree(of_set), b"anabranch mask" + own.public + of_set + bound_to, "sha256")
 
 
+class _Subtracted(bytes):
+    """A seed whose mask is subtracted instead of added."""
+
+
 def masked(numbers: Numbers, seeds: Iterable[bytes], bits: int, plan_id: int, segment: int, word: int = 0
            ) -> Numbers:
     """The numbers of a segment with the mask of each seed; word: of a wide number, from 1."""
-    total, p = numbers.copy(), prime(bits, word)
+    p, low = np.uint32(prime(bits, word)), np.uint32(2**bits - 1)
+    is_small = -int(p) <= numbers.min(initial=0) and numbers.max(initial=0) < p
+    # In unsigned words, the smaller of x and x ± p is the one that has not wrapped around. That is several
+    # times as fast as a division.
+    total = (numbers if is_small else numbers % int(p)).astype(np.uint32)
+    np.minimum(total, total + p, out=total)
     for each in seeds:
         stream, done = KeyStream(derive(each, "mask", plan_id, segment, *([word] if word else []))), 0
         while done < len(total):
-            drawn = stream.take(min(2 * RUN, len(total) - done), "<u4") & np.uint32(2**bits - 1)
-            drawn = drawn[drawn < p]
-            total[done:done + len(drawn)] += drawn
+            drawn = stream.take(min(4 * RUN, len(total) - done), "<u4") & low
+            if drawn.max() >= p:
+                drawn = drawn[drawn < p]
+            run = total[done:done + len(drawn)]
+            run += np.subtract(p, drawn, out=drawn) if isinstance(each, _Subtracted) else drawn
+            np.minimum(run, np.subtract(run, p, out=drawn), out=run)
             done += len(drawn)
-    total %= p
-    return total
+    return total.astype(np.int64)
 
 
 def opened(total: Numbers, answers: Mapping[int, Numbers], bits: int, word: int = 0) -> Numbers:
