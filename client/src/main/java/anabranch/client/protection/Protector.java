@@ -106,6 +106,9 @@ public final class Protector {
    */
   public void admit(Plan plan, long samples) {
     floor.require(plan);
+    Refused.unless(
+        !plan.protectionOrPlain().masksBetweenSites(),
+        "only Python sites support masks between sites: use the Python package, or unmasking servers");
     noteWithdrawal(plan);
     warnOfUnpinnedKeys(plan.protectionOrPlain());
     Noise noise = plan.training().noise();

@@ -84,7 +84,8 @@ final class OwnSession {
                 .toList(),
             receipts.apart()),
         announcement.opening(),
-        announcement.sumLengths());
+        announcement.sumLengths(),
+        announcement.maskKeys());
   }
 
   private Outcome corrected(String owner, Outcome outcome) {

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.fuzz;
 
+import anabranch.protocol.Bytes;
 import anabranch.protocol.Topic;
 import anabranch.protocol.avro.Records;
 import anabranch.protocol.codec.MalformedUpdateException.Reason;
 import anabranch.protocol.message.ClientCheckIn;
+import anabranch.protocol.message.MaskKey;
 import anabranch.udf.message.ConsumedRecord;
 import anabranch.udf.message.RecordHeader;
 import anabranch.udf.message.RecordId;
@@ -33,8 +35,14 @@ class CheckInFuzzTest {
   private final Headers headers = new Headers();
 
   static Stream<byte[]> seeds() {
+    MaskKey key = new MaskKey(Bytes.of(new byte[32]), Bytes.of(new byte[104]), -5);
     return Stream.of(ClientCheckIn.Status.values())
-        .map(status -> new ClientCheckIn("anna", 7, status, 600, 1L << 30, "sample 1"))
+        .flatMap(
+            status ->
+                Stream.of(null, key)
+                    .map(
+                        each ->
+                            new ClientCheckIn("anna", 7, status, 600, 1L << 30, "sample 1", each)))
         .map(checkIn -> input("anna", Records.encode(checkIn)));
   }
 

@@ -3,6 +3,8 @@ package anabranch.protocol.avro;
 
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.ClientUpdate;
+import anabranch.protocol.message.MaskKey;
+import anabranch.protocol.signature.RecordSignature;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.regex.Pattern;
@@ -42,6 +44,23 @@ final class ClientRecordRules {
         checkIn.agent().length(),
         MAX_AGENT);
     require(!INVISIBLE.matcher(checkIn.agent()).find(), "agent contains control characters");
+    if (checkIn.maskKey() != null) {
+      check(checkIn.maskKey());
+    }
+  }
+
+  /** Every site downloads these bytes with each plan. */
+  private static void check(MaskKey offered) {
+    require(
+        offered.key().length() == MaskKey.KEY_BYTES,
+        "the mask key has %d bytes, expected %d",
+        offered.key().length(),
+        MaskKey.KEY_BYTES);
+    require(
+        offered.signature().length() == 0 || offered.signature().length() == RecordSignature.BYTES,
+        "the mask key's signature has %d bytes, expected 0 or %d",
+        offered.signature().length(),
+        RecordSignature.BYTES);
   }
 
   /**

@@ -25,6 +25,8 @@ import java.util.stream.IntStream;
  * @param opening the updates, by client id, whose sum openers are asked to unmask; the plan takes
  *     no others then. Else empty
  * @param sumLengths while an exact sum is being unmasked, the number of words for each prime
+ * @param maskKeys null unless sites mask among themselves. Then it has the key of each site that
+ *     the open plan asks for values, by client id
  */
 public record Announcement(
     String federation,
@@ -38,7 +40,8 @@ public record Announcement(
     Plan plan,
     RoundReceipts receipts,
     List<Ticket> opening,
-    List<Integer> sumLengths) {
+    List<Integer> sumLengths,
+    List<Ticket> maskKeys) {
 
   /** Announcements lie under {@code announcement/<sequence mod RING>}. */
   public static final int RING = 8;
@@ -113,7 +116,38 @@ public record Announcement(
         List.of());
   }
 
+  /** One of a federation whose sites do not mask among themselves. */
+  public Announcement(
+      String federation,
+      int incarnation,
+      long sequence,
+      long modelVersion,
+      Digest manifest,
+      List<BlockVersion> blocks,
+      State state,
+      String stateReason,
+      Plan plan,
+      RoundReceipts receipts,
+      List<Ticket> opening,
+      List<Integer> sumLengths) {
+    this(
+        federation,
+        incarnation,
+        sequence,
+        modelVersion,
+        manifest,
+        blocks,
+        state,
+        stateReason,
+        plan,
+        receipts,
+        opening,
+        sumLengths,
+        null);
+  }
+
   public Announcement {
+    maskKeys = maskKeys == null ? null : List.copyOf(maskKeys);
     sumLengths = List.copyOf(sumLengths);
     opening = List.copyOf(opening);
     blocks = List.copyOf(blocks);
@@ -147,7 +181,8 @@ public record Announcement(
         plan,
         receipts,
         opening,
-        sumLengths);
+        sumLengths,
+        maskKeys);
   }
 
   /** The same announcement with an entry added to its plan's {@link TrainingSettings#extra}. */
@@ -165,7 +200,8 @@ public record Announcement(
         plan.with(plan.assignment(), plan.training().withExtra(key, value)),
         receipts,
         opening,
-        sumLengths);
+        sumLengths,
+        maskKeys);
   }
 
   /** The same announcement with other receipts, or none. */
@@ -182,6 +218,7 @@ public record Announcement(
         plan,
         newReceipts,
         opening,
-        sumLengths);
+        sumLengths,
+        maskKeys);
   }
 }

@@ -11,9 +11,22 @@ package anabranch.protocol.message;
  * @param samples training samples it holds, at least 1: the upper bound of its weight
  * @param memoryBytes memory it can give to training, in bytes; 0 when it does not say
  * @param agent software and version, for people
+ * @param maskKey null unless sites mask among themselves
  */
 public record ClientCheckIn(
-    String clientId, long session, Status status, long samples, long memoryBytes, String agent) {
+    String clientId,
+    long session,
+    Status status,
+    long samples,
+    long memoryBytes,
+    String agent,
+    MaskKey maskKey) {
+
+  /** One without a mask key. */
+  public ClientCheckIn(
+      String clientId, long session, Status status, long samples, long memoryBytes, String agent) {
+    this(clientId, session, status, samples, memoryBytes, agent, null);
+  }
 
   /** Whether a client can be drawn. */
   public enum Status {

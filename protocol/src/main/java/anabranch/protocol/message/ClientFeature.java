@@ -113,7 +113,8 @@ public enum ClientFeature {
         checkIn.status(),
         checkIn.samples(),
         checkIn.memoryBytes(),
-        agent);
+        agent,
+        checkIn.maskKey());
   }
 
   /** Whether the client that sent this check-in supports the feature. */

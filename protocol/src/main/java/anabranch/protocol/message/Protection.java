@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.protocol.message;
 
+import anabranch.protocol.Internal;
 import java.io.Serializable;
 import java.util.Locale;
 
@@ -9,7 +10,7 @@ import java.util.Locale;
  *
  * @param kind each hides what the one before it shows
  * @param jobKey to which updates are sealed, X25519 in hexadecimal; empty where they are not
- * @param openers of masks; else null
+ * @param openers of masks; null without masks, and if sites mask among themselves
  * @param bits of a masked number, 8 to 31; else 0, or those whose grid a plain sum is to have
  * @param clip L2 norm to which clients scale down what the job cannot measure; 0 for none
  * @param totalWeight by which a client divides its own before it encrypts; else 0
@@ -55,6 +56,24 @@ public record Protection(
     public String keyword() {
       return name().toLowerCase(Locale.ROOT);
     }
+  }
+
+  /** Who removes the masks from a sum. */
+  @Internal
+  public enum Scheme {
+    UNMASKING_SERVERS,
+    /** Each pair of sites adds opposite masks, so a sum needs the whole cohort. */
+    BETWEEN_SITES;
+
+    /** As the configuration has it. */
+    public String keyword() {
+      return name().toLowerCase(Locale.ROOT).replace('_', '-');
+    }
+  }
+
+  @Internal
+  public boolean masksBetweenSites() {
+    return kind == Kind.MASKED && openers == null;
   }
 
   /** Whether all clients must send the same elements, given the noise that there is, or null. */

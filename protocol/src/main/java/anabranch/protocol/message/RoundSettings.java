@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.protocol.message;
 
+import com.fasterxml.jackson.annotation.JsonInclude;
 import com.fasterxml.jackson.core.io.JsonStringEncoder;
 import java.util.List;
 import java.util.Locale;
@@ -13,11 +14,23 @@ import java.util.Map;
  * @param unmasking null unless unmasking servers were asked
  * @param encoding the preset's name
  * @param noise null without noise
+ * @param scheme {@code between-sites} if sites mask among themselves; otherwise null
  */
 public record RoundSettings(
-    String protection, Unmasking unmasking, String encoding, Training training, Noise noise) {
+    String protection,
+    Unmasking unmasking,
+    String encoding,
+    Training training,
+    Noise noise,
+    @JsonInclude(JsonInclude.Include.NON_NULL) String scheme) {
 
   private static final int MAX_EXTRA_BYTES = 2_000;
+
+  /** Those of a round whose sites do not mask among themselves. */
+  public RoundSettings(
+      String protection, Unmasking unmasking, String encoding, Training training, Noise noise) {
+    this(protection, unmasking, encoding, training, noise, null);
+  }
 
   /**
    * @param answered the numbers of the servers whose answers were complete when the round closed
@@ -59,7 +72,8 @@ public record RoundSettings(
             training.proximal(),
             training.maskAbsentLabels(),
             jsonBytes(training.extra()) <= MAX_EXTRA_BYTES ? training.extra() : null),
-        training.noise());
+        training.noise(),
+        protection.masksBetweenSites() ? Protection.Scheme.BETWEEN_SITES.keyword() : null);
   }
 
   /** Each entry also takes four quotes, a colon and a comma. */

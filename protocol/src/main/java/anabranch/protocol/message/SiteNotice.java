@@ -27,6 +27,9 @@ public record SiteNotice(
   /** The metric by which a client reports {@link Kind#UNTRAINED}. */
   @Internal public static final String UNTRAINED_METRIC = "anabranch.untrained";
 
+  /** The metric by which a site reports that it has shortened its update to hide another's. */
+  @Internal public static final String SHORTENED_METRIC = "anabranch.shortened";
+
   private static final int MAX_MESSAGE = 500;
   private static final Pattern INVISIBLE = Pattern.compile("[\\p{Cc}\\p{Cf}\\p{Zl}\\p{Zp}]");
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.protocol.message;
 
+import anabranch.protocol.Internal;
 import anabranch.protocol.model.ModelManifest;
 import java.util.Base64;
 import java.util.BitSet;
@@ -94,6 +95,20 @@ public final class UploadTerms {
 
   /** The plan that replaces another in the same round, and differs only in its segments. */
   public static Plan reopen(Plan plan, long planId, BitSet segments) {
+    return replace(
+        plan,
+        planId,
+        withSegments(plan.training(), segments)
+            .withExtra(REOPENINGS, Integer.toString(reopenings(plan) + 1)));
+  }
+
+  /** The plan that replaces another in the same round, and asks for the same values. */
+  @Internal
+  public static Plan repeat(Plan plan, long planId) {
+    return replace(plan, planId, plan.training());
+  }
+
+  private static Plan replace(Plan plan, long planId, TrainingSettings training) {
     return new Plan(
         planId,
         plan.planId(),
@@ -102,9 +117,7 @@ public final class UploadTerms {
         plan.assignment(),
         plan.seed(),
         plan.durationMillis(),
-        withSegments(plan.training(), segments)
-            .withExtra(REOPENS, Long.toString(firstPlanId(plan)))
-            .withExtra(REOPENINGS, Integer.toString(reopenings(plan) + 1)),
+        training.withExtra(REOPENS, Long.toString(firstPlanId(plan))),
         plan.encoding(),
         plan.grids(),
         plan.maxSamples(),

@@ -5,6 +5,7 @@ import anabranch.protocol.Bytes;
 import anabranch.protocol.codec.Hidden;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.PlanExtras;
+import anabranch.protocol.message.Protection;
 import anabranch.protocol.message.TrainingSettings;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Role;
@@ -71,7 +72,7 @@ public final class MaskedBuffers {
      */
     public static Optional<Terms> of(Plan plan) {
       String range = plan.training().extra().get(EXTRA);
-      if (range == null || plan.protectionOrPlain().openers() == null) {
+      if (range == null || plan.protectionOrPlain().kind() != Protection.Kind.MASKED) {
         return Optional.empty();
       }
       if (!range.matches(AUTO + "|-?[0-9]{1,3}")) {
