@@ -17,6 +17,7 @@ import anabranch.protocol.message.ClientUpdate;
 import anabranch.protocol.message.Envelope;
 import anabranch.protocol.message.Protection;
 import anabranch.protocol.message.Ticket;
+import anabranch.protocol.model.Digest;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Role;
 import anabranch.protocol.model.Segment;
@@ -154,9 +155,12 @@ public final class UpdateReader {
   /** The ticket of a masked update; null if it has none with which openers could compute. */
   public Ticket ticket(Opened opened) {
     Envelope envelope = opened.envelope();
-    if (protection.openers() == null
-        || !key.agreesWith(envelope.maskKey())
-        || envelope.signature().length() > RecordSignature.BYTES) {
+    // Between sites, the field has the digest of the plan's mask keys.
+    boolean hasKey =
+        protection.masksBetweenSites()
+            ? envelope.maskKey().length() == Digest.LENGTH
+            : protection.openers() != null && key.agreesWith(envelope.maskKey());
+    if (!hasKey || envelope.signature().length() > RecordSignature.BYTES) {
       return null;
     }
     // Copies: the record is not to stay in memory for their sake.

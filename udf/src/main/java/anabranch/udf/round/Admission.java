@@ -225,6 +225,8 @@ final class Admission {
           update.round());
     } else if (policy.privacy().kind() == Protection.Kind.MASKED && update.ticket() == null) {
       refusals.reject(update, Rejection.WRONG_TICKET, "its envelope has no mask key");
+    } else if (state.features.betweenSites().hasOtherKeys(update.ticket())) {
+      refusals.reject(update, Rejection.WRONG_TICKET, "its mask keys differ from the plan's");
     } else if (MaskedBuffers.Terms.of(round.plan()).isPresent()
         && !ClientFeature.BUFFER_RANGE.isDeclaredBy(client)) {
       // The site was restarted with an older release after the plan was made.

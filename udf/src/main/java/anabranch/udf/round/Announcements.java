@@ -55,7 +55,8 @@ final class Announcements {
         state.rounds.open() == null ? null : state.rounds.open().plan(),
         receipts,
         state.features.masking().tickets(),
-        state.features.masking().sumLengths());
+        state.features.masking().sumLengths(),
+        state.features.betweenSites().announced());
   }
 
   private static String whyWaiting(CoordinatorState state, FederationPolicy policy) {

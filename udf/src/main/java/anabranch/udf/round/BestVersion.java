@@ -92,6 +92,7 @@ record BestVersion(ModelManifest manifest, FederationPolicy policy, CoordinatorS
     String known =
         contributions.metrics().keySet().stream()
             .filter(name -> name.matches("[\\w./-]+") && !name.equals(SiteNotice.UNTRAINED_METRIC))
+            .filter(name -> !name.equals(SiteNotice.SHORTENED_METRIC))
             .sorted()
             .limit(MAX_NAMES)
             .collect(Collectors.joining(", "));

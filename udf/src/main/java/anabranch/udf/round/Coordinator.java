@@ -7,7 +7,6 @@ import anabranch.protocol.message.CommitProof;
 import anabranch.protocol.message.MissingRecord;
 import anabranch.protocol.message.RejectedRecord;
 import anabranch.protocol.message.RoundOutcome;
-import anabranch.protocol.message.RunCommand;
 import anabranch.protocol.message.StageDecision;
 import anabranch.protocol.model.Digest;
 import anabranch.protocol.model.ModelManifest;
@@ -65,6 +64,8 @@ public final class Coordinator {
   private final FullVersions fullVersions;
   private final RoundBackoff backoff;
   private final RunHalt halt;
+  private final OperatorCommands commands;
+  private final KeyRenewal keys;
   private final IncarnationStart start;
   private final FirstClients firstClients = new FirstClients();
 
@@ -113,6 +114,9 @@ public final class Coordinator {
     announcer = new Announcer(policy, manifestDigest, state, output::draft);
     fullVersions = new FullVersions(policy, state, announcer);
     halt = new RunHalt(manifest, policy, state, eligibility, closing);
+    commands =
+        new OperatorCommands(manifest, policy, state, evaluations, closing, announcer, this::open);
+    keys = new KeyRenewal(manifest, policy, state, closing, announcer);
     backoff = state.backoff;
     backoff.connect(policy.round());
     start =
@@ -164,6 +168,7 @@ public final class Coordinator {
       }
     } else if (header instanceof RecordHeader.CheckIn checkIn) {
       state.features.onCheckIn(checkIn.checkIn());
+      keys.noteCheckIn(checkIn.checkIn().clientId());
       boolean returns = state.registry.silent().isDoubted(checkIn.checkIn().clientId());
       boolean newSession = state.registry.checkIn(checkIn.checkIn());
       if (newSession) {
@@ -182,6 +187,7 @@ public final class Coordinator {
       }
       openIfPossible(now);
       reckonWithDeparture(checkIn.checkIn().clientId(), now);
+      keys.renewIfAsked(now, note -> abandon(note, now));
     } else if (header instanceof RecordHeader.Gone gone) {
       state.registry.remove(gone.clientId());
       reckonWithDeparture(gone.clientId(), now);
@@ -215,7 +221,7 @@ public final class Coordinator {
       takeProof(committed.proof(), now);
     } else if (header instanceof RecordHeader.Commanded commanded) {
       if (state.control.admit(commanded.command(), commanded.id().offset())) {
-        obey(commanded.command(), now);
+        commands.obey(commanded.command(), now);
       }
     } else if (header instanceof RecordHeader.Missing missing) {
       reckonWithLoss(missing.record(), now);
@@ -511,34 +517,6 @@ public final class Coordinator {
     }
     admission.joinComplete();
     return true;
-  }
-
-  private void obey(RunCommand command, long now) {
-    state.control.take(command, policy.round(), state.modelVersion());
-    boolean loading = state.rounds.phase() == Phase.LOADING;
-    boolean back = command.action() == RunCommand.Action.ROLLBACK && !loading;
-    String refusal = "";
-    if (back) {
-      refusal = Rollback.order(command, manifest, policy, state, now);
-    } else if (command.action() == RunCommand.Action.EVALUATE) {
-      refusal = evaluations.request();
-    }
-    state.control.answerWith(
-        command.action().answer() + (refusal.isEmpty() ? "" : RunCommand.REFUSED + refusal + "; "));
-    if (loading) {
-      return;
-    }
-    if (back && refusal.isEmpty()) {
-      closing.expireAllEarlier();
-      announcer.republishAll(null);
-    } else {
-      if (state.rounds.open() == null) {
-        backoff.resume(now);
-        open(now);
-      }
-      announcer.repeat();
-    }
-    state.control.answerWith("");
   }
 
   private void close(long now) {

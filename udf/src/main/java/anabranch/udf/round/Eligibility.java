@@ -34,6 +34,8 @@ final class Eligibility {
       List<ClientCheckIn> eligible,
       String note) {}
 
+  private static final int MAX_NAMED = 10;
+
   private final FederationPolicy policy;
   private final CohortPolicy cohort;
   private final CoordinatorState state;
@@ -163,7 +165,26 @@ final class Eligibility {
     return unfit ? "stage %d waits: %s".formatted(stage, want(stage)) : "";
   }
 
+  /**
+   * Some of the clients that could train a stage, but have offered no key for masks between sites.
+   */
+  private List<String> keyless(int stage) {
+    return !state.features.betweenSites().isOn()
+        ? List.of()
+        : state.registry.eligible(cohort.requiredMemoryBytes(stage)).stream()
+            .map(ClientCheckIn::clientId)
+            .filter(client -> !state.features.betweenSites().allows(client))
+            .limit(MAX_NAMED)
+            .toList();
+  }
+
   private String want(int stage) {
+    List<String> keyless = keyless(stage);
+    if (!keyless.isEmpty()) {
+      return ("%s cannot mask between sites, which needs the current Python package: upgrade there,"
+              + " or use unmasking servers")
+          .formatted(String.join(", ", keyless));
+    }
     int withMemory = state.registry.countEligible(cohort.requiredMemoryBytes(stage));
     if (hasBudget() && withMemory >= policy.round().quorum()) {
       return ("%d of %d clients have "
@@ -191,7 +212,7 @@ final class Eligibility {
 
   /** Clients that can train a stage, with those that still answer an earlier plan. */
   private int count(int stage) {
-    return hasBudget()
+    return hasBudget() || state.features.betweenSites().isOn()
         ? able(stage).size()
         : state.registry.countEligible(cohort.requiredMemoryBytes(stage));
   }
@@ -203,6 +224,9 @@ final class Eligibility {
   /** Who has the memory for a stage, and the privacy to spend. */
   private List<ClientCheckIn> able(int stage) {
     List<ClientCheckIn> able = state.registry.eligible(cohort.requiredMemoryBytes(stage));
+    if (state.features.betweenSites().isOn()) {
+      able = able.stream().filter(c -> state.features.betweenSites().allows(c.clientId())).toList();
+    }
     return hasBudget() ? able.stream().filter(privacy::allows).toList() : able;
   }
 
@@ -210,6 +234,7 @@ final class Eligibility {
   String whyFinished(ModelManifest manifest) {
     if (hasBudget()
         && !isFit(stages.current())
+        && keyless(stages.current()).isEmpty()
         && available() >= policy.leastClients()
         && everAble() >= policy.round().quorum()) {
       return "fewer clients than round.quorum have "

@@ -87,6 +87,7 @@ record EvaluationRounds(
             state.registry.eligible(requiredMemoryBytes()).stream(),
             state.registry.evaluators(requiredMemoryBytes()))
         .map(ClientCheckIn::clientId)
+        .filter(state.features.betweenSites()::allows)
         .filter(client -> !state.registry.silent().isDoubted(client));
   }
 

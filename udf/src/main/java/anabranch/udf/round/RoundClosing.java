@@ -115,6 +115,7 @@ final class RoundClosing {
     state.rounds.begin(
         round.reopened(UploadTerms.reopen(round.plan(), planId, requested.get()), manifest));
     state.rounds.open().reckonWithAll(state.registry);
+    state.features.betweenSites().renew(state.rounds.open());
     return true;
   }
 
@@ -377,6 +378,10 @@ final class RoundClosing {
    * one like it there may be nobody else.
    */
   private int more(OpenRound round) {
+    if (state.features.betweenSites().isOn()) {
+      // A larger cohort would only have more sites that must all answer.
+      return 0;
+    }
     int cohort = round.cohort().size();
     // A round that closes early has not heard from those who would have answered.
     int answers = state.isRoundLost(policy) ? round.stillPossible() : round.completed();

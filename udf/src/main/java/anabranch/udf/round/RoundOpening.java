@@ -66,8 +66,10 @@ final class RoundOpening {
         state.stages().weights(fit.stage(), state.rollbacks.completedRounds(state.modelVersion()));
     long round = state.rounds.number() + 1;
     long seed = roundSeed(round);
-    int wanted = wanted(eligible, now);
-    int affordable = mostAnswering(fit) - state.earlier.clients();
+    // Masks between sites cancel only in the whole cohort, so it has no spare sites.
+    boolean isExact = state.features.betweenSites().isOn();
+    int wanted = isExact ? policy.round().quorum() : wanted(eligible, now);
+    int affordable = isExact ? wanted : mostAnswering(fit) - state.earlier.clients();
     CohortDraw drawn =
         CohortDraw.of(
             policy,

@@ -16,6 +16,7 @@ import java.util.function.Supplier;
 public final class RoundFeatures implements RoundFeature {
 
   private final SecureAggregation masking;
+  private final MasksBetweenSites betweenSites;
   private final UpdateSelection selection;
   private final DifferentialPrivacy privacy;
   private final Averaging averaging;
@@ -29,6 +30,7 @@ public final class RoundFeatures implements RoundFeature {
 
   public RoundFeatures(FeatureContext context, StateSections sections) {
     masking = sections.add(new SecureAggregation(context));
+    betweenSites = sections.add(new MasksBetweenSites(context));
     selection = sections.add(new UpdateSelection(context));
     privacy =
         new DifferentialPrivacy(
@@ -55,13 +57,15 @@ public final class RoundFeatures implements RoundFeature {
             uploads,
             links,
             deadline,
-            schemas);
+            schemas,
+            betweenSites);
   }
 
   /** Takes the parts of a check-in that the registry does not keep. */
   @Internal
   public void onCheckIn(ClientCheckIn checkIn) {
     schemas.take(checkIn);
+    betweenSites.take(checkIn);
   }
 
   /** Why a site's updates must not count, if its columns or adapters differ from the others'. */
@@ -72,6 +76,11 @@ public final class RoundFeatures implements RoundFeature {
 
   public SecureAggregation masking() {
     return masking;
+  }
+
+  @Internal
+  public MasksBetweenSites betweenSites() {
+    return betweenSites;
   }
 
   public UpdateSelection selection() {

@@ -62,13 +62,18 @@ public final class SecureAggregation implements DeferringFeature, StateSection {
             && cohort.stream()
                 .map(context.registry()::get)
                 .allMatch(ClientFeature.BUFFER_RANGE::isDeclaredBy);
-    return new ProtectedRanges(context.manifest(), settings, sitesSupportWide, wideBuffers);
+    return new ProtectedRanges(
+        context.manifest(), settings, sitesSupportWide, wideBuffers || !hasServers());
   }
 
   /** The servers that keep {@code shared-low-rank} from its newest layout. */
   @Internal
   public List<Integer> withoutNewestLayout() {
-    return settings.privacy().kind() == Protection.Kind.MASKED ? withoutNewestLayout : List.of();
+    return hasServers() ? withoutNewestLayout : List.of();
+  }
+
+  private boolean hasServers() {
+    return settings.privacy().protection().openers() != null;
   }
 
   /** The tickets of the sum that the servers are asked to unmask; otherwise empty. */
@@ -103,7 +108,7 @@ public final class SecureAggregation implements DeferringFeature, StateSection {
 
   @Override
   public boolean defer(RoundView round, long now) {
-    if (settings.privacy().kind() == Protection.Kind.MASKED) {
+    if (hasServers()) {
       unmasking = new Unmasking(round, context.manifest());
     }
     return unmasking != null;

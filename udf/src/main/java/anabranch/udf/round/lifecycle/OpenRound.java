@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.round.lifecycle;
 
+import anabranch.protocol.Internal;
 import anabranch.protocol.codec.TransformCode;
 import anabranch.protocol.lowrank.SharedLowRank;
 import anabranch.protocol.message.Plan;
@@ -131,6 +132,14 @@ public final class OpenRound implements RoundView {
   /** The same round with another plan, and without any answers. */
   public OpenRound reopened(Plan next, ModelManifest manifest) {
     String why = UploadTerms.reopenings(plan) > 0 ? "" : "reopened: clients train other tensors";
+    return reopened(next, manifest, why);
+  }
+
+  /**
+   * @param why for the report, which has it once
+   */
+  @Internal
+  public OpenRound reopened(Plan next, ModelManifest manifest, String why) {
     return new OpenRound(
         next,
         cohort,
@@ -139,7 +148,7 @@ public final class OpenRound implements RoundView {
         baseUpdates,
         eligible,
         maxWeight,
-        Notes.join(note, why),
+        note.contains(why) ? note : Notes.join(note, why),
         manifest);
   }
 
