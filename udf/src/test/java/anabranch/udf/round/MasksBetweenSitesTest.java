@@ -1,0 +1,279 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.udf.round;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import anabranch.protocol.Bytes;
+import anabranch.protocol.codec.TransformCode;
+import anabranch.protocol.message.ClientCheckIn;
+import anabranch.protocol.message.MaskKey;
+import anabranch.protocol.message.Noise;
+import anabranch.protocol.message.Plan;
+import anabranch.protocol.message.Protection;
+import anabranch.protocol.message.RoundOutcome;
+import anabranch.protocol.message.SiteNotice;
+import anabranch.protocol.message.Ticket;
+import anabranch.protocol.message.UploadTerms;
+import anabranch.protocol.model.ModelManifest;
+import anabranch.protocol.privacy.Tickets;
+import anabranch.udf.message.RecordHeader;
+import anabranch.udf.privacy.PrivacyPolicy;
+import anabranch.udf.testkit.ControlPlane;
+import anabranch.udf.testkit.PolicyBuilder;
+import anabranch.udf.testkit.UpdateBuilder;
+import java.io.ByteArrayInputStream;
+import java.io.DataInputStream;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Arrays;
+import java.util.HexFormat;
+import java.util.List;
+import java.util.Map;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.Test;
+
+/** The coordinator's side of masks between sites. A key here is 32 times one byte. */
+class MasksBetweenSitesTest {
+  private static final ModelManifest MODEL = ReleasedCoordinatorStateTest.WITHOUT_BUFFERS;
+  private static final int[] ALL = IntStream.range(0, MODEL.segments().size()).toArray();
+  private static final List<String> SITES = List.of("a", "b", "c");
+
+  private ControlPlane plane;
+  private long offset = 1000;
+
+  private static PolicyBuilder three() {
+    return PolicyBuilder.policy().cohort(3).quorum(3).minAvailable(3);
+  }
+
+  private void start(PolicyBuilder policy, Noise noise) {
+    Protection masked = new Protection(Protection.Kind.MASKED, "ab".repeat(32), null, 28, 0, 0);
+    PrivacyPolicy privacy = new PrivacyPolicy(masked, "job.key", Duration.ofMinutes(1), false);
+    plane =
+        ControlPlane.loaded(MODEL, ReleasedCoordinatorStateTest.released(policy, privacy, noise));
+  }
+
+  private Plan open(PolicyBuilder policy, Noise noise) {
+    start(policy, noise);
+    SITES.forEach(site -> checkIn(site, 1, 0));
+    plane.visible();
+    return plane.plan();
+  }
+
+  @Test
+  void roundClosesWithItsLastUpdate() {
+    open(three(), null);
+    assertThat(keys()).containsExactly("a1", "b1", "c1");
+    int announced = plane.output.drafts.size();
+
+    SITES.forEach(this::answer);
+
+    assertThat(plane.lastReport().outcome()).isEqualTo(RoundOutcome.COMPLETED);
+    assertThat(plane.lastReport().settings().scheme()).isEqualTo("between-sites");
+    assertThat(plane.output.drafts).hasSize(announced + 1);
+  }
+
+  @Test
+  void siteThatHasLostItsKeyReopensTheRound() {
+    Plan first = open(three(), null);
+    answer("a");
+    checkIn("c", 2, first.planId());
+    plane.restart(Duration.ofSeconds(5));
+    checkIn("c", 2, first.planId());
+
+    Plan second = plane.plan();
+    assertThat(second).isEqualTo(UploadTerms.repeat(first, second.planId())).isNotEqualTo(first);
+    assertThat(keys()).containsExactly("a1", "b1", "c2");
+    answer("b");
+    answer("c");
+    assertThat(plane.reports()).as("the first update of a has other masks").isEmpty();
+    answer("a");
+    assertThat(plane.lastReport().round()).isEqualTo(first.round());
+    assertThat(plane.lastReport().note()).contains("a site has restarted");
+  }
+
+  @Test
+  void newKeyWaitsForTheNextRoundIfTheSiteCanDoWithoutIt() {
+    Plan first = open(three(), null);
+    answer("a");
+    checkIn("a", 2, first.planId());
+    checkIn("b", 2, 0);
+    checkIn("stranger", 2, first.planId());
+    plane.leave("stranger");
+    assertThat(plane.plan()).isEqualTo(first);
+
+    answer("b");
+    answer("c");
+
+    assertThat(keys()).containsExactly("a2", "b2", "c1");
+  }
+
+  @Test
+  void roundIsReopenedOnceWhenAllSitesAreBack() {
+    Plan first = open(three(), null);
+    SITES.forEach(plane::leave);
+    checkIn("a", 2, first.planId());
+    checkIn("b", 2, first.planId());
+    assertThat(plane.plan()).isEqualTo(first);
+
+    checkIn("c", 2, 0);
+
+    assertThat(plane.plan().previousPlanId()).isEqualTo(first.planId());
+    assertThat(keys()).containsExactly("a2", "b2", "c2");
+  }
+
+  @Test
+  void reopeningDoesNotMoveAFixedDeadline() {
+    Plan first = open(three(), null);
+    plane.pass(PolicyBuilder.DEADLINE.minusSeconds(5));
+    checkIn("c", 2, first.planId());
+    plane.visible();
+    plane.pass(Duration.ofSeconds(5));
+
+    assertThat(plane.lastReport().outcome()).isEqualTo(RoundOutcome.QUORUM_MISSED);
+  }
+
+  @Test
+  void updateWithOtherKeysIsRejected() {
+    open(three(), null);
+    send("a", Bytes.of(new byte[32]), Map.of(), 1, ALL);
+
+    assertThat(plane.output.rejected)
+        .singleElement()
+        .satisfies(each -> assertThat(each.reason()).isEqualTo("WRONG_TICKET"));
+  }
+
+  @Test
+  void secondUpdateWithNoiseIsANewRoundIfAPartOfTheFirstHasArrived() {
+    Noise noise = new Noise(Noise.By.CLIENTS, 1, 1, 1, 0, 1e-5);
+    Plan first = open(three(), noise);
+    checkIn("b", 2, first.planId());
+    assertThat(plane.plan().round()).isEqualTo(first.round());
+
+    send("c", digest(), Map.of(), 2, 0);
+    checkIn("c", 2, plane.plan().planId());
+
+    assertThat(plane.lastReport().outcome()).isEqualTo(RoundOutcome.ABANDONED);
+    assertThat(plane.plan().round()).isEqualTo(first.round() + 1);
+  }
+
+  @Test
+  void cohortHasNoSpareSitesAfterFailedRounds() {
+    start(three(), null);
+    List.of("a", "b", "c", "d", "e", "f").forEach(site -> checkIn(site, 1, 0));
+    for (int round = 0; round < 6; round++) {
+      assertThat(plane.plan().cohort()).hasSize(3);
+      plane.visible();
+      answer(plane.plan().cohort().get(0));
+      plane.passDeadline();
+      while (plane.announcement().plan() == null) {
+        checkIn("a", 1, 0);
+        plane.pass(Duration.ofSeconds(30));
+      }
+    }
+  }
+
+  @Test
+  void clientWithoutAKeyIsNamedAndNeverSelected() {
+    start(three(), null);
+    checkIn("a", 1, 0);
+    checkIn("b", 1, 0);
+    plane.checkIn("older");
+    plane.pass(Duration.ofSeconds(5));
+    assertThat(plane.announcement().stateReason()).contains("older cannot mask between sites");
+    assertThat(plane.announcement().maskKeys()).isEmpty();
+
+    checkIn("c", 1, 0);
+
+    assertThat(plane.plan().cohort()).isEqualTo(SITES);
+  }
+
+  @Test
+  void shortenedUpdateIsReported() {
+    open(three(), null);
+    send("a", digest(), Map.of(SiteNotice.SHORTENED_METRIC, 1.0), 1, ALL);
+    answer("b");
+    answer("c");
+
+    assertThat(plane.lastReport().note()).startsWith("a: update shortened").doesNotContain("b: ");
+  }
+
+  @Test
+  void storedKeysStayReadable() throws IOException {
+    Plan first = open(three(), null);
+    byte[] stored =
+        HexFormat.of()
+            .parseHex(
+                Files.readString(Path.of("src/test/resources/releases/7cd79e8c/mask-keys.txt"))
+                    .strip());
+    plane
+        .state()
+        .features
+        .betweenSites()
+        .read(new DataInputStream(new ByteArrayInputStream(stored)));
+
+    checkIn("c", 3, first.planId());
+
+    assertThat(keys()).containsExactly("a1", "b2", "c3");
+  }
+
+  private void checkIn(String site, int key, long blockedPlan) {
+    byte[] bytes = new byte[MaskKey.KEY_BYTES];
+    Arrays.fill(bytes, (byte) key);
+    plane.receive(
+        new RecordHeader.CheckIn(
+            UpdateBuilder.id(offset++),
+            new ClientCheckIn(
+                site,
+                UpdateBuilder.session(site),
+                ClientCheckIn.Status.READY,
+                1,
+                0,
+                "",
+                new MaskKey(Bytes.of(bytes), Bytes.EMPTY, blockedPlan))));
+  }
+
+  private List<String> keys() {
+    return plane.announcement().maskKeys().stream()
+        .map(each -> each.clientId() + each.maskKey().toArray()[0])
+        .toList();
+  }
+
+  private Bytes digest() {
+    return Bytes.of(Tickets.digest(plane.announcement().maskKeys()).toBytes());
+  }
+
+  private void answer(String site) {
+    send(site, digest(), Map.of(), 1, ALL);
+  }
+
+  /** Sends the first part of an update. */
+  private void send(
+      String site, Bytes keys, Map<String, Double> metrics, int parts, int... segments) {
+    plane.receive(
+        new RecordHeader.Update(
+            UpdateBuilder.id(offset++),
+            100,
+            site,
+            UpdateBuilder.session(site),
+            plane.plan().planId(),
+            plane.plan().round(),
+            0,
+            parts,
+            1,
+            metrics,
+            segments,
+            null,
+            new TransformCode.Plain(),
+            0,
+            0,
+            new float[0],
+            0,
+            0,
+            Bytes.EMPTY,
+            new Ticket(site, keys, Bytes.EMPTY),
+            null,
+            null));
+  }
+}
