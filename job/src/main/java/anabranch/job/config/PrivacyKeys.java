@@ -38,6 +38,13 @@ final class PrivacyKeys {
           "plain",
           "Who can read updates: `masked` is secure aggregation, and `encrypted` is"
               + " homomorphic encryption. See [privacy](privacy.md).");
+  static final ConfigKey<Protection.Scheme> SCHEME =
+      TABLE.key(
+          "protection.scheme",
+          new Choice<>(Protection.Scheme.class),
+          "unmasking-servers",
+          "How `masked` sums are [unmasked](secure-aggregation.md#two-schemes). A submitted run"
+              + " defaults to `between-sites` if the server has no unmasking servers.");
   static final ConfigKey<Optional<String>> JOB_KEY =
       TABLE.key(
           "protection.job-key",
@@ -55,7 +62,7 @@ final class PrivacyKeys {
           "protection.openers",
           new OrWord<>("none", Text.of("\\S+", "public keys")),
           "none",
-          "The unmasking servers' public keys from `keys openers`, for `masked`.");
+          "The unmasking servers' public keys from `keys openers`.");
   static final ConfigKey<Optional<Long>> BITS =
       TABLE.key(
           "protection.bits",

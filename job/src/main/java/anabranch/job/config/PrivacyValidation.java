@@ -12,9 +12,11 @@ import static anabranch.job.config.PrivacyKeys.KIND;
 import static anabranch.job.config.PrivacyKeys.MULTIPLIER;
 import static anabranch.job.config.PrivacyKeys.NOISE_BY;
 import static anabranch.job.config.PrivacyKeys.OPENERS;
+import static anabranch.job.config.PrivacyKeys.SCHEME;
 
 import anabranch.protocol.message.Noise.By;
 import anabranch.protocol.message.Openers;
+import anabranch.protocol.message.Protection;
 import anabranch.protocol.message.Protection.Kind;
 import anabranch.protocol.privacy.Masks;
 import anabranch.protocol.privacy.PrivacyLoss;
@@ -43,6 +45,7 @@ final class PrivacyValidation {
     PrivacyValidation validation = new PrivacyValidation(checks);
     validation.keys();
     validation.protection();
+    validation.scheme();
     validation.slices();
     validation.noiseParameters();
     validation.noiseByJob();
@@ -53,7 +56,9 @@ final class PrivacyValidation {
     for (ConfigKey<Optional<String>> key : List.of(PrivacyKeys.JOB_KEY, PrivacyKeys.KEY_FILE)) {
       keyMaterial(key, () -> kind().seals(), "keys new");
     }
-    keyMaterial(OPENERS, () -> kind() == Kind.MASKED, "keys openers");
+    if (!checks.ifKnown(this::masksBetweenSites).orElse(false)) {
+      keyMaterial(OPENERS, () -> kind() == Kind.MASKED, "keys openers");
+    }
     try {
       checks.ifKnown(() -> checks.get(OPENERS).map(Openers::parse));
     } catch (IllegalArgumentException e) {
@@ -103,6 +108,35 @@ final class PrivacyValidation {
         KIND,
         () -> kind() == Kind.ENCRYPTED && checks.quorum() < 2,
         "a version of one update reveals it to all clients. Set round.quorum to at least 2");
+  }
+
+  private boolean masksBetweenSites() {
+    return kind() == Kind.MASKED && checks.get(SCHEME) == Protection.Scheme.BETWEEN_SITES;
+  }
+
+  private void scheme() {
+    refuse(
+        SCHEME,
+        KIND,
+        () -> kind() != Kind.MASKED && checks.differs(SCHEME),
+        "there are no masks. Remove protection.scheme, or set protection.kind to masked");
+    refuse(
+        OPENERS,
+        SCHEME,
+        () -> masksBetweenSites() && checks.get(OPENERS).isPresent(),
+        "no unmasking server would be asked. Remove one of the two keys");
+    String whole =
+        "these masks cancel only in the sum of all selected sites. %s, or use unmasking servers";
+    refuse(
+        RoundKeys.ROUND_QUORUM,
+        SCHEME,
+        () -> masksBetweenSites() && checks.quorum() < checks.get(RoundKeys.COHORT_SIZE),
+        whole.formatted("Set round.quorum to cohort.size"));
+    refuse(
+        RoundKeys.COHORT_OVER_SELECTION,
+        SCHEME,
+        () -> masksBetweenSites() && checks.get(RoundKeys.COHORT_OVER_SELECTION) > 1,
+        whole.formatted("Remove cohort.over-selection"));
   }
 
   private void slices() {

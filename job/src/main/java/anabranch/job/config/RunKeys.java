@@ -38,6 +38,7 @@ public final class RunKeys {
       Set.of(
           "kafka.keep-updates",
           "protection.kind",
+          "protection.scheme",
           "protection.bits",
           "protection.slices",
           "protection.opening-deadline");

@@ -31,6 +31,7 @@ final class SimulationKeys implements AutoCloseable {
   private static final String JOB_KEY = "protection.job-key";
   private static final String KEY_FILE = "protection.key-file";
   private static final String OPENERS = "protection.openers";
+  private static final String SCHEME = "protection.scheme";
 
   private final List<String> settings;
   private final Path supplied;
@@ -85,7 +86,8 @@ final class SimulationKeys implements AutoCloseable {
     if (kind.seals()) {
       completeJobKey();
     }
-    if (kind == Protection.Kind.MASKED) {
+    if (kind == Protection.Kind.MASKED
+        && !setting(SCHEME).equals(Optional.of(Protection.Scheme.BETWEEN_SITES.keyword()))) {
       completeOpeners();
     }
     if (kind == Protection.Kind.ENCRYPTED) {
