@@ -340,7 +340,8 @@ class Auditor:
         """Answers for another set of updates than the report's are evidence, not an obstacle."""
         plan, own = plan_id(report), str(self._session(report))
         sessions = [name.partition("/")[2] for of, name in self.updates if of == plan and "/" in name]
-        threshold = self.opened[plan]["plan"]["protection"]["openers"]["threshold"]
+        servers = self.opened[plan]["plan"]["protection"]["openers"]
+        threshold = servers["threshold"] if servers else 0
         return sessions.count(own) < threshold and (own in sessions or not sessions)
 
     def trained(self, report: Fields) -> list[Fields]:
@@ -432,9 +433,11 @@ class Auditor:
     def answers(self, report: Fields, segment: int) -> dict[int, bytes]:
         """What the unmasking servers sent for a segment of this round's sum, by their numbers."""
         plan = plan_id(report)
-        servers = self.opened[plan]["plan"]["protection"]["openers"]["signers"]
+        servers = self.opened[plan]["plan"]["protection"]["openers"]
+        if not servers:  # masks between sites cancel in the sum
+            return {}
         session = self._session(report)
-        return {number: found[segment]["values"] for number in range(1, len(servers) + 1)
+        return {number: found[segment]["values"] for number in range(1, len(servers["signers"]) + 1)
                 if (found := self.updates.get((plan, f"opener-{number}/{session}")))}
 
     def _session(self, report: Fields) -> int:

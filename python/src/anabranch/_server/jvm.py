@@ -17,6 +17,7 @@ from anabranch._server.platforms import refuse_windows
 from anabranch.errors import AnabranchError
 from anabranch._server.jvm_process import JvmProcess, Launch
 from anabranch._server.kept_jvm import KEPT, keep_seconds
+from anabranch.privacy._simulated_floor import SimulatedFloor
 from anabranch.privacy.floor import PrivacyFloor
 
 RELEASES = 17, 21, 25
@@ -93,7 +94,9 @@ class Jvm:
             self.brokers, self.folder = process.answer("broker"), process.folder
             self.federation = str(settings["federation"])
             floor: dict[str, Any] = dict(line.split(" ", 1) for line in process.told["floor"])
-            self.floor = PrivacyFloor(allow_signs=floor.pop("allow_signs", "") == "true", **floor)
+            is_between_sites = floor["protection"] == "masked" and "openers" not in floor
+            kind = SimulatedFloor if is_between_sites else PrivacyFloor
+            self.floor = kind(allow_signs=floor.pop("allow_signs", "") == "true", **floor)
             self.publish_to = (process.told["publish"] or [self.federation])[-1]
             self.warnings = process.told["warning"]
             self.ring = int((process.told["ring"] or ["4"])[-1])

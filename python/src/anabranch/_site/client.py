@@ -120,6 +120,7 @@ class Client:
         self._has_compared_layouts = False
         self._writer = UpdateWriter(self.me, topics, state, self.uplink.signer, self._protector,
                                     self._method_store)
+        self._offered: Fields | None = None  # the mask key in the last check-in
         self._reusable: _Work | None = None  # kept while the job may reopen its round
         self._receipts: Receipts | None = None
         self._refusals: Receipts | None = None
@@ -137,7 +138,8 @@ class Client:
             plans = reading.enter_context(self.topics.announcements(RING if self.state.pending else 1))
             while True:
                 try:
-                    news = news or plans.poll(0 if self._open else 0.5)
+                    is_busy = self._open or self.newest and self._mask_key() != self._offered
+                    news = news or plans.poll(0 if is_busy else 0.5)
                     if not self._follow_run(news):
                         reading.close()
                         plans, news = reading.enter_context(self.topics.announcements()), []
@@ -153,7 +155,7 @@ class Client:
                             return self.newest
                     elif self.newest is None:
                         model_wait()
-                    elif self.check_ins.is_due():
+                    elif self.check_ins.is_due() or self._mask_key() != self._offered:
                         self.manifest(self.newest)  # whose model does not fit is not to be waited for
                         self._count_if_needed(self.newest)
                         self.check_in()
@@ -255,6 +257,7 @@ class Client:
             self.uplink.leave(check_in)
             return
         self.uplink.check_in(check_in)
+        self._offered = check_in["maskKey"]
         self.check_ins.checked_in()
         self._provisional = not self.state.samples
         if self._older is None:
@@ -270,7 +273,13 @@ class Client:
             samples = min(samples, 1)
         role = f",{_EVALUATOR}" if self._only_evaluates else "" if samples else f",{PROVISIONAL}"
         return {"clientId": self.me, "session": self.state.session, "status": status, "samples": samples or 1,
-                "memoryBytes": self._declared(), "agent": declare_all(agent) + role}
+                "memoryBytes": self._declared(), "agent": declare_all(agent) + role,
+                "maskKey": self._mask_key()}
+
+    def _mask_key(self) -> Fields | None:
+        """With a floor that needs one, even the first check-in has it, before the job has asked."""
+        is_asked = self.newest and self.newest.get("maskKeys") is not None
+        return self._writer.pairs.offer() if is_asked or self._protector._floor.sites is not None else None
 
     def _count_if_needed(self, announcement: Fields) -> None:
         if not self.state.samples and (reason := server_facts.count_needed_by(self.topics, announcement)):
@@ -336,27 +345,36 @@ class Client:
     def _settle_by(self, announcement: Fields) -> None:
         update, receipts, plan = self.state.pending, announcement["receipts"], announcement["plan"]
         assert update
-        if plan and plan["round"] == update.round and frozen.supersedes(plan, update.plan_id, update.round):
-            # The round is not over, so there is no receipt to report.
-            self._method_store.settle(update.plan_id, False)
-            self.state.settle(False)
+        if (plan and plan["round"] == update.round and announcement["sequence"] > update.sequence
+                and frozen.supersedes(plan, update.plan_id, update.round)):
+            if not self._writer.can_repeat(announcement):
+                self._withdraw()
             return
         if self._is_awaited(update.plan_id, receipts):
             return
         earlier = earlier_outcome(receipts, self.me, update.plan_id)
         if earlier:
             self._settle(earlier)
-        elif receipts and receipts["planId"] == update.plan_id and not receipts["apart"]:
+        elif receipts and not receipts["apart"] and (
+                receipts["planId"] == update.plan_id
+                # The site may have missed the last plan of a reopened round.
+                or update.masks and receipts["round"] == update.round):
             self._settle(listed_outcome(receipts, self.me) or "NOT LISTED")
         elif (not update.receipts_since and announcement["sequence"] > update.sequence
               and (not plan or plan["planId"] != update.plan_id)):
             self._settle("LOST")
 
+    def _withdraw(self) -> None:
+        """Drops the pending update of a round that is not over, so there is no receipt to report."""
+        if self.state.pending:
+            self._method_store.settle(self.state.pending.trained_for, False)
+            self.state.settle(False)
+
     def _settle(self, outcome: str) -> None:
         update = self.state.pending
         assert update
         folded = None if outcome == "LOST" else outcome == "FOLDED"
-        self._method_store.settle(update.plan_id, folded)  # first: a crash then repeats the receipt
+        self._method_store.settle(update.trained_for, folded)  # first: a crash then repeats the receipt
         self.state.settle(folded)
         if self.newest:
             self.state.saw(self.newest)
@@ -409,8 +427,11 @@ class Client:
         plan = self._open["plan"]
         if not self._is_done(plan):
             if not self._is_unsent(plan):
-                if self.state.pending:  # nobody waits for that one any more
-                    self._settle("LOST")
+                if self._writer.pairs.is_blocked(self._open):
+                    self._open = None  # the next check-in asks the job to reopen the round
+                    return
+                if self.state.pending and not self._writer.can_repeat(self._open):
+                    self._settle("LOST")  # nobody waits for that one any more
                 try:
                     with heartbeat(plan, self._report_work):
                         self._count_if_needed(self._open)  # the settings may have changed since the check-in
@@ -464,8 +485,12 @@ class Client:
         try:
             if self._only_evaluates and plan["assignment"]["trainBlocks"]:
                 raise SitOut("this site only evaluates, which the server does not know: upgrade the server")
+            if self._writer.can_repeat(announcement):
+                self._repeat(announcement, manifest)
+                return
             method, parameters = requested(plan, self._methods)
             self._protector.admit(plan, self.state.samples)
+            self._writer.admit(announcement, manifest)
             if self._reusable and self._reusable.first_plan != frozen.first_plan(plan):
                 self._reusable = None
             if self._reusable and hasattr(self.trainer, "settle"):
@@ -483,6 +508,7 @@ class Client:
             again = True
         except SitOut as reason:
             self._protector._refuse_run(announcement, reason)
+            self._withdraw()
             self._sat_out = plan["planId"]
             self.listener.say(f"round {plan['round']} is skipped: {reason}")
             self._note(Notice(plan["round"], self.me, "SKIPPED", str(reason)))
@@ -490,6 +516,13 @@ class Client:
                               "reason": str(reason)})
         if again:  # outside the handler, whose traceback holds the tensors of the failed attempt
             self._train(announcement)
+
+    def _repeat(self, announcement: Fields, manifest: Fields) -> None:
+        """Nothing new is released, so the privacy budget is neither checked nor charged."""
+        self._protector._floor.require(announcement["plan"])
+        if hasattr(self.trainer, "settle"):
+            self.trainer.settle()  # what it staged belongs to the earlier plan
+        self._writer.repeat(announcement, manifest)
 
     def _work(self, announcement: Fields, manifest: Fields, method: ClientMethod,
               parameters: Mapping[str, float]) -> _Work | None:

@@ -51,6 +51,7 @@ class Pending:
         the cluster has it
     residual: what it leaves out of each block: [file, checksum, version of the block]
     evaluates: whether it has measurements alone
+    masks: under masks between sites, what is needed to seal its records and to mask them again
     """
 
     plan_id: int
@@ -65,6 +66,12 @@ class Pending:
     checksum: int
     residual: dict[str, list[Any]]
     evaluates: bool = False
+    masks: Fields | None = None
+
+    @property
+    def trained_for(self) -> int:
+        """The plan under which a client method has staged its state."""
+        return int(self.masks["trainedFor"]) if self.masks else self.plan_id
 
 
 class State:
@@ -243,6 +250,8 @@ class State:
     def save(self) -> None:
         """Replaces the state on the disk, then deletes what it does not name."""
         pending = dataclasses.asdict(self.pending) if self.pending else None
+        if pending and pending["masks"] is None:  # earlier releases refuse a field that they do not know
+            del pending["masks"]
         text = json.dumps({
             **self._who, "session": self.session, "samples": self.samples, "rounds": self.rounds,
             "asked": self.asked, "answered": self._answered, "manifest": self._manifest,
@@ -314,7 +323,7 @@ class State:
 
     def prepare(self, announcement: Fields, samples: int, metrics: Mapping[str, float],
                 records: Iterable[bytes], left_out: Mapping[int, Sliced], more: Iterable[int] = (),
-                evaluates: bool = False) -> Pending:
+                evaluates: bool = False, masks: Fields | None = None) -> Pending:
         """Keeps an update before it is sent; from now on its plan is answered.
 
         left_out: flat vectors by block; a Draft in this folder is committed instead of copied
@@ -338,11 +347,23 @@ class State:
         since = max(block["publishedAt"] for block in announcement["blocks"]) if plan["draw"] else 0
         self.pending = Pending(
             plan["planId"], plan["round"], announcement["sequence"], samples, dict(metrics), since, False,
-            f"update-{name}.records", lengths, checksum, residual, evaluates)
+            f"update-{name}.records", lengths, checksum, residual, evaluates, masks)
         self._answered = plan["planId"]
         self.save()
         shutil.rmtree(self.folder / "training", ignore_errors=True)
         return self.pending
+
+    def repeat(self, announcement: Fields, records: Iterable[bytes], masks: Fields) -> None:
+        """Makes the pending update, with these records, the answer to a plan that reopens its round."""
+        assert self.pending
+        plan_id = announcement["plan"]["planId"]
+        file = f"update-{plan_id & 2**64 - 1:016x}.records"
+        lengths, checksum = self._write_records(file, records)
+        self.pending = dataclasses.replace(
+            self.pending, plan_id=plan_id, sequence=announcement["sequence"], acknowledged=False, file=file,
+            lengths=lengths, checksum=checksum, masks=masks)
+        self._answered = plan_id
+        self.save()
 
     def _write_records(self, name: str, records: Iterable[bytes]) -> tuple[list[int], int]:
         """Writes records and a cleared flag for each. Returns their lengths and their checksum."""

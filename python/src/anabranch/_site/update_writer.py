@@ -2,25 +2,29 @@
 """Turns the result of a round into the pending update of a site's state."""
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 
 import numpy as np
 
+from anabranch._base.shareable import RefusalError
 from anabranch._base.vectors import Sliced
 from anabranch._methods.method_run import MethodRun
 from anabranch._methods.method_store import MethodStore
 from anabranch._site import slow_link
+from anabranch._site.answered_cohorts import AnsweredCohorts
 from anabranch._site.outbox import Outbox, each_record
 from anabranch._site.sent_log import SentLog
 from anabranch._site.state import State
 from anabranch._site.trainer import Trained
 from anabranch._transport.topics import Topics
 from anabranch._wire.records import Fields
+from anabranch._wire.reported import MAX_METRICS
 from anabranch._wire.signature import Signer
 from anabranch.codec import UpdateEncoder, _shared_low_rank, frozen
 from anabranch.codec.innovation import Novelty, is_asked
 from anabranch.codec.update import has_common_positions
-from anabranch.privacy.exact_sums import Part
+from anabranch.privacy import _pair_masks, _shortening, _stored_masks
+from anabranch.privacy.exact_sums import DIGITS_TENSOR, TENSOR, Part
 from anabranch.privacy.floor import kind_of
 from anabranch.privacy.protector import Protector
 from anabranch.privacy.update import ProtectedUpdate
@@ -36,6 +40,63 @@ class UpdateWriter:
         self._me, self._topics, self._state, self._signer = me, topics, state, signer
         self._protector, self._method_store = protector, method_store
         self._uploads = frozen.Uploads()
+        self._cohorts = AnsweredCohorts(state.folder)
+        self.pairs = _pair_masks.PairMasks(me, topics.federation, topics.records, signer,
+                                           protector._floor._confirmed_sites())
+
+    def admit(self, announcement: Fields, manifest: Fields) -> None:
+        """Checks a plan's masks between sites, before anything is computed for it."""
+        self.pairs.admit(announcement)
+        if (_pair_masks.is_asked(announcement["plan"]) and _is_exact(manifest)
+                and self._cohorts.has_other(announcement, is_exact=True)):
+            raise RefusalError("the site has already answered with other sites, and the difference of two "
+                               "sums would reveal their values",
+                               "submit the run again with the sites that remain")
+
+    def can_repeat(self, announcement: Fields) -> bool:
+        """Whether a plan asks for the values of the pending update again, under other masks."""
+        pending = self._state.pending
+        return bool(pending and pending.masks and announcement["plan"]["planId"] != pending.plan_id
+                    and frozen.REOPENS in announcement["plan"]["training"]["extra"]
+                    and pending.masks["terms"] == _stored_masks.terms_of(announcement, self._topics.records))
+
+    def repeat(self, announcement: Fields, manifest: Fields) -> None:
+        """Masks the pending update again."""
+        pending, plan, records = self._state.pending, announcement["plan"], self._topics.records
+        assert pending and pending.masks
+        stored, seeds = pending.masks, self.pairs.seeds(announcement)
+        self._head(plan, pending.samples, pending.metrics, repeats=pending.plan_id)
+
+        def again(part: int) -> bytes:
+            old = records.decode(self._state.record(part), branches=True)
+            new = _stored_masks.masked_again(old, stored, plan, manifest, seeds)
+            return records.encode("ClientUpdate", new)
+
+        self.pairs.spend(announcement)
+        self._state.repeat(announcement, map(again, range(len(pending.lengths))),
+                           _stored_masks.describe(announcement, seeds, records, stored["trainedFor"]))
+
+    def _protected(self, announcement: Fields, head: Fields) -> ProtectedUpdate:
+        return ProtectedUpdate(announcement, head, self._topics, self._signer, self.pairs.seeds(announcement))
+
+    def _keep(self, announcement: Fields, head: Fields, metrics: dict[str, float], protected: ProtectedUpdate,
+              records: Iterable[bytes], left_out: Mapping[int, Sliced], more: Iterable[int] = (),
+              evaluates: bool = False) -> None:
+        plan, masks = announcement["plan"], None
+        if _pair_masks.is_asked(plan):
+            masks = _stored_masks.describe(announcement, protected._pairs, self._topics.records,
+                                           plan["planId"])
+            self.pairs.spend(announcement)
+        self._state.prepare(announcement, head["samples"], metrics,
+                            records if masks else map(protected.sealed, records), left_out, more, evaluates,
+                            masks)
+
+    def _note_cohort(self, announcement: Fields, manifest: Fields) -> bool:
+        """Returns whether the site has answered for this model with another cohort."""
+        if not _pair_masks.is_asked(announcement["plan"]):
+            return False
+        self._cohorts.note(announcement, _is_exact(manifest))
+        return self._cohorts.has_other(announcement, _is_exact(manifest))
 
     def forget_lost_rounds(self) -> None:
         """Forgets which segments the earlier updates had."""
@@ -56,9 +117,9 @@ class UpdateWriter:
     def _write_without_values(self, announcement: Fields, samples: int, metrics: dict[str, float],
                               entries: list[Fields], evaluates: bool = False) -> None:
         head = self._head(announcement["plan"], samples, metrics)
-        record = ProtectedUpdate(announcement, head, self._topics, self._signer).sealed(
-            self._topics.records.encode("ClientUpdate", {**head, "part": 0, "parts": 1, "segments": entries}))
-        self._state.prepare(announcement, samples, metrics, [record], {}, evaluates=evaluates)
+        record = self._topics.records.encode("ClientUpdate", dict(head, part=0, parts=1, segments=entries))
+        self._keep(announcement, head, metrics, self._protected(announcement, head), [record], {},
+                   evaluates=evaluates)
 
     def write_sum(self, announcement: Fields, manifest: Fields, parts: list[Part], metrics: dict[str, float]
                   ) -> None:
@@ -67,11 +128,12 @@ class UpdateWriter:
         encoder, metrics = UpdateEncoder(self._me, plan, manifest), self._protector.release(plan, 1, metrics)
         segment, = encoder.segments
         head = self._head(plan, 1, metrics, values=sum(len(part.values) for part in parts))
-        protected = ProtectedUpdate(announcement, head, self._topics, self._signer)
+        self._note_cohort(announcement, manifest)
+        protected = self._protected(announcement, head)
         zeros = {segment["block"]: np.zeros(segment["length"], np.float32)}
         coded = encoder.encode_one(segment, zeros, zeros, {})[0] | protected.of_sum(parts, segment)
         record = self._topics.records.encode("ClientUpdate", dict(head, part=0, parts=1, segments=[coded]))
-        self._state.prepare(announcement, 1, metrics, [protected.sealed(record)], {})
+        self._keep(announcement, head, metrics, protected, [record], {})
 
     def write(self, announcement: Fields, plan: Fields, encoder: UpdateEncoder, trained: Trained,
               received: Mapping[int, Sliced], run: MethodRun | None, tensors: Collection[str] | None
@@ -89,6 +151,9 @@ class UpdateWriter:
         metrics = self._protector.release(plan, self._state.samples, dict(trained.metrics))
         # A round may have trained on fewer than were checked in, which bound what counts.
         samples = min(self._state.samples, max(1, int(metrics.pop("samples", self._state.samples))))
+        if self._note_cohort(announcement, encoder.manifest):
+            encoder._shorten = _shortening.Shortening()
+            metrics = {_shortening.METRIC: 1.0, **dict(list(metrics.items())[:MAX_METRICS - 1])}
         if encoder._low_rank:
             encoder._low_rank.weight = min(samples, plan["maxSamples"])
         more: list[int] = []
@@ -109,15 +174,19 @@ class UpdateWriter:
             update = self._head(plan, samples, slow_link.with_rates(metrics, plan, rates),
                                 values=sum(segment["length"] for segment in encoder.segments),
                                 encoding=plan["encoding"].get("preset"), noise=plan["training"]["noise"])
-            protected = ProtectedUpdate(announcement, update, self._topics, self._signer)
+            protected = self._protected(announcement, update)
             # The job adds masked changes to the published values, not to their copies in the model's dtype.
             outbox.protect(protected, received)
             records = each_record(update, outbox.segments,
                                   lambda part: self._topics.records.encode("ClientUpdate", part),
                                   MOST_BYTES - protected.overhead, upload.entries)
-            self._state.prepare(announcement, samples, metrics, map(protected.sealed, records), outbox.kept,
-                                more)
+            self._keep(announcement, update, metrics, protected, records, outbox.kept, more)
         return protected.clipped
+
+
+def _is_exact(manifest: Fields) -> bool:
+    """Whether the run sums totals, which cannot be shortened."""
+    return any(tensor["name"] in (TENSOR, DIGITS_TENSOR) for tensor in manifest["blocks"][-1]["tensors"])
 
 
 def can_be_empty(plan: Fields) -> bool:

@@ -19,6 +19,7 @@ from anabranch._wire.records import Fields, Records
 from anabranch._wire.signature import HEADER, Signer
 from anabranch._site.state import State
 from anabranch._transport.transfer import Observer
+from anabranch.privacy import _stored_masks
 
 UNDER_WAY = MAX_UNACKNOWLEDGED  # records of up to 900 kB that the producer has at a time
 PATIENCE = 20.0  # seconds without an acknowledgement after which a failed connection is reported
@@ -195,13 +196,17 @@ class Uplink:
                     break
                 if part not in self._under_way:
                     self._log("update part", planId=state.pending.plan_id, part=part, bytes=missing[part])
-                    self._under_way[part] = self._hand_over("updates", state.record(part))
+                    self._under_way[part] = self._hand_over("updates", self._sealed(state, part))
             self._poll(0.1)
             self._take_answers(state, missing)
             if time.monotonic() > end:
                 self._require_progress()
                 return False
         return True
+
+    def _sealed(self, state: State, part: int) -> bytes:
+        record, masks = state.record(part), state.pending.masks if state.pending else None
+        return _stored_masks.sealed(record, masks, self._federation, self._records) if masks else record
 
     def _has_room(self) -> bool:
         """The producer may still hold the records of an earlier update."""

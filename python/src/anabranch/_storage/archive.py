@@ -15,7 +15,7 @@ from anabranch.errors import AnabranchError
 # so a new federation must not refund it.
 FILES_OF_A_RUN = ("state.json", "run.json", "update-*.records", "residual-*", "block-*", "local.npz", "alone",
                   "training", "local.staged", "flower", "method-*.npz", "method.staged", "initial",
-                  "persisted-*")
+                  "persisted-*", "cohorts")
 MARKER = "moving-to"  # names the target while files are being moved, so that a restart completes the move
 
 

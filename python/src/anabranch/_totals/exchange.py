@@ -30,11 +30,12 @@ from anabranch.privacy import exact_sums
 from anabranch.privacy.floor import PrivacyFloor
 from anabranch.publish import _publish, _Recorder, _write_vectors, describe, first_version
 
-TENSOR = "anabranch.totals"
+TENSOR = exact_sums.DIGITS_TENSOR
 IS_LAST = "anabranch.last-round"  # a metric that ends the run
 # The settings that cannot change a sum.
-ALLOWED = ("protection.kind", "protection.opening-deadline", "round.deadline", "round.max-deadline",
-           "round.quorum", "round.wait-for-quorum", "cohort.min-available", "kafka.keep-updates")
+ALLOWED = ("protection.kind", "protection.scheme", "protection.opening-deadline", "round.deadline",
+           "round.max-deadline", "round.quorum", "round.wait-for-quorum", "cohort.min-available",
+           "kafka.keep-updates")
 
 
 def settings_for(layout: Layout | None, given: Mapping[str, object]) -> dict[str, str]:

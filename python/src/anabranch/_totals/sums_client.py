@@ -122,8 +122,8 @@ class SumsClient(Client):
     def _require_progress(self, count: int, version: int) -> None:
         self._versions = count, (self._versions[1] if self._versions[0] == count else set()) | {version}
         if len(self._versions[1]) > MAX_SPOILED:
-            raise ShareableError("the job cannot open the sum, because a mask is wrong: check the unmasking "
-                                 "servers, and resume the run")
+            raise ShareableError("the job cannot open the sum, because a mask is wrong: check the logs of "
+                                 "the sites and of any unmasking servers, and resume the run")
 
     def _follow_restore(self, start: RunStart, newest: Fields) -> None:
         self._stop_reading()  # the topic's offsets repeat

@@ -10,6 +10,7 @@ from typing import Mapping
 
 from anabranch._base.printable import encodable
 from anabranch._wire.records import Fields
+from anabranch.privacy._pair_masks import is_between_sites
 
 OUTCOMES = {
     "FOLDED": "update aggregated", "SURPLUS": "update not needed: the round had enough updates",
@@ -19,7 +20,8 @@ OUTCOMES = {
     "LOST": "outcome unknown: the receipt is no longer available"}
 PROTECTIONS = {
     "PLAIN": "not protected from the job", "SEALED": "sealed: only the job can decrypt them",
-    "MASKED": "masked (secure aggregation)", "ENCRYPTED": "homomorphically encrypted"}
+    "MASKED": "masked (secure aggregation)", "ENCRYPTED": "homomorphically encrypted",
+    "BETWEEN_SITES": "masked (secure aggregation) between the sites"}
 BAR = 20
 
 
@@ -80,6 +82,7 @@ class Console:
         """An update is with the cluster."""
         self._sizes[plan["round"]] = size
         protection = plan["protection"]["kind"] if plan.get("protection") else "PLAIN"
+        protection = "BETWEEN_SITES" if is_between_sites(plan) else protection
         if protection != self._protection:
             self.say(f"round {plan['round']}: updates are {PROTECTIONS[protection]}")
             self._protection = protection

@@ -5,8 +5,9 @@ from __future__ import annotations
 import hashlib
 import time
 
+from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives import serialization
-from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
 
 from anabranch.errors import AnabranchError
 
@@ -37,5 +38,18 @@ class Signer:
     def header(self, topic: str, key: bytes, value: bytes, number: int) -> bytes:
         """The same under a given number."""
         counted = number.to_bytes(8, "little")
-        signed = f"anabranch\n{topic}\n".encode() + key + counted + hashlib.sha256(value).digest()
-        return self.public + counted + self._secret.sign(signed)
+        return self.public + counted + self._secret.sign(_message(topic, key, counted, value))
+
+
+def _message(topic: str, key: bytes, counted: bytes, value: bytes) -> bytes:
+    return f"anabranch\n{topic}\n".encode() + key + counted + hashlib.sha256(value).digest()
+
+
+def signer_of(header: bytes, topic: str, key: bytes, value: bytes) -> str | None:
+    """Returns the public key in hexadecimal, if the header is a valid signature with the number 0."""
+    message = _message(topic, key, bytes(8), value)
+    try:
+        Ed25519PublicKey.from_public_bytes(header[:32]).verify(header[40:], message)
+    except (ValueError, InvalidSignature):
+        return None
+    return header[:32].hex()

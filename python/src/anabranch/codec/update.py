@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 import math
 import struct
-from typing import Any, Iterable, Mapping
+from typing import Any, Callable, Iterable, Mapping
 
 import numpy as np
 import numpy.typing as npt
@@ -72,6 +72,7 @@ class UpdateEncoder:
         self.slices = Slices.of(plan)
         self.method: SegmentHooks | None = None
         self._low_rank: LowRankEncoder | None = None  # set by the client, which has the directions
+        self._shorten: Callable[[int, Floats, Floats | None], Floats] | None = None
         self._limits: dict[int, tuple[Fields, Transform, Mask]] = {}
 
     def restrict(self, vectors: Vectors) -> dict[int, Floats]:
@@ -134,6 +135,9 @@ class UpdateEncoder:
         if method:
             values = method.values(segment, values)
             encoding = {**encoding, "grid": method.grid}
+        if self._shorten:
+            is_change = encoding["reference"] == "DELTA"
+            values = self._shorten(index, values, None if is_change else old[block][place(segment)])
         change = values
         if fed_back and index in residual:
             values = values + residual[index]

@@ -15,6 +15,7 @@ from anabranch.errors import AnabranchError
 from anabranch.privacy import masks
 
 TENSOR = "anabranch.sums"
+DIGITS_TENSOR = "anabranch.totals"  # of a run whose totals do not fit exact sums
 FEATURE = "exact-sums"  # in a site's report
 WHOLE_COHORT = PREFIX + "whole-cohort"
 DIGEST_BYTES = 32

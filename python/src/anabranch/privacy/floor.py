@@ -5,7 +5,8 @@ from __future__ import annotations
 import dataclasses
 import numbers
 import os
-from collections.abc import Collection
+import re
+from collections.abc import Collection, Mapping
 
 from anabranch.codec import _shared_low_rank
 from anabranch.codec.sparse_sum import SIGNS, mode_of
@@ -18,7 +19,7 @@ KINDS = "plain", "sealed", "masked", "encrypted"
 NOISES = "job", "clients", "training"
 BASES = {  # what an ε rests on, by who adds the noise
     "job": "declared by the job: this client cannot verify the job's noise",
-    "clients": "self-declared: this client adds noise and keeps the count; with pinned unmasking servers and "
+    "clients": "self-declared: this client adds noise and keeps the count; with pinned keys for masks and "
                "noise.honest above 1 it also relies on other sites' noise",
     "training": "self-declared: it is computed from the noisySteps that fit returns, and nothing verifies "
                 "that fit clips gradients and adds the noise",
@@ -36,8 +37,8 @@ class PrivacyFloor:
             "sealed", "masked" and "encrypted"; see docs/privacy.md.
         job_key: The job's public key in hexadecimal, which "sealed" and "masked" require. The site encrypts
             updates to no other key.
-        openers: The fingerprint of the unmasking servers, which "masked" requires. The site masks updates for
-            no other servers.
+        openers: The fingerprint of the unmasking servers, which "masked" requires unless `sites` is given.
+            The site masks updates for no other servers.
         model_key: The file with the model's key, which "encrypted" requires.
         noise: Who must add noise for differential privacy: "job", "clients" or "training". None requires no
             noise.
@@ -50,6 +51,8 @@ class PrivacyFloor:
         metrics: The names of the only metrics that may be sent, such as `["heldOutAuc"]`. None permits all.
         allow_shared_low_rank: Whether the site accepts the `shared-low-rank` encoding, in which the job
             chooses the directions and ranges of the sum.
+        sites: The sites' public signing keys in hexadecimal, by name. With "masked", they take the place of
+            `openers`: the site accepts only masks between these sites.
     """
 
     protection: str = "plain"
@@ -63,6 +66,7 @@ class PrivacyFloor:
     min_rows: int = 1
     metrics: Collection[str] | None = None
     allow_shared_low_rank: bool = True
+    sites: Mapping[str, str] | None = dataclasses.field(default=None, hash=False)
 
     def __post_init__(self) -> None:
         if not isinstance(self.min_rows, numbers.Integral) or self.min_rows < 1:
@@ -75,10 +79,23 @@ class PrivacyFloor:
         if not (self.epsilon >= 0 and 0 < self.delta < 1) or self.epsilon and not self.noise:
             raise AnabranchError("a budget requires an epsilon above 0, a delta between 0 and 1, and `noise`")
         needed = {"job_key": ("sealed", "masked"), "openers": ("masked",), "model_key": ("encrypted",)}
+        if self.sites is not None:
+            if self.protection != "masked" or self.openers:
+                raise AnabranchError("sites takes the place of openers with protection 'masked': remove one")
+            if not (isinstance(self.sites, Mapping)
+                    and all(re.fullmatch("[0-9a-fA-F]{64}", str(key)) for key in self.sites.values())):
+                raise AnabranchError("sites must map names to public keys of 64 hexadecimal digits")
+            if len({key.lower() for key in self.sites.values()}) < len(self.sites):
+                raise AnabranchError("two sites have the same public key, so one party would count twice")
+            del needed["openers"]
         for name, kinds in needed.items():
             if bool(getattr(self, name)) != (self.protection in kinds):
                 raise AnabranchError(f"protection '{self.protection}' takes "
                                      f"{'' if self.protection in kinds else 'no '}{name}")
+
+    def _confirmed_sites(self) -> Mapping[str, str] | None:
+        """The keys that must have signed the other sites' mask keys; None accepts any."""
+        return self.sites
 
     def caveats(self) -> list[str]:
         """Returns what this floor does not guarantee, as sentences for the site's operator."""
@@ -109,6 +126,9 @@ class PrivacyFloor:
             raise BelowFloor(f"the plan's job key differs from {self.job_key}")
         if self.openers and not (asked["openers"] and self.openers.lower() == fingerprint(asked["openers"])):
             raise BelowFloor(f"the plan's unmasking servers differ from {self.openers}")
+        if self.sites is not None and asked["openers"]:
+            raise BelowFloor("the plan has unmasking servers, but this site expects masks between sites",
+                             "set protection.scheme=between-sites")
         if self.noise and not (noise and noise["by"].lower() == self.noise):
             raise BelowFloor(f"the plan has no noise by {self.noise}", f"set noise.by={self.noise}")
         if self.min_rows > 1 and plan["assignment"]["trainBlocks"] and (

@@ -144,7 +144,8 @@ class Protector:
         if noise["by"] == "TRAINING":
             return Release(plan["training"]["batchSize"] / samples, noise["multiplier"], steps)
         # The noise of others counts only where openers that it knows see to it that they are there.
-        return Release(1, noise["multiplier"] / math.sqrt(1 if self._floor.openers else noise["honest"]), 1)
+        is_pinned = self._floor.openers or self._floor.sites is not None
+        return Release(1, noise["multiplier"] / math.sqrt(1 if is_pinned else noise["honest"]), 1)
 
 
 def is_sound(noise: Fields) -> bool:

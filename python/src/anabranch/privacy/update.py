@@ -14,7 +14,7 @@ from anabranch.codec.indices import GAP_VARINT
 from anabranch.codec.ranges import saturated
 from anabranch.codec.values import Floats
 from anabranch.errors import SitOut
-from anabranch.privacy import exact_sums, masks, single_words
+from anabranch.privacy import _pair_masks, exact_sums, masks, single_words
 from anabranch.privacy.encrypted_buffers import EncryptedBuffers
 from anabranch.privacy.envelope import OVERHEAD_BYTES, ExchangeKey, seal
 from anabranch.privacy.floor import kind_of
@@ -47,10 +47,11 @@ class _Federation(Protocol):
 class ProtectedUpdate:
     """With secrets of its own: two payloads under one mask would show their difference."""
 
-    def __init__(self, announcement: Fields, head: Fields, topics: _Federation, signer: Signer | None) -> None:
+    def __init__(self, announcement: Fields, head: Fields, topics: _Federation, signer: Signer | None,
+                 _pairs: _pair_masks.Seeds = _pair_masks.NO_SEEDS) -> None:
         """head: the fields that all its parts have"""
         self._plan, self._topics = announcement["plan"], topics
-        self._announcement = announcement
+        self._announcement, self._pairs = announcement, _pairs
         self._kind, self._asked = kind_of(self._plan), self._plan["protection"] or {"clip": 0}
         self._noise = self._plan["training"]["noise"] or {"by": None}
         self._weight = min(head["samples"], self._plan["maxSamples"])
@@ -58,7 +59,11 @@ class ProtectedUpdate:
         self.clipped: str | None = None  # set by protect if aggregation.clipping scaled the update down
         self._rounding = single_words.RoundingLoss(self._plan, self._weight)
         self.overhead = OVERHEAD_BYTES if self._kind in ("sealed", "masked") else 0  # of a record
-        if self._kind == "masked":
+        if _pair_masks.is_between_sites(self._plan):
+            if _pair_masks.is_asked(self._plan) and not _pairs.each:
+                raise SitOut("the plan asks for masks, but has neither unmasking servers nor mask keys")
+            self._seeds, self._ticket = _pairs.each, {"maskKey": _pairs.keys, "signature": b""}
+        elif self._kind == "masked":
             own, context = ExchangeKey(), masks.context(announcement, topics.records)
             self._seeds = [masks.seed(own, bytes.fromhex(key), context)
                            for key in self._asked["openers"]["sets"]]
