@@ -18,6 +18,7 @@ from anabranch._apps.yaml_file import Entries, read_yaml
 from anabranch._base import shell_words
 from anabranch._model.spans import bytes_of
 from anabranch.errors import AnabranchError
+from anabranch.privacy._schemes import SCHEMES
 from anabranch.privacy.floor import NOISES
 
 FILE = "site.yaml"
@@ -40,6 +41,7 @@ class SiteConfig:
     shares_provenance: whether the server gets its row count and the digest of its data
     permissions: if there are any, every run must fit one of them
     opt_ins: which of "analyses" and "statistics" the file has, even if they are empty
+    scheme: the only `protection.scheme` that it accepts; None for both
     """
 
     file: pathlib.Path
@@ -63,6 +65,7 @@ class SiteConfig:
     opt_ins: list[str]
     analyses_need_approval: bool
     min_pooled_cell: int | None
+    scheme: str | None
 
     @staticmethod
     def read(path: str | os.PathLike[str]) -> SiteConfig:
@@ -100,8 +103,11 @@ class SiteConfig:
             keys.flag("privacy.provenance", default=noise is None),
             read_permissions(file, keys.take_section(SECTION), data),
             [section for section in ("analyses", "statistics") if keys.section(section)],
-            keys.flag("analyses_need_approval"), keys.one("privacy.min_pooled_cell", _count, WHOLE, None))
+            keys.flag("analyses_need_approval"), keys.one("privacy.min_pooled_cell", _count, WHOLE, None),
+            keys.word("privacy.scheme", SCHEMES))
         keys.require_all_used()
+        if config.scheme and config.protection != "masked":
+            raise AnabranchError(f"{file}: privacy.scheme needs privacy.protection: masked")
         if config.min_cell and config.min_pooled_cell:
             raise AnabranchError(f"{file}: privacy.min_cell limits the site's own rows, and "
                                  "privacy.min_pooled_cell those of all sites instead: remove one of them")

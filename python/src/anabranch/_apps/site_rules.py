@@ -16,6 +16,7 @@ from anabranch._base.shareable import RefusalError
 from anabranch._totals.evaluation import DEFAULT_MIN_CELL
 from anabranch._totals.query import Query
 from anabranch.errors import AnabranchError
+from anabranch.privacy._schemes import SCHEMES
 
 ANALYSIS = "analysis"
 TASKS = TRAINING, STATISTICS, EVALUATION, ANALYSIS
@@ -52,12 +53,14 @@ class Use:
 
 
 def objection(config: SiteConfig, task: str, given: Document | None, submitter: str | None, protection: str,
-              *, noise: str = "none", has_app: bool = False) -> RefusalError | None:
+              *, noise: str = "none", has_app: bool = False, scheme: str | None = None
+              ) -> RefusalError | None:
     """Returns why the site refuses a run before it reads any data, or None.
 
     given: the run's input
     submitter: None leaves out the rules on who may submit
     protection, noise: the run's `protection.kind` and `noise.by`
+    scheme: its `protection.scheme`; None leaves out the rule on that
     """
     if submitter is not None and config.researchers is not None and submitter not in config.researchers:
         return RefusalError(f"researchers in site.yaml lacks {submitter}",
@@ -66,6 +69,11 @@ def objection(config: SiteConfig, task: str, given: Document | None, submitter: 
         return RefusalError("the site needs a newer release for this kind of run", UPGRADE)
     if below := _below_floor(config, task, protection, noise):
         return below
+    if scheme and scheme not in SCHEMES:
+        return RefusalError("the site needs a newer release for this protection.scheme", UPGRADE)
+    if scheme and config.scheme not in (None, scheme):
+        return RefusalError(f"the site requires protection.scheme={config.scheme}",
+                            f"submit the run with protection.scheme={config.scheme}")
     try:
         use = Use.of(task, given, has_app)
     except AnabranchError as problem:

@@ -9,6 +9,7 @@ import time
 
 from anabranch._runs.provenance import changed_sites
 from anabranch._runs.run import Run, explanation
+from anabranch.privacy._schemes import UNMASKING_SERVERS, scheme_of
 
 MAX_NAMES = 5
 # As servers of releases 0.3 and 0.4 name the command.
@@ -42,7 +43,7 @@ def waiting(run: Run) -> str:
         return ""
     opening = f"round {run.open_round['number']}, open for {duration(round_age(run))}, waits for"
     if not (count := run.open_round["waiting"]):
-        unmasks = run.open_round["delivered"] and run.effective_settings.get("protection.kind") == "masked"
+        unmasks = run.open_round["delivered"] and scheme_of(run.effective_settings) == UNMASKING_SERVERS
         return f"{opening} the unmasking servers" if unmasks else ""
     alike: dict[str, list[str]] = {}
     named = list(run.open_round["waiting_for"].items())[:MAX_NAMES]

@@ -94,7 +94,8 @@ def _definition(folder: SiteFolder, run: SiteRun, task: Document, draft: pathlib
     entry, given = folder.path / HISTORY / f"{run.folder.name}.json", draft / "input.json"
     offer = documents.read(entry) if exists(entry) else {}
     effective = {"seed": str(task["seed"]), "protection.kind": offer.get("protection", "unknown"),
-                 "noise.by": offer.get("noise", "unknown")}
+                 "noise.by": offer.get("noise", "unknown"),
+                 **({"protection.scheme": offer["scheme"]} if "scheme" in offer else {})}
     return {"id": int(run.folder.name.partition("-")[0]), "federation": task["federation"], "task": run.task,
             "input": hashlib.sha256(given.read_bytes()).hexdigest() if exists(given) else None,
             "app": run.app, "code": task["code"], "signatures": [], "sites": [folder.name],

@@ -20,6 +20,7 @@ from anabranch._daemon.site_folder import SiteFolder
 from anabranch._daemon.spent_budget import read_releases, spent_epsilon
 from anabranch._daemon.status_file import connection
 from anabranch.errors import AnabranchError
+from anabranch.privacy._schemes import UNMASKING_SERVERS, in_words
 
 
 def print_status(config: SiteConfig, folder: SiteFolder, style: str, command: str) -> None:
@@ -65,7 +66,8 @@ def _answers_text(run: Document) -> Iterator[str]:
             yield from (f"  {line}" for line in entry["words"])
         if not (shown := entry["question"]):
             yield f"  the app got data.{', data.'.join(entry['datasets'])}"
-        yield f"  protection.kind={entry['protection'] or 'unknown'}"
+        scheme = entry.get("scheme", UNMASKING_SERVERS) if entry["protection"] == "masked" else None
+        yield f"  protection.kind={entry['protection'] or 'unknown'}{in_words(scheme)}"
         if entry.get("readers") is not None:
             yield f"  researchers and viewers who could read it then: {listed(entry['readers']) or 'none'}"
         yield (f"  under the permission {entry['permission']}: {entry['terms']}" if entry["permission"]

@@ -14,6 +14,7 @@ from anabranch._daemon.offers import Offer
 from anabranch._daemon.question_text import is_question
 from anabranch._daemon.site_folder import SiteFolder, now
 from anabranch._site.sent_log import SentLog
+from anabranch.privacy._schemes import BETWEEN_SITES
 
 FOLDER = "questions"  # outside the runs' folders, so that pruning in any release keeps it
 
@@ -34,6 +35,8 @@ def entry_for(offer: Offer, given: Document | None, permission: Permission | Non
     """The permission's terms are copied, because site.yaml will change."""
     return {"uid": offer.uid, "task": offer.task, "submitter": offer.submitter, "readers": offer.readers,
             "protection": offer.protection, "noise": offer.noise, "encoding": offer.encoding,
+            # Only the newer scheme is stated, so that an upgrade adds no entry to a running run.
+            **({"scheme": offer.scheme} if offer.scheme == BETWEEN_SITES else {}),
             "code": offer.code if offer.has_app else None, "extra": offer.extra if offer.has_app else {},
             "input": offer.input, "question": given if is_question(offer.task, offer.has_app) else None,
             "datasets": datasets, "permission": permission and permission.name,

@@ -13,6 +13,7 @@ from anabranch._daemon import answered
 from anabranch._daemon.offers import Offer
 from anabranch._daemon.question_text import is_question
 from anabranch._daemon.site_folder import SiteFolder
+from anabranch.privacy._schemes import BETWEEN_SITES
 
 MAX_CHARACTERS = 500  # that the server keeps
 
@@ -50,7 +51,7 @@ def objection(offer: Offer, config: SiteConfig, folder: SiteFolder, given: Docum
         return Status("refused", ": ".join(filter(None, ["the site has declined this run", reason])),
                       "ask the site to take part after all, or leave this site out")
     if refusal := site_rules.objection(config, offer.task, given, offer.submitter, offer.protection,
-                                       noise=offer.noise, has_app=offer.has_app):
+                                       noise=offer.noise, has_app=offer.has_app, scheme=offer.scheme):
         return Status("refused", refusal.cause[:MAX_CHARACTERS], refusal.remedy[:MAX_CHARACTERS])
     # Removing the last permission must not free the runs that have begun under it.
     needs_permission = config.permissions or any(
@@ -120,6 +121,8 @@ def decision_on(code: str, signed: list[str], config: SiteConfig, folder: SiteFo
 def unconfirmed(offer: Offer, folder: SiteFolder) -> Status | None:
     if offer.protection != "masked":
         return None
+    if not offer.group and offer.scheme == BETWEEN_SITES:
+        return Status("waiting", "the keys of the other sites have not arrived yet")
     if not offer.group:
         return Status("waiting", "the unmasking servers have not agreed on their keys yet")
     if offer.group.keys("site").get(folder.name) != folder.public_key:

@@ -15,16 +15,21 @@ from anabranch._apps.archive import is_app
 from anabranch._base.documents import Document
 from anabranch._base.printable import printable
 from anabranch.errors import AnabranchError
+from anabranch.privacy._schemes import BETWEEN_SITES, UNMASKING_SERVERS
 
 _KEY = "[0-9a-f]{64}"
 _UID = "[0-9a-f]{16}"
 _NAME = "[A-Za-z0-9._-]{1,128}"
-_MEMBERS = rf"job {_KEY}(\nopener {_NAME} [0-9a-f:]+)+(\nsite {_NAME} {_KEY})+"
+_SITES = rf"(\nsite {_NAME} {_KEY})+"
+_MEMBERS = rf"job {_KEY}(\nopener {_NAME} [0-9a-f:]+)+{_SITES}"
 
 
 @dataclasses.dataclass(frozen=True)
 class KeyGroup:
-    """The public keys of masked runs; see docs/protocol.md."""
+    """The public keys of masked runs; see docs/protocol.md.
+
+    openers: empty if the sites mask among themselves
+    """
 
     members: str
     openers: str
@@ -37,10 +42,10 @@ class KeyGroup:
         """The keys of each "site" or "opener", by name."""
         return dict(re.findall(rf"^{kind} (\S+) (\S+)$", self.members, re.MULTILINE))
 
-    def floor(self) -> dict[str, str]:
+    def floor(self) -> dict[str, Any]:
         """The arguments of a PrivacyFloor that accepts only these keys."""
-        return {"protection": "masked", "job_key": self.members.split()[1],
-                "openers": _fingerprint(self.openers)}
+        parties = {"openers": _fingerprint(self.openers)} if self.openers else {"sites": self.keys("site")}
+        return {"protection": "masked", "job_key": self.members.split()[1], **parties}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -48,12 +53,13 @@ class Offer:
     """One run.
 
     state: "waiting", "running" or "finished"
-    group: None unless the run is masked and its unmasking servers have agreed on their keys
+    group: None unless the run is masked and its keys are complete
     input: the SHA-256 of the columns to summarize, the analysis, a fitted model, or an app's statistics
     attempt: increases whenever the operator resumes the run
     submitter: a researcher's name or "operator", as the server states it
     readers: the researchers and viewers who can see the run now; None if the server does not state them
     encoding: the run's `encoding.*` settings; None if the server does not state them
+    scheme: `protection.scheme` if the run is masked
     """
 
     id: int
@@ -73,12 +79,13 @@ class Offer:
     submitter: str
     readers: list[str] | None
     encoding: dict[str, str] | None
+    scheme: str | None = None
 
     @property
     def approval(self) -> str:
         """What an approval of this run names. It changes with anything that decides what the site sends."""
         bound = [self.uid, self.task, self.input, self.submitter, self.protection, self.noise, self.code,
-                 sorted(self.extra.items())]
+                 sorted(self.extra.items()), *[BETWEEN_SITES] * (self.scheme == BETWEEN_SITES)]
         return f"{self.id}-{_fingerprint(json.dumps(bound))}"
 
     @property
@@ -110,8 +117,12 @@ def _validating() -> Iterator[None]:
 
 
 def _offer(run: Document, group: Document | None) -> Offer:
-    keys = None
-    if group and group["openers"]:
+    keys, scheme = None, None
+    if run["protection"] == "masked":
+        scheme = printable(run.get("scheme") or UNMASKING_SERVERS)
+    if group and scheme == BETWEEN_SITES:
+        keys = KeyGroup(_matching(f"job {_KEY}{_SITES}", group["members"]), "")
+    elif group and group["openers"]:
         keys = KeyGroup(_matching(_MEMBERS, group["members"]), _matching("[0-9a-f/-]+", group["openers"]))
     return Offer(
         int(_matching("[0-9]{1,9}", run["id"])), _matching(_UID, run["uid"]), str(run["state"]),
@@ -121,7 +132,7 @@ def _offer(run: Document, group: Document | None) -> Offer:
         printable(run.get("task", "training")), run.get("input") and _matching(_KEY, run["input"]),
         int(_matching("[0-9]{1,19}", run.get("attempt") or 0)),
         _matching(_NAME, run.get("submitter") or "operator"), _readers(run.get("readers")),
-        _encoding(run.get("encoding")))
+        _encoding(run.get("encoding")), scheme)
 
 
 def _readers(value: Any) -> list[str] | None:

@@ -43,7 +43,7 @@ def pending(config: SiteConfig, folder: SiteFolder, command: str) -> Iterator[st
         yield "Nothing awaits a decision."
     for group in groups:
         yield from (f"Keys for secure aggregation, with the fingerprint {group.fingerprint}",
-                    f"  unmasking servers: {', '.join(group.keys('opener'))}",
+                    f"  unmasking servers: {', '.join(group.keys('opener')) or 'none (masks between sites)'}",
                     f"  sites: {', '.join(group.keys('site'))}",
                     "Ask these parties for their fingerprint, not through the operator. If all are equal:",
                     f"  {command} confirm {group.fingerprint}", "")

@@ -15,6 +15,7 @@ from anabranch._daemon.offers import Offer
 from anabranch._daemon.question_text import is_question, listed, words_of
 from anabranch._daemon.site_folder import SiteFolder
 from anabranch.errors import AnabranchError
+from anabranch.privacy._schemes import in_words
 
 UNREADABLE = "its input has not arrived, or cannot be read"
 PROTECTIONS = {"plain": "the server can read what this site sends",
@@ -45,7 +46,7 @@ def summary(offer: Offer, config: SiteConfig, folder: SiteFolder) -> Iterator[st
         yield f"Run {folder.name_of(offer)}: {offer.task} with the app {offer.app} ({offer.code[:12]})"
     else:
         yield f"Run {folder.name_of(offer)}: {kind}, without an app"
-    meaning = PROTECTIONS.get(offer.protection, "unknown to this release")
+    meaning = PROTECTIONS.get(offer.protection, "unknown to this release") + in_words(offer.scheme)
     lines += [f"submitted by {offer.submitter}", readers_text(offer.readers),
               f"protection.kind={offer.protection}, noise.by={offer.noise}: {meaning}"]
     lines += [_encoding(offer)] if offer.task == TRAINING else []

@@ -45,7 +45,7 @@ class StatusFile:
                 self._write(f"{HISTORY}/{self._folder.run(offer).name}.json", {
                     "uid": offer.uid, "app": offer.app, "task": offer.task, "code": offer.code,
                     "submitter": offer.submitter, "protection": offer.protection, "noise": offer.noise,
-                    **statuses[offer.uid]})
+                    **({"scheme": offer.scheme} if offer.scheme else {}), **statuses[offer.uid]})
 
     def _connection(self, state: str, detail: str = "") -> None:
         # The reason of an outage may change with each attempt, but it has begun with the first.

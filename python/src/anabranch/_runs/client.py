@@ -43,6 +43,7 @@ from anabranch._totals.summary import as_frame, layout_difference
 from anabranch.errors import AnabranchError, AnabranchWarning
 from anabranch.invitation import Invitation
 from anabranch.invitation import invitation as read_invitation
+from anabranch.privacy._schemes import BETWEEN_SITES, scheme_of
 
 VARIABLE = "ANABRANCH_INVITATION"
 POLL_SECONDS = 0.2
@@ -212,8 +213,8 @@ class Runs:
         if app is not None:
             own = {key: given.pop(key) for key in [*given] if key.startswith(EXTRA)}
             code = App.of_folder(AppFolder(app), own)
-            if "protection.kind" in code.settings:
-                given.setdefault("protection.kind", code.settings["protection.kind"])
+            for key in {"protection.kind", "protection.scheme"} & code.settings.keys():
+                given.setdefault(key, code.settings[key])
         return self.show(self._submission(sites, name, tags).analysis(asked, given, code))
 
     def analysis(self, run: Run | int) -> AnalysisResult:
@@ -255,6 +256,8 @@ class Runs:
             run = self.show(str(getattr(model, "id", model)).partition(":")[0])
             if run.effective_settings["protection.kind"] == "masked":
                 given.setdefault("protection.kind", "masked")
+                if (given["protection.kind"], scheme_of(run.effective_settings)) == ("masked", BETWEEN_SITES):
+                    given.setdefault("protection.scheme", BETWEEN_SITES)
             if run.task == "analysis":
                 if app is not None or statistics is not None or isinstance(model, str) and ":" in model:
                     raise AnabranchError(f"run {run.id} is an analysis, so it has one model, and takes no "

@@ -18,6 +18,7 @@ from anabranch._runs import comparison, provenance
 from anabranch._runs.comparison import Row
 from anabranch._runs.run import Run, explanation
 from anabranch._runs.scores import main_metrics, score_text
+from anabranch.privacy._schemes import in_words, scheme_of
 
 FILE = "report.html"
 MAX_CURVES, MAX_POINTS, MAX_ROWS = 3, 400, 30
@@ -95,7 +96,8 @@ def _protection(run: Run, rounds: Sequence[Row], epsilon: str | None) -> Iterabl
         epsilon = f"{table_cell(spent)} at δ = {settings.get('noise.delta')}"
     return [("Updates", {"plain": "plain: the server can read each site's update",
                          "sealed": "sealed: only the job can read each site's update",
-                         "masked": "masked: secure aggregation"}.get(kind, kind)),
+                         "masked": f"masked: secure aggregation{in_words(scheme_of(settings))}"
+                         }.get(kind, kind)),
             ("Noise", noise if noise in ("none", "unknown") else f"added by {noise}"),
             ("ε", epsilon or ("none: no differential privacy" if noise == "none" else "not known"))]
 

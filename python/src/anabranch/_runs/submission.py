@@ -118,7 +118,8 @@ class Submission:
         """The job chooses the layout, and also names members that are offline now."""
         rank = _shared_low_rank.rank_of(run.effective_settings.get("encoding.preset", ""))
         if rank and layouts_differ(manifest, rank):
-            masks = {"protection.kind": run.effective_settings["protection.kind"]}
+            masks = {key: value for key, value in run.effective_settings.items()
+                     if key in ("protection.kind", "protection.scheme")}
             found = self._features("training", masks, waits=False)
             if older := Features(found.sites | found.others, {}).without(_shared_low_rank.LAYOUT_FEATURE):
                 warnings.warn(f"{FIRST_LAYOUT_COST}: upgrade {', '.join(older)}", AnabranchWarning,

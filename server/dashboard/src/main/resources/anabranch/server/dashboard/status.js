@@ -123,6 +123,7 @@ function drawProtection() {
   const { servers = 0, threshold, answered } = asked.at(-1)?.settings.unmasking ?? {};
   d3.select("#protection").node().parentNode.hidden = !settings;
   setText(d3.select("#protection"), settings && [`Updates are ${settings.protection}.`,
+    settings.scheme === "between-sites" && "The masks are between the sites, and cancel in their sum.",
     settings.noise && `Noise is added by: ${words(settings.noise.by)}.`,
     servers && `Unmasking needs ${threshold} of ${servers} servers.`].filter(Boolean).join(" "));
   drawList("#unmasking", d3.range(1, servers + 1).map(server => {

@@ -109,9 +109,12 @@ public record RunAdmission(
     }
     List<String> sites = sites(request);
     boolean trains = request.task().equals(RunDefinition.TRAINING);
-    Map<String, String> given = settings.resolve(request.settings(), sites.size(), trains);
+    Map<String, String> given =
+        MaskScheme.chosen(
+            settings.resolve(request.settings(), sites.size(), trains),
+            topics.membership().openers());
     List<String> openers =
-        RunSettings.protection(given) == Protection.Kind.MASKED ? openers(sites) : List.of();
+        RunSettings.protection(given) == Protection.Kind.MASKED ? openers(sites, given) : List.of();
     Map<String, String> resolved =
         RunPatience.ofRounds(given, settings.validate(given, sites.size()), sites.size());
     FederationConfig config = settings.validate(resolved, sites.size());
@@ -138,9 +141,11 @@ public record RunAdmission(
   FeatureQueries.Query members(Submission request) throws ConfigException {
     List<String> sites = sites(request);
     Map<String, String> asked = Objects.requireNonNullElse(request.settings(), Map.of());
-    Protection.Kind kind = RunSettings.protection(settings.resolve(asked, sites.size(), false));
-    return new FeatureQueries.Query(
-        sites, kind == Protection.Kind.MASKED ? topics.membership().openers() : List.of());
+    Map<String, String> given = settings.resolve(asked, sites.size(), false);
+    boolean hasServers =
+        RunSettings.protection(given) == Protection.Kind.MASKED
+            && !RunSettings.masksBetweenSites(given);
+    return new FeatureQueries.Query(sites, hasServers ? topics.membership().openers() : List.of());
   }
 
   /**
@@ -245,18 +250,24 @@ public record RunAdmission(
     return sites;
   }
 
-  private List<String> openers(List<String> sites) {
+  private List<String> openers(List<String> sites, Map<String, String> given) {
     require(
         sites.size() >= Masks.FEWEST_CONTRIBUTORS,
         "a masked run needs at least %d sites, and this one has %d",
         Masks.FEWEST_CONTRIBUTORS,
         sites.size());
+    if (RunSettings.masksBetweenSites(given)) {
+      MaskScheme.requireSupport(
+          sites.stream().filter(site -> lacks(site, MaskScheme.FEATURE)).toList());
+      return List.of();
+    }
     List<String> openers = topics.membership().openers();
     require(
         !openers.isEmpty() && openers.size() <= Openers.MOST,
-        "a masked run needs 1 to %d unmasking servers, and there are %d. Under 'serve --address', add each with 'anabranch invite NAME --role opener'. On a cluster, name them with 'run-manager --openers'",
+        "protection.scheme unmasking-servers needs 1 to %d of them, and there are %d. %s. Or set protection.scheme=between-sites",
         Openers.MOST,
-        openers.size());
+        openers.size(),
+        MaskScheme.ADD_SERVERS);
     for (String opener : openers) {
       require(
           !topics.membership().isSite(opener),
@@ -282,8 +293,9 @@ public record RunAdmission(
         !run.definition().task().equals(RunDefinition.ANALYSIS) || !run.hasCompletedRound(),
         "run %d has sums of all its sites, and a sum without some would reveal their values: bring them back, or submit the analysis again with --sites",
         run.id());
+    MaskScheme.requireNoOpenSum(run);
     RunDefinition rest = run.current().without(absent);
-    int fewest = rest.openers().isEmpty() ? 1 : Masks.FEWEST_CONTRIBUTORS;
+    int fewest = rest.hasMasks() ? Masks.FEWEST_CONTRIBUTORS : 1;
     require(
         rest.sites().size() >= fewest,
         "run %d needs at least %d of its sites, and %d would be left",

@@ -64,11 +64,14 @@ public final class RunSettings {
         .removeIf(key -> RunKeys.belongsToServer(key) || RunDefinition.SITE_COUNTS.contains(key));
     if (!trains) {
       // Compression, clipping or a server optimizer would change the sums.
-      all.keySet().retainAll(List.of("round.deadline", "round.max-deadline"));
+      all.keySet().retainAll(List.of("round.deadline", "round.max-deadline", RunDefinition.SCHEME));
       all.put("protection.kind", protection(server).name().toLowerCase(Locale.ROOT));
     }
     all.replaceAll((key, value) -> isForSites(key) ? value : Secrets.hideParameters(value));
     all.putAll(own);
+    if (protection(all) != Protection.Kind.MASKED && !own.containsKey(RunDefinition.SCHEME)) {
+      all.remove(RunDefinition.SCHEME);
+    }
     if (all.putIfAbsent(SIZE, Integer.toString(sites)) == null) {
       // Either key alone says how many of the sites are enough.
       all.computeIfAbsent(QUORUM, key -> own.get(AVAILABLE));
@@ -111,6 +114,12 @@ public final class RunSettings {
     return FederationConfigLoader.protection(lines(settings)).orElse(Protection.Kind.PLAIN);
   }
 
+  public static boolean masksBetweenSites(Map<String, String> settings) {
+    return Protection.Scheme.BETWEEN_SITES
+        .keyword()
+        .equals(settings.getOrDefault(RunDefinition.SCHEME, "").strip());
+  }
+
   /** Refuses settings with which the run could not complete a round. */
   public FederationConfig validate(Map<String, String> settings, int sites)
       throws ConfigException, IOException {
@@ -134,7 +143,7 @@ public final class RunSettings {
   /**
    * Returns all keys of a run's job, except its checkpoint directory.
    *
-   * @param openers null unless the run is masked
+   * @param openers null unless the run has unmasking servers
    */
   public Map<String, String> ofJob(RunDefinition run, Openers openers) throws IOException {
     Map<String, String> all = complete(usable(run), run.federation(), openers);
@@ -164,7 +173,7 @@ public final class RunSettings {
       all.put(JOB_KEY, jobKey());
       all.put(KEY_FILE, hasKey() ? server.get(KEY_FILE) : ownKey.toString());
     }
-    if (kind == Protection.Kind.MASKED) {
+    if (kind == Protection.Kind.MASKED && !masksBetweenSites(settings)) {
       all.put(OPENERS, openers.toString());
     }
     return all;

@@ -37,6 +37,7 @@ public record Inbox(
    * @param readers the researchers and viewers who see the run; null if they are not stated
    * @param encoding the run's preset, and the {@code encoding.*} keys that it sets; null if they
    *     are not stated
+   * @param scheme {@code between-sites} if the sites mask among themselves; otherwise null
    */
   public record Offer(
       int id,
@@ -55,7 +56,8 @@ public record Inbox(
       @JsonInclude(JsonInclude.Include.NON_DEFAULT) int attempt,
       String submitter,
       @JsonInclude(JsonInclude.Include.NON_NULL) List<String> readers,
-      @JsonInclude(JsonInclude.Include.NON_NULL) Map<String, String> encoding) {
+      @JsonInclude(JsonInclude.Include.NON_NULL) Map<String, String> encoding,
+      @JsonInclude(JsonInclude.Include.NON_NULL) String scheme) {
     static Offer of(Run run, List<String> readers, Map<String, String> encoding) {
       RunDefinition fixed = run.definition();
       String state = run.status().state() == RunStatus.State.RUNNING ? RUNNING : "waiting";
@@ -76,19 +78,23 @@ public record Inbox(
           run.status().attempt(),
           fixed.submitter(),
           readers,
-          encoding);
+          encoding,
+          fixed.masksBetweenSites() ? fixed.effective().get(RunDefinition.SCHEME) : null);
     }
   }
 
   /**
-   * @param openers the agreed public keys; null until every server has contributed
+   * @param openers the agreed public keys; null until every server has contributed, and in a group
+   *     without servers
    */
   public record Group(String members, Map<String, String> deals, String openers) {
     static Group of(KeyGroup group) {
       return new Group(
           group.members(),
           group.deals(),
-          group.awaited().isEmpty() ? group.openers().toString() : null);
+          group.awaited().isEmpty() && !group.identities().isEmpty()
+              ? group.openers().toString()
+              : null);
     }
 
     public KeyGroup keys() {

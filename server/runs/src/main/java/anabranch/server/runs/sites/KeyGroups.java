@@ -18,7 +18,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 
-/** Relays and stores the key agreements of the unmasking servers. It holds no private key. */
+/** Relays and stores the keys that the parties of masked runs confirm. It holds no private key. */
 @Internal
 public final class KeyGroups {
   /** Oldest first. */
@@ -50,15 +50,17 @@ public final class KeyGroups {
                     "the run's keys are not in %s: restore that file".formatted(file)));
   }
 
-  /** Null unless the run is masked. */
+  /** Null unless the run has unmasking servers. */
   public Openers openers(Run run) {
-    return run.status().group() == null ? null : Openers.parse(get(run.status().group()).openers());
+    return run.status().group() == null || run.definition().masksBetweenSites()
+        ? null
+        : Openers.parse(get(run.status().group()).openers());
   }
 
   /** Advances a masked run's key agreement. */
   Members.Keys advance(Run run, RunTopics topics) throws IOException {
     List<String> openers = run.definition().openers();
-    if (openers.isEmpty()) {
+    if (!run.definition().hasMasks()) {
       return Members.Keys.NOT_NEEDED;
     }
     Mailboxes mailboxes = topics.mailboxes();

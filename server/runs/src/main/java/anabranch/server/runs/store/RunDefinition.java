@@ -2,6 +2,7 @@
 package anabranch.server.runs.store;
 
 import anabranch.protocol.Internal;
+import anabranch.protocol.message.Protection;
 import anabranch.protocol.model.Digest;
 import com.fasterxml.jackson.annotation.JsonInclude;
 import java.util.Collection;
@@ -19,7 +20,7 @@ import java.util.stream.Stream;
  * @param uid random; it tells runs apart if a restored backup repeats an id
  * @param input the SHA-256 of the data that the sites get with the run, or null
  * @param code the SHA-256 of the app's archive
- * @param openers the unmasking servers of a masked run
+ * @param openers the unmasking servers of a masked run, unless its sites mask among themselves
  * @param settings the keys that the run sets or has inherited
  * @param effective every key with its value, without secrets
  * @param origin null for a run of release 0.3
@@ -60,6 +61,8 @@ public record RunDefinition(
   /** The keys that count sites. */
   public static final List<String> SITE_COUNTS =
       List.of("cohort.size", "cohort.min-available", "round.quorum");
+
+  public static final String SCHEME = "protection.scheme";
 
   private static final String EXTRA = "training.extra.";
 
@@ -115,6 +118,14 @@ public record RunDefinition(
   public String summary() {
     return "%s, %s, %sat %s"
         .formatted(task, app, hasApp() ? "code " + code + ", " : "", String.join(", ", sites));
+  }
+
+  public boolean masksBetweenSites() {
+    return Protection.Scheme.BETWEEN_SITES.keyword().equals(effective.get(SCHEME));
+  }
+
+  public boolean hasMasks() {
+    return !openers.isEmpty() || masksBetweenSites();
   }
 
   public List<String> members() {

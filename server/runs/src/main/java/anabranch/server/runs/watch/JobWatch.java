@@ -68,7 +68,7 @@ final class JobWatch implements Watch {
   }
 
   /**
-   * @param openers null unless the run is masked
+   * @param openers null unless the run has unmasking servers
    */
   static JobWatch start(FlinkJobs jobs, Run run, Openers openers) {
     JobWatch watch = new JobWatch(jobs, run);

@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.server.runs.admission;
+
+import static anabranch.server.runs.store.Problems.require;
+
+import anabranch.protocol.message.Protection;
+import anabranch.server.runs.host.RunSettings;
+import anabranch.server.runs.store.Run;
+import anabranch.server.runs.store.RunDefinition;
+import java.io.IOException;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+
+/** Chooses how a masked run's sums are unmasked, and checks what masks between sites need. */
+final class MaskScheme {
+  /** In a site's report. */
+  static final String FEATURE = "masks-between-sites";
+
+  static final String ADD_SERVERS =
+      "Under 'serve --address', add each with 'anabranch invite NAME --role opener'. On a cluster,"
+          + " name them with 'run-manager --openers'";
+
+  private MaskScheme() {}
+
+  /**
+   * Returns the settings with the scheme. It is stored, so a run keeps it if servers are added.
+   *
+   * @param servers the unmasking servers that the server has
+   */
+  static Map<String, String> chosen(Map<String, String> given, List<String> servers) {
+    Map<String, String> all = new TreeMap<>(given);
+    if (RunSettings.protection(given) == Protection.Kind.MASKED && servers.isEmpty()) {
+      all.putIfAbsent(RunDefinition.SCHEME, Protection.Scheme.BETWEEN_SITES.keyword());
+    }
+    return all;
+  }
+
+  /**
+   * @param older the run's sites that lack the feature
+   */
+  static void requireSupport(List<String> older) {
+    require(
+        older.isEmpty(),
+        "masks between sites need a newer release at %s: upgrade there, choose other sites, or use unmasking servers. %s",
+        String.join(", ", older),
+        ADD_SERVERS);
+  }
+
+  /** The sites would refuse too. They can shorten a training update, but not an exact sum. */
+  static void requireNoOpenSum(Run run) throws IOException {
+    require(
+        !run.definition().masksBetweenSites()
+            || run.trains()
+            || !run.hasCompletedRound() && run.status().round() == null,
+        "run %d has begun a sum of all its sites, and a second one without some would reveal their values: bring them back, or submit it again with --sites",
+        run.id());
+  }
+}
