@@ -24,7 +24,7 @@ from anabranch._apps import site_rules
 from anabranch._apps.archive import MAIN, Archive
 from anabranch._apps.code import imported
 from anabranch._apps.folder import AppFolder, extra_of
-from anabranch._apps.rehearsal import RehearsedSite, at_each, protection_of, sites_of
+from anabranch._apps.rehearsal import RehearsedSite, at_each, protection_settings, sites_of
 from anabranch._apps.yaml_file import read_yaml
 from anabranch._base.documents import Document
 from anabranch._base.shareable import RefusalError, ShareableError
@@ -136,4 +136,4 @@ def _outcome(asked: Analysis, sites: Mapping[str, RehearsedSite], rows: Mapping[
             raise RefusalError(f"{name}: {refusal.cause}", refusal.remedy) from None
 
     prepared = at_each(sites, prepare)
-    return run_sites(list(sites), settings_of_analysis({"protection.kind": protection_of(masked)}), take_part)
+    return run_sites(list(sites), settings_of_analysis(protection_settings(masked)), take_part)

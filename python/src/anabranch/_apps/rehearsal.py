@@ -16,6 +16,7 @@ from anabranch._base.shareable import RefusalError
 from anabranch._totals.digits import FEWEST_MASKED, MAX_SITES
 from anabranch._totals.table_format import declared
 from anabranch.errors import AnabranchError
+from anabranch.privacy._schemes import BETWEEN_SITES, KEY
 from anabranch.simulate import named
 
 S = TypeVar("S")
@@ -47,6 +48,11 @@ class RehearsedSite(NamedTuple):
 
 def protection_of(masked: bool) -> str:
     return "masked" if masked else "plain"
+
+
+def protection_settings(masked: bool) -> dict[str, object]:
+    """Both schemes give the same sums, and masks between sites take one checkpoint less for each."""
+    return {"protection.kind": protection_of(masked), **({KEY: BETWEEN_SITES} if masked else {})}
 
 
 def sites_of(tables: Mapping[str, Any] | Iterable[Any], task: str, question: Document, masked: bool,

@@ -11,7 +11,7 @@ from typing import Any
 
 from anabranch._apps import site_rules
 from anabranch._apps.permissions import STATISTICS
-from anabranch._apps.rehearsal import RehearsedSite, at_each, protection_of, sites_of
+from anabranch._apps.rehearsal import RehearsedSite, at_each, protection_settings, sites_of
 from anabranch._base.optional import optional
 from anabranch._totals.digits import FEWEST_MASKED, Totals
 from anabranch._totals.limit_notes import barely_masked
@@ -56,7 +56,7 @@ def simulate_statistics(tables: Mapping[str, Any] | Iterable[Any], numeric: Nume
 
         return answer if any(each.config for each in sites.values()) else own
 
-    totals = sum_over(at_each(sites, prepare), query, {"protection.kind": protection_of(masked)})
+    totals = sum_over(at_each(sites, prepare), query, protection_settings(masked))
     result = summarize(query, totals, [sorted(sites)] * len(totals)) | {"sites": list(sites)}
     if masked and (columns := barely_masked(result)):
         result["notes"].append(f"fewer than {FEWEST_MASKED} sites sent {', '.join(columns)}, so secure "
