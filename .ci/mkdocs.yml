@@ -69,6 +69,7 @@ nav:
       - Block-wise training: docs/scalefl.md
       - Privacy: docs/privacy.md
       - Secure aggregation: docs/secure-aggregation.md
+      - Masks between sites: docs/masks-between-sites.md
   - Reference:
       - Commands: docs/commands.md
       - Python API: docs/python-api.md
