@@ -158,7 +158,7 @@ class InstallationTest(unittest.TestCase):
         site = Machine(self, self.folder / name)
         shutil.copytree(self.operator.folder / "wheels", site.folder / "wheels")
         site.install(f"python3 -m venv venv; . venv/bin/activate; {SITE_INSTALL}")
-        self.send(site, f"{name}.csv", "test.csv")
+        self.send(site, *[f"{name}.csv"] * (self.operator.folder / f"{name}.csv").exists(), "test.csv")
         return site
 
     def send(self, site: Machine, *files: str) -> None:
@@ -227,11 +227,21 @@ for site in "hospital-1", "hospital-2":
 
     def check_runs(self) -> None:
         """The server and the invitations of the first tutorial also serve the second."""
-        self.assertTrue(SERVE.startswith(SERVE_RUNS.strip()) and INVITE_SITES in INVITE)
+        *invited, third = INVITE_SITES.splitlines()
+        self.assertTrue(SERVE.startswith(SERVE_RUNS.strip()) and "\n".join(invited) in INVITE)
+        self.operator.run(third)
+        machines = self.direct, self.proxied, self.site("hospital-3")
+        self.send(machines[2], "hospital-3.invite")
         self.assertEqual(len(re.findall(r"(?m)^site-\d +\d+ +0\.[7-9]", self.operator.run(NEW_APP))), 3)
         self.operator.run(SUBMIT)
         with Firewall(self.advertised, self.bound):
-            sites = [self.approve(site, number) for number, site in enumerate((self.direct, self.proxied), 1)]
+            sites = [self.approve(site, number) for number, site in enumerate(machines, 1)]
+            review, _, confirm = APPROVE.splitlines()
+            for machine, site in zip(machines, sites, strict=True):
+                site.await_output("keys await confirmation")
+                shown = machine.run(f"cd study; {review}")
+                command, = re.findall(confirm.replace("FINGERPRINT", r"\w+"), shown)
+                machine.run(f"cd study; {command}")
             self.assertRegex(self.operator.run(FOLLOW), "final version +10")
             compared = self.operator.run(COMPARE)
             self.assertRegex(compared, r"\n1 +risk +finished +10 +16 .*\n2 .* 5 +64 ")
@@ -243,7 +253,7 @@ for site in "hospital-1", "hospital-2":
         self.operator.run("""python -c '
 import glob, numpy, safetensors.numpy
 exported = safetensors.numpy.load_file("result/final.safetensors")
-one, other = map(numpy.load, glob.glob("../hospital-?/study/site-state/runs/2-*/model.npz"))
+one, other = map(numpy.load, glob.glob("../hospital-[12]/study/site-state/runs/2-*/model.npz"))
 assert exported and all((kept[name] == exported[name]).all() for name in exported
                         for kept in (one, other))'""")
 
@@ -251,7 +261,7 @@ assert exported and all((kept[name] == exported[name]).all() for name in exporte
         shutil.copytree(self.operator.folder / f"risk/sites/site-{number}", machine.folder / "study")
         site = machine.start("cd study; exec " + START_SITE.replace("hospital-1", f"../hospital-{number}"))
         site.await_output("awaits approval")
-        review, approve = APPROVE.splitlines()
+        review, approve, _ = APPROVE.splitlines()
         command, = re.findall(approve.replace("SHA256", r"\w+"), machine.run(f"cd study; {review}"))
         machine.run(f"cd study; {command}")
         return site

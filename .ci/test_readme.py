@@ -69,7 +69,8 @@ class ReadmeTest(unittest.TestCase):
         model.load_state_dict(load_file(app.parent / "result/final.safetensors"), strict=False)
         torch.testing.assert_close(risks, model(x).sigmoid(), rtol=0, atol=1e-5)
 
-        sites = {site: code["read_rows"](app / f"sites/{site}/train.csv") for site in ("site-1", "site-2")}
+        self.assertIn("with masks between sites", (app.parent / "result/report.html").read_text("utf-8"))
+        sites = {site.name: code["read_rows"](site / "train.csv") for site in app.glob("sites/site-?")}
         # Only the rounding of each mean differs. Other seeds give differences of about 0.03.
         torch.testing.assert_close(weights(model), weights(plain_fedavg(code, sites)), rtol=0, atol=1e-4)
 
