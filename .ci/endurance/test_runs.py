@@ -5,16 +5,19 @@ Needs Linux and the right to mount a tmpfs. ENDURANCE_SEED selects other faults.
 """
 
 import collections
+import functools
 import os
 import random
+import re
 import time
 
 import pytest
 from faults import SHARES
-from study import OPENER, SITES, Study
+from study import SITES, Study
 
 SEED = int(os.environ.get("ENDURANCE_SEED", 1))
-RUNS, AT_A_TIME, MASKED, FAULTS = 10, 2, (1, 6), 100
+RUNS, AT_A_TIME, FAULTS = 10, 2, 100
+WITH_SERVERS, BETWEEN_SITES = (1, 6), (3, 5, 9)
 FAULTS_PER_PAIR = FAULTS * AT_A_TIME // RUNS
 ROUNDS = FAULTS_PER_PAIR + 1  # the last one keeps the runs going until the last fault has struck
 
@@ -22,8 +25,11 @@ ROUNDS = FAULTS_PER_PAIR + 1  # the last one keeps the runs going until the last
 def settings_of(number):
     settings = {"aggregation.optimizer": "momentum", "round.limit": ROUNDS, "training.extra.name": number,
                 "training.learning-rate": 0.002 * (number + 1)}
-    if number in MASKED:
+    if number in WITH_SERVERS:
         settings["protection.kind"] = "masked"
+    elif number in BETWEEN_SITES:
+        settings |= {"protection.kind": "masked", "protection.scheme": "between-sites",
+                     "encoding.preset": "shared-low-rank" if number == 5 else "dense-f32"}
     elif number % 2 == 0:  # with error feedback, the result depends on what the sites keep between rounds
         settings["encoding.preset"] = "top-k(0.5, f16)"
     if number % 3 == 0:  # so that many faults outlast the deadline
@@ -37,12 +43,17 @@ def open_gates(study, numbers, rounds):
             (study.home("gates") / f"{number}-{each}").touch()
 
 
+def both_fingerprints(study, site):
+    found = re.findall(r"site confirm (\w{32})", study.command(site, "site", "review"))
+    return found if len(found) == 2 else None
+
+
 def undisturbed_digests(study):
     open_gates(study, range(RUNS), range(1, ROUNDS + 1))
     runs = [study.runs.submit(study.app, settings_of(number)) for number in range(RUNS)]
     for site in SITES:
-        study.said(site, "keys await confirmation")
-        study.command(site, "site", "confirm", study.said(OPENER, r"fingerprint.*: (\w{32})")[1])
+        for fingerprint in study.until(functools.partial(both_fingerprints, study, site)):
+            study.command(site, "site", "confirm", fingerprint)
     digests = [digest_of(study.ended(run)) for run in runs]
     for gate in study.home("gates").iterdir():
         gate.unlink()
