@@ -1,12 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The fixed cost of a plain and of a masked round. Prints the figures in docs/benchmarks/round.md.
+"""The cost of both schemes of secure aggregation. Prints the figures in docs/benchmarks/protections.md.
 
-Three sites add a constant to 100 values in `simulate`. Plain and masked runs alternate in one process.
+Three sites add a constant to their values in `simulate`. Plain and masked runs alternate in one process.
 """
 
 from __future__ import annotations
 
 import argparse
+import os
 import statistics
 import time
 from typing import Any
@@ -14,12 +15,18 @@ from typing import Any
 import numpy as np
 
 import anabranch
+from anabranch.privacy import hidden, masks
+from anabranch.privacy._schemes import SCHEMES
 
-SITES, VALUES, STEP = 3, 100, 2.0**-10
-PROTECTIONS: dict[str, dict[str, object]] = {"plain": {}, "masked": {"protection.kind": "masked"}}
+SITES, STEP = 3, 2.0**-10
+PROTECTIONS: dict[str, dict[str, object]] = {
+    "plain": {}, **{scheme: {"protection.kind": "masked", "protection.scheme": scheme} for scheme in SCHEMES}}
+BITS, SEGMENT, SEGMENTS = 28, 131_072, 40
+# A site adds one mask for each other site, or one for each pair of three unmasking servers.
+MASKS = {**{f"{sites} sites": sites - 1 for sites in (3, 10, 50)}, "three unmasking servers": 3}
 
 
-def round_seconds(settings: dict[str, object], rounds: int) -> list[float]:
+def round_seconds(settings: dict[str, object], values: int, rounds: int) -> list[float]:
     """The time from each round's first call of `fit` to that of the next round."""
     began: dict[int, float] = {}
 
@@ -27,7 +34,7 @@ def round_seconds(settings: dict[str, object], rounds: int) -> list[float]:
         began.setdefault(ask.round, time.monotonic())
         model["w"] += np.float32(STEP)
 
-    results = anabranch.simulate({"w": np.zeros(VALUES, np.float32)}, fit, [(np.zeros(10),)] * SITES,
+    results = anabranch.simulate({"w": np.zeros(values, np.float32)}, fit, [(np.zeros(10),)] * SITES,
                                  rounds=rounds, settings=settings, quiet=True, alone=False,
                                  test=lambda _: 0.0)
     for result in results.values():
@@ -35,16 +42,30 @@ def round_seconds(settings: dict[str, object], rounds: int) -> list[float]:
     return [began[number + 1] - began[number] for number in range(1, rounds)]
 
 
+def masking_millis(count: int) -> float:
+    """The CPU time to mask and pack a million values."""
+    numbers = np.random.default_rng(0).integers(-1000, 1000, SEGMENT)
+    seeds, start = [os.urandom(32) for _ in range(count)], time.process_time()
+    for segment in range(SEGMENTS):
+        hidden.pack(masks.masked(numbers, seeds, BITS, 1, segment), BITS)
+    return 1e9 * (time.process_time() - start) / (SEGMENT * SEGMENTS)
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--values", type=int, default=100, help="in the model (default: 100)")
     parser.add_argument("--rounds", type=int, default=60, help="per run (default: 60)")
     parser.add_argument("--turns", type=int, default=3, help="runs per protection (default: 3)")
     options = parser.parse_args()
-    print("| Turn | Plain round, s | Masked round, s | Ratio |\n|---|---|---|---|")
+    print(f"| Turn | Plain round, s | {' / plain | '.join(SCHEMES)} / plain |\n|---|---|---|---|")
     for turn in range(1, options.turns + 1):
-        plain, masked = (statistics.median(round_seconds(settings, options.rounds))
-                         for settings in PROTECTIONS.values())
-        print(f"| {turn} | {plain:.3f} | {masked:.3f} | {masked / plain:.2f} |", flush=True)
+        plain, *masked = (statistics.median(round_seconds(settings, options.values, options.rounds))
+                          for settings in PROTECTIONS.values())
+        ratios = " | ".join(f"{each / plain:.2f}" for each in masked)
+        print(f"| {turn} | {plain:.3f} | {ratios} |", flush=True)
+    print("\n| With | A site's masking, ms per million values |\n|---|---|")
+    for name, count in MASKS.items():
+        print(f"| {name} | {masking_millis(count):.0f} |")
 
 
 if __name__ == "__main__":
