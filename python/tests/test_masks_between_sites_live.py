@@ -239,7 +239,13 @@ def late_update_of_a_site_that_is_left_out(study, absent, *others):
     study.serve()
     study.until(lambda: study.runs.show(study.run).open_round)
     study.runs.resume(study.run, without=[absent])
+    study.late_round = study.round
     assert study.closed()["outcome"] == "ABANDONED"
+    # The job may select the absent site once more, before it has read that the site is left out.
+    study.until(
+        lambda: (found := study.runs.show(study.run).open_round) and set(found["waiting_for"]) == set(others)
+    )
+    study.round = study.runs.show(study.run).open_round["number"]
     for is_shortened in True, False:
         study.let(others)
         report = study.closed()
@@ -289,7 +295,7 @@ def test_no_mask_is_used_twice_and_no_difference_reveals_a_site(tmp_path):
     values = {file: np.load(file) for file in tmp_path.glob("*/trained-*.npy")}
     sums = opened_sums(study)
     # The reader is right: it has opened the sum of the first round, and the one with the late update.
-    for number in 1, study.round - 3:
+    for number in 1, study.late_round:
         total = sum(each for file, each in values.items() if file.name.startswith(f"trained-{number}-"))
         assert min(distance(found, total) for _, found in sums) < 1e-4
     candidates = [found for _, found in sums] + [

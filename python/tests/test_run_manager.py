@@ -5,6 +5,7 @@ import contextlib
 import glob
 import json
 import os
+import re
 import urllib.request
 
 import pytest
@@ -184,6 +185,12 @@ def test_runs_survive_the_manager_and_the_whole_flink_cluster(study):
         study.said(site, "keys await confirmation")
         study.command(site, "site", "confirm", study.said("notary", r"fingerprint.*: (\w{32})")[1])
     assert (study.ended(masked).state, study.ended(masked).version) == ("finished", 4)
+    between = study.runs.submit(app, {"protection.kind": "masked", "protection.scheme": "between-sites"})
+    for site in SITES:
+        asked = study.until(
+            lambda site=site: re.search(r"confirm (\w{32})", study.command(site, "site", "review")))
+        study.command(site, "site", "confirm", asked[1])
+    assert study.ended(between).digest == study.ended(masked).digest
     study.until(lambda: not any(study.home("checkpoints").iterdir()))
     assert study.running_jobs() == []
 

@@ -225,6 +225,30 @@ def test_keys_are_confirmed_once_and_again_if_any_changes(site):
         READY, READY, UNCONFIRMED, UNCONFIRMED, None, UNCONFIRMED, None]
 
 
+def test_a_site_accepts_both_schemes_of_masks_unless_it_insists_on_one(site):
+    job, sites = f"job {'a' * 64}", f"site me {site.folder.public_key}\nsite you {'b' * 64}"
+    site.groups = {"sites": {"members": f"{job}\n{sites}", "openers": None},
+                   "servers": {"members": f"{job}\nopener law ab:cd\n{sites}", "openers": "1/ab/ef"}}
+    for group, scheme in ("sites", "between-sites"), ("sites", "between-sites"), ("servers", None):
+        site.offer(approved=True, state="waiting", protection="masked", group=group, scheme=scheme)
+    site.offer(approved=True, state="waiting", protection="masked", group="sites", scheme="later")
+    site.configure("privacy.protection: masked")
+    assert "the sum over the sites with masks between sites" in site.review()
+    between, _, servers, _ = site.folder.offers()
+    assert between.group.floor()["sites"] == {"me": site.folder.public_key, "you": "b" * 64}
+    review.confirm(site.folder, between.group.fingerprint)
+    *known, unknown = site.statuses()
+    assert known == [READY, READY, UNCONFIRMED] and "needs a newer release" in unknown.detail
+    review.confirm(site.folder, servers.group.fingerprint)
+    for scheme, states in [("between-sites", ["ready", "ready", "refused"]),
+                           ("unmasking-servers", ["refused", "refused", "ready"])]:
+        site.configure(f"privacy: {{protection: masked, scheme: {scheme}}}")
+        assert [each.state for each in site.statuses()[:3]] == states
+        assert f"submit the run with protection.scheme={scheme}" in {each.remedy for each in site.statuses()}
+    with pytest.raises(AnabranchError, match="privacy.scheme needs privacy.protection: masked"):
+        site.configure("privacy.scheme: between-sites")
+
+
 def test_runs_and_join_draw_on_one_budget_even_at_the_same_time(site):
     # At delta = 1e-5 and a multiplier of 2, three rounds cost epsilon = 3.71 and four 4.38.
     noised, floor = plan("CLIENTS"), anabranch.PrivacyFloor(noise="clients", epsilon=4)
