@@ -26,6 +26,7 @@ class OfflineFederation:
 
     updates: the sample count and the metrics of each
     notices: what the job tells the site after each round
+    is_reopened: whether each round has a second plan
     """
 
     def __init__(self, case, module, rounds, local=(), **settings):
@@ -34,7 +35,7 @@ class OfflineFederation:
         self.folder = pathlib.Path(temporary.name, "state")
         self.manifest, self.version = published(module, local)
         self.rounds, self.settings, self.updates, self.skips = rounds, {**TRIAL, **settings}, [], []
-        self.notices = []
+        self.notices, self.is_reopened = [], False
 
     def join(self, model, fit, data=None, rounds=None, **options):
         site = Site(anabranch.Invitation("f", client="anna"), model, fit, data,
@@ -63,9 +64,10 @@ class OfflineFederation:
 
     def _train(self, training):
         number = len(self.updates) + len(self.skips) + 1
+        reopens = {"anabranch.reopens": str(-number)} if self.is_reopened else {}
         plan = training.narrow({
-            "planId": -number, "round": number, "draw": None, "training": self.settings, "encoding": DENSE,
-            "protection": None,
+            "planId": -number - 100 * self.is_reopened, "round": number, "draw": None, "encoding": DENSE,
+            "training": {**self.settings, "extra": {**self.settings["extra"], **reopens}}, "protection": None,
             "assignment": {"trainBlocks": list(self.version), "holdBlocks": [],
                            "lambda": 0, "gamma": 0, "stage": 1, "spans": []}}, self.manifest)
         announcement = {"blocks": [], "manifest": b"m", "sequence": number, "plan": plan,

@@ -41,6 +41,16 @@ class ArraysTest(unittest.TestCase):
             self.join()
         self.assertEqual(self.join().model["w"], 1 + 2 + 3)
 
+    def test_a_finished_fit_is_not_repeated_if_the_restart_reopens_its_round(self):
+        self.join(rounds=1)
+        with mock.patch.object(State, "prepare", side_effect=Killed), self.assertRaises(Killed), \
+                mock.patch("anabranch._site.training.Training.settle"), \
+                mock.patch("anabranch._site.fit_result.is_worth_storing", return_value=True):
+            self.join()
+        self.federation.is_reopened, rounds = True, []
+        result = self.join(lambda model, ask: rounds.append(ask.round) or counting(model, ask))
+        self.assertEqual((rounds, result.model["w"]), ([3], 1 + 2 + 3))
+
     def test_the_baseline_starts_from_the_first_state_and_keeps_its_own(self):
         self.assertEqual(self.join(test=lambda model: model["w"][0], alone="live").alone.value, 1 + 2 + 3)
         self.assertEqual(self.federation.version[0], 1 + 2 + 3)

@@ -33,6 +33,12 @@ def commit(folder: pathlib.Path, is_answered: Callable[[int], bool]) -> None:
             rename(file, folder / name)
 
 
+def carry_over(folder: pathlib.Path, plan_id: int) -> None:
+    """Stages the files of an interrupted training under the plan that has reopened its round."""
+    for file in list(folder.glob(f"{PREFIX}*{_STAGED}")):
+        rename(file, folder / f"{file.name.partition('.')[0]}.{plan_id}{_STAGED}")
+
+
 def discard(folder: pathlib.Path) -> None:
     """Deletes what a skipped round has staged."""
     for file in list(folder.glob(f"{PREFIX}*{_STAGED}")):

@@ -21,7 +21,7 @@ from anabranch._model.layout import Layout, some
 from anabranch._model.model import Adjust, Array, Arrays
 from anabranch._model.model import changed as differing
 from anabranch._site.method_residual import TensorResiduals
-from anabranch._site.persisted import PREFIX
+from anabranch._site.persisted import PREFIX, carry_over
 from anabranch._site.restriction import Restriction
 from anabranch._site.server_facts import training_round
 from anabranch._site.state import State
@@ -31,6 +31,7 @@ from anabranch._wire.block_marks import marked
 from anabranch._wire.records import Fields
 from anabranch.codec import UpdateEncoder
 from anabranch.codec._noised import protects_sites
+from anabranch.codec.frozen import first_plan
 from anabranch.codec.lookahead import looks_ahead, starting_point
 from anabranch.errors import SitOut
 
@@ -76,6 +77,8 @@ class RoundTraining:
                 starting_point(self._received, self._encoder.segments, residual))
         self._local = self._model.read(self.local_names())
         self._folder = self._state.training(self._announcement)
+        if first_plan(plan) != plan["planId"] and any(self._folder.iterdir()):
+            carry_over(self._state.folder, plan["planId"])
         self._training.calls.plan_id = plan["planId"]
         try:
             if method:

@@ -24,6 +24,7 @@ from anabranch._storage.archive import archive, complete_archiving
 from anabranch.errors import AnabranchError
 from anabranch._base.formats import require_format, require_known
 from anabranch._base.presence import exists
+from anabranch.codec.frozen import first_plan
 from anabranch.codec.innovation import Expected
 from anabranch._model.model import Array
 from anabranch._wire.records import Fields
@@ -425,7 +426,8 @@ class State:
         """The folder of this plan's training: empty, or as it was when the process ended in it."""
         # The same plan on other weights is that of a federation that was begun anew.
         plan = announcement["plan"]
-        task = f"{plan['planId']} {self.samples} {plan['assignment']['trainBlocks']} " + " ".join(
+        # A restart can reopen the round under another plan id, and must still find its checkpoints.
+        task = f"{first_plan(plan)} {self.samples} {plan['assignment']['trainBlocks']} " + " ".join(
             block["digest"].hex() for block in announcement["blocks"])
         return self.task_folder(task)
 
