@@ -54,10 +54,13 @@ final class PrivacyValidation {
 
   private void keys() {
     for (ConfigKey<Optional<String>> key : List.of(PrivacyKeys.JOB_KEY, PrivacyKeys.KEY_FILE)) {
-      keyMaterial(key, () -> kind().seals(), "keys new");
+      keyMaterial(key, () -> kind().seals(), "'anabranch keys new'");
     }
     if (!checks.ifKnown(this::masksBetweenSites).orElse(false)) {
-      keyMaterial(OPENERS, () -> kind() == Kind.MASKED, "keys openers");
+      keyMaterial(
+          OPENERS,
+          () -> kind() == Kind.MASKED,
+          "'anabranch keys openers', or set protection.scheme to between-sites");
     }
     try {
       checks.ifKnown(() -> checks.get(OPENERS).map(Openers::parse));
@@ -66,13 +69,12 @@ final class PrivacyValidation {
     }
   }
 
-  private void keyMaterial(
-      ConfigKey<Optional<String>> key, BooleanSupplier needed, String command) {
+  private void keyMaterial(ConfigKey<Optional<String>> key, BooleanSupplier needed, String remedy) {
     refuse(
         key,
         KIND,
         () -> needed.getAsBoolean() && checks.get(key).isEmpty(),
-        "a key is required. Create one with 'anabranch %s'".formatted(command));
+        "a key is required. Create one with " + remedy);
     refuse(
         key,
         KIND,
@@ -125,6 +127,11 @@ final class PrivacyValidation {
         SCHEME,
         () -> masksBetweenSites() && checks.get(OPENERS).isPresent(),
         "no unmasking server would be asked. Remove one of the two keys");
+    refuse(
+        PrivacyKeys.OPENING_DEADLINE,
+        SCHEME,
+        () -> masksBetweenSites() && checks.differs(PrivacyKeys.OPENING_DEADLINE),
+        "no unmasking server would be asked. Remove protection.opening-deadline");
     String whole =
         "these masks cancel only in the sum of all selected sites. %s, or use unmasking servers";
     refuse(

@@ -21,17 +21,25 @@ final class MaskScheme {
       "Under 'serve --address', add each with 'anabranch invite NAME --role opener'. On a cluster,"
           + " name them with 'run-manager --openers'";
 
+  private static final String OPENING_DEADLINE = "protection.opening-deadline";
+
   private MaskScheme() {}
 
   /**
    * Returns the settings with the scheme. It is stored, so a run keeps it if servers are added.
    *
+   * @param given the requested settings over those of the server
    * @param servers the unmasking servers that the server has
    */
-  static Map<String, String> chosen(Map<String, String> given, List<String> servers) {
+  static Map<String, String> chosen(
+      Map<String, String> given, Map<String, String> requested, List<String> servers) {
     Map<String, String> all = new TreeMap<>(given);
     if (RunSettings.protection(given) == Protection.Kind.MASKED && servers.isEmpty()) {
       all.putIfAbsent(RunDefinition.SCHEME, Protection.Scheme.BETWEEN_SITES.keyword());
+    }
+    if (RunSettings.masksBetweenSites(all) && !requested.containsKey(OPENING_DEADLINE)) {
+      // The server's value is for its unmasking servers.
+      all.remove(OPENING_DEADLINE);
     }
     return all;
   }

@@ -112,6 +112,7 @@ public record RunAdmission(
     Map<String, String> given =
         MaskScheme.chosen(
             settings.resolve(request.settings(), sites.size(), trains),
+            request.settings(),
             topics.membership().openers());
     List<String> openers =
         RunSettings.protection(given) == Protection.Kind.MASKED ? openers(sites, given) : List.of();
