@@ -43,6 +43,8 @@ globalThis.runPage = {
     const time = iso => iso && new Date(iso).toLocaleString();
     drawFacts(Object.entries({
       task: run.task, app: run.app, code: hasCode(run) && run.code, tags: tagsOf(run).join(" · "), from: run.from,
+      "secure aggregation": run.settings["protection.kind"] === "masked"
+        && (run.settings["protection.scheme"] === "between-sites" ? "masks between sites" : "unmasking servers"),
       "submitted by": run.submitter, statistics: run.statistics && `run ${run.statistics}`, submitted: time(run.submittedAt), started: time(run.startedAt), ended: time(run.endedAt),
       "best version": run.result?.bestVersion?.toString(), digest: trains && run.result?.digest,
       "Flink job": run.flink?.state, "Flink's last exception": run.flink?.exception?.split("\n")[0],
