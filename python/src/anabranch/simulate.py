@@ -99,7 +99,7 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
         plugins: The paths of jars with server-side methods that `settings` can name; see docs/extending.md.
         methods: Instances of your own `ClientMethod` classes, as in `join`.
         keys: A folder with your own `job.key`, `opener-*.key` or `model.key`. Any other keys that
-            `protection.kind` needs are created, and deleted afterwards. The unmasking servers run with the
+            `protection.kind` needs are created, and deleted afterwards. Any unmasking servers run with the
             job.
         example: A batch of inputs with which training memory is measured, as in `publish`.
         stages: The number of stages for block-wise training, as in `publish`.

@@ -15,6 +15,10 @@ from anabranch._base._durable import writing_to
 FILE = "sent.jsonl"
 
 
+def _text(value: object) -> str:
+    return value.hex() if isinstance(value, bytes) else str(value)
+
+
 class SentLog:
     """An entry is written before its record is sent, so a site that cannot log sends nothing."""
 
@@ -23,7 +27,7 @@ class SentLog:
 
     def __call__(self, record: str, /, **fields: Any) -> None:
         now = datetime.datetime.now(datetime.timezone.utc).isoformat(timespec="seconds")
-        line = json.dumps({"at": now, "record": record, **fields}, default=str).encode() + b"\n"
+        line = json.dumps({"at": now, "record": record, **fields}, default=_text).encode() + b"\n"
         with writing_to(self._file.parent), open(self._file, "a+b", opener=held_files.opener) as stream:
             if stream.seek(0, os.SEEK_END):
                 stream.seek(-1, os.SEEK_END)
