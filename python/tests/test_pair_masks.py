@@ -29,7 +29,7 @@ from anabranch._transport.topics import Topics
 from anabranch._wire.records import Records
 from anabranch._wire.signature import Signer
 from anabranch.codec import UpdateEncoder
-from anabranch.errors import SitOut
+from anabranch.errors import Away, SitOut
 from anabranch.privacy import _pair_masks, _stored_masks, exact_sums, masks
 from anabranch.privacy._shortening import METRIC, Shortening
 from anabranch.privacy.envelope import ExchangeKey
@@ -229,6 +229,20 @@ def test_a_restored_folder_gets_new_masks(sites_of, tmp_path):
     assert anna.answer(first) is None
     assert anna.client._mask_key()["blockedPlan"] == 1
     assert is_uniform(words(anna.answer(plan_for(sites, reopens=first))) - words(sent))
+
+
+def test_a_request_for_a_new_plan_is_not_lost_behind_an_interrupted_check_in(sites_of):
+    anna, *_ = sites = sites_of()
+    first = plan_for(sites)
+    anna.restart()
+    anna.client.uplink.check_in.side_effect = [Away("no answer"), None, None]
+    with pytest.raises(Away):
+        anna.client.check_in()
+    anna.answer(first)
+    anna.client.check_in()  # only waits for the first one
+    assert anna.client._offered != anna.client._mask_key()
+    anna.client.check_in()
+    assert anna.client._offered["blockedPlan"] == 1
 
 
 def test_a_plan_that_comes_again_gets_a_new_key(sites_of):

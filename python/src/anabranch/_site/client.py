@@ -121,6 +121,7 @@ class Client:
         self._writer = UpdateWriter(self.me, topics, state, self.uplink.signer, self._protector,
                                     self._method_store)
         self._offered: Fields | None = None  # the mask key in the last check-in
+        self._is_checking_in = False
         self._reusable: _Work | None = None  # kept while the job may reopen its round
         self._receipts: Receipts | None = None
         self._refusals: Receipts | None = None
@@ -256,8 +257,10 @@ class Client:
             self._transfers.follow(None)
             self.uplink.leave(check_in)
             return
+        # After an interruption, the uplink waits for the earlier record instead of sending this one.
+        is_retry, self._is_checking_in = self._is_checking_in, True
         self.uplink.check_in(check_in)
-        self._offered = check_in["maskKey"]
+        self._offered, self._is_checking_in = None if is_retry else check_in["maskKey"], False
         self.check_ins.checked_in()
         self._provisional = not self.state.samples
         if self._older is None:
