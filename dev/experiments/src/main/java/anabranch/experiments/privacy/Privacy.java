@@ -206,7 +206,7 @@ public final class Privacy extends Experiment<ConfiguredSettings> {
         .choose(
             "Hide them from the job too",
             "`protection.kind: masked`",
-            "Needs unmasking servers and synchronous rounds")
+            "Needs three sites and synchronous rounds")
         .choose(
             "Hide the model from the job",
             "`protection.kind: encrypted`",
