@@ -20,8 +20,11 @@ class PrivacyConfigTest {
         new ArrayList<>(List.of("federation=f", "kafka.bootstrap-servers=nobody:9092"));
     settings.add(
         (Set.of("job", "clients", "training").contains(mode) ? "noise.by=" : "protection.kind=")
-            + mode);
-    if (Set.of("sealed", "masked").contains(mode)) {
+            + (mode.equals("between") ? "masked" : mode));
+    if (mode.equals("between")) {
+      settings.add("protection.scheme=between-sites");
+    }
+    if (Set.of("sealed", "masked", "between").contains(mode)) {
       settings.addAll(
           List.of(
               "protection.key-file=job.key",
@@ -48,6 +51,12 @@ class PrivacyConfigTest {
           masked job | cohort.sampling=ornstein-uhlenbeck(0.3)           | reveals its data
           masked encrypted | encoding.value=f16                          | does not quantize
           masked    | round.trigger=fedbuff(3)                           | synchronous rounds
+          between   | round.quorum=9                                     | all selected sites
+          between   | cohort.over-selection=1.2                          | all selected sites
+          between   | round.trigger=fedbuff(3)                           | synchronous rounds
+          between   | protection.opening-deadline=5s                     | no unmasking server
+          masked    | protection.scheme=between-sites                    | no unmasking server
+          plain sealed | protection.scheme=between-sites                 | there are no masks
           masked    | round.quorum=2                                     | fewer than 3
           masked    | protection.bits=12 noise.by=job                    | truncated toward 0
           masked    | cohort.size=20 protection.bits=8                   | updates that a sum
