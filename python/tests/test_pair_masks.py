@@ -17,7 +17,7 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey, X25519PublicKey
 from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
-from streamed_site import NOISE, VECTORS, Ramp, announcement_of, manifest_of, protection
+from streamed_site import DENSE, NOISE, VECTORS, Ramp, announcement_of, manifest_of, protection
 from tiers import size
 
 from anabranch import AnabranchError, Invitation, PrivacyFloor
@@ -365,6 +365,14 @@ def test_a_second_attempt_without_a_site_does_not_reveal_its_late_update(sites_o
     next_model = plan_for(rest, 3)
     next_model["blocks"][0]["digest"] = bytes([7]) * 32
     np.testing.assert_array_equal(total([site.answer(next_model) for site in rest]), sum(map(units, rest)))
+
+
+def test_a_residual_is_shortened_too_and_does_not_come_back():
+    plan = announcement_of(SMALL, encoding={**DENSE, "errorFeedback": True})["plan"]
+    encoder, zeros = UpdateEncoder("anna", plan, SMALL), {0: np.zeros(640, np.float32)}
+    encoder._shorten = Shortening()
+    part, left = encoder.encode_one(SMALL["segments"][0], zeros, zeros, {0: np.ones(640, np.float32)})
+    assert np.frombuffer(part["values"], "<f4").std() > 0.2 and not left.any()
 
 
 def test_a_shortened_value_lies_between_the_received_and_the_trained_one():

@@ -135,12 +135,12 @@ class UpdateEncoder:
         if method:
             values = method.values(segment, values)
             encoding = {**encoding, "grid": method.grid}
-        if self._shorten:
-            is_change = encoding["reference"] == "DELTA"
-            values = self._shorten(index, values, None if is_change else old[block][place(segment)])
         change = values
         if fed_back and index in residual:
             values = values + residual[index]
+        if self._shorten:  # the rest is dropped, because a later sum would give it away
+            is_change = encoding["reference"] == "DELTA"
+            values = self._shorten(index, values, None if is_change else old[block][place(segment)])
         values = np.ascontiguousarray(values, np.float32)
         if segment["role"] == "BUFFER":
             values = saturated(values)
