@@ -168,7 +168,7 @@ public final class Coordinator {
       }
     } else if (header instanceof RecordHeader.CheckIn checkIn) {
       state.features.onCheckIn(checkIn.checkIn());
-      keys.noteCheckIn(checkIn.checkIn().clientId());
+      keys.noteCheckIn(checkIn.checkIn());
       boolean returns = state.registry.silent().isDoubted(checkIn.checkIn().clientId());
       boolean newSession = state.registry.checkIn(checkIn.checkIn());
       if (newSession) {

@@ -34,7 +34,7 @@ final class Eligibility {
       List<ClientCheckIn> eligible,
       String note) {}
 
-  private static final int MAX_NAMED = 10;
+  static final int MAX_NAMED = 10;
 
   private final FederationPolicy policy;
   private final CohortPolicy cohort;
@@ -139,7 +139,12 @@ final class Eligibility {
     List<ClientCheckIn> eligible = of(stage);
     newestCount = eligible.size();
     recordsAtOpening = recordsFromClients();
-    return new Fit(position, stage, cohort.requiredMemoryBytes(stage), eligible, note);
+    return new Fit(
+        position,
+        stage,
+        cohort.requiredMemoryBytes(stage),
+        eligible,
+        Notes.join(note, keylessNote(keyless(stage))));
   }
 
   /** Why no round could be opened, if it is for too few clients, memory or the privacy budget. */
@@ -178,12 +183,17 @@ final class Eligibility {
             .toList();
   }
 
+  static String keylessNote(List<String> clients) {
+    return clients.isEmpty()
+        ? ""
+        : ("%s cannot mask between sites, which needs the current Python package: upgrade there,"
+                + " or use unmasking servers")
+            .formatted(String.join(", ", clients));
+  }
+
   private String want(int stage) {
-    List<String> keyless = keyless(stage);
-    if (!keyless.isEmpty()) {
-      return ("%s cannot mask between sites, which needs the current Python package: upgrade there,"
-              + " or use unmasking servers")
-          .formatted(String.join(", ", keyless));
+    if (!keyless(stage).isEmpty()) {
+      return keylessNote(keyless(stage));
     }
     int withMemory = state.registry.countEligible(cohort.requiredMemoryBytes(stage));
     if (hasBudget() && withMemory >= policy.round().quorum()) {

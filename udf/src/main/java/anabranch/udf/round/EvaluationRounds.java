@@ -8,6 +8,7 @@ import anabranch.protocol.message.Draw;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.PlanExtras;
 import anabranch.protocol.model.ModelManifest;
+import anabranch.udf.round.ledger.Notes;
 import anabranch.udf.round.lifecycle.OpenRound;
 import anabranch.udf.round.lifecycle.Phase;
 import anabranch.udf.round.update.Quartile;
@@ -77,18 +78,28 @@ record EvaluationRounds(
             state.model.updates(),
             free.size(),
             policy.round().maxSamples(),
-            "evaluation of version " + state.modelVersion(),
+            Notes.join(
+                "evaluation of version " + state.modelVersion(),
+                Eligibility.keylessNote(
+                    withMemory()
+                        .filter(client -> !state.features.betweenSites().allows(client))
+                        .limit(Eligibility.MAX_NAMED)
+                        .toList())),
             manifest));
     return true;
   }
 
   private Stream<String> able() {
+    return withMemory()
+        .filter(state.features.betweenSites()::allows)
+        .filter(client -> !state.registry.silent().isDoubted(client));
+  }
+
+  private Stream<String> withMemory() {
     return Stream.concat(
             state.registry.eligible(requiredMemoryBytes()).stream(),
             state.registry.evaluators(requiredMemoryBytes()))
-        .map(ClientCheckIn::clientId)
-        .filter(state.features.betweenSites()::allows)
-        .filter(client -> !state.registry.silent().isDoubted(client));
+        .map(ClientCheckIn::clientId);
   }
 
   /** Nothing trains then either; a job without state may not have read all check-ins yet. */

@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.round;
 
+import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.Noise;
-import anabranch.protocol.message.PlanExtras;
 import anabranch.protocol.message.UploadTerms;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.udf.round.feature.MasksBetweenSites;
 import anabranch.udf.round.lifecycle.OpenRound;
 import anabranch.udf.round.lifecycle.Phase;
+import anabranch.udf.round.update.Submission;
 import java.util.function.Consumer;
 
 /**
@@ -21,13 +22,23 @@ record KeyRenewal(
     RoundClosing closing,
     Announcer announcer) {
 
-  /** Call it before a new session discards the parts that the site has sent. */
-  void noteCheckIn(String clientId) {
+  /** Call it before the registry takes the check-in, which can discard the site's parts. */
+  void noteCheckIn(ClientCheckIn checkIn) {
     OpenRound round = state.rounds.open();
     MasksBetweenSites masks = state.features.betweenSites();
-    if (round != null
-        && masks.isBlocked(clientId, round)
-        && round.submissions().containsKey(clientId)) {
+    String site = checkIn.clientId();
+    if (!masks.isOn() || round == null || !round.inCohort(site)) {
+      return;
+    }
+    Submission sent = round.submissions().get(site);
+    ClientCheckIn before = state.registry.get(site);
+    // Parts of an earlier session may still be on their way.
+    boolean hasLostFolder = before != null && before.session() != checkIn.session();
+    boolean isLost =
+        sent == null
+            ? hasLostFolder
+            : !sent.complete() && (hasLostFolder || before == null || masks.isBlocked(site, round));
+    if (isLost) {
       masks.notePartlyLost(round);
     }
   }
@@ -44,7 +55,7 @@ record KeyRenewal(
     Noise noise = round.plan().training().noise();
     if (noise != null && noise.by() != Noise.By.JOB && masks.isPartlyLost(round)) {
       // Its first parts can be summed already, so a second update has to be charged as a round.
-      abandon.accept("a site has lost an update with noise after it had sent a part of it");
+      abandon.accept("a site has lost its state, and may have sent a part of an update with noise");
       return;
     }
     closing.expireAll(now);
@@ -54,9 +65,10 @@ record KeyRenewal(
             UploadTerms.repeat(round.plan(), planId),
             manifest,
             "reopened: a site has restarted, and needs new masks");
-    if (PlanExtras.maxDeadlineMillis(round.plan()) == 0 && round.visibleAt() != 0) {
-      // A deadline that the operator has set stays fixed.
+    if (round.visibleAt() != 0) {
+      // Otherwise a site that keeps restarting would keep the round open for ever.
       next.visible(round.visibleAt());
+      state.features.deadline().restart(next, now);
     }
     state.rounds.begin(next);
     next.reckonWithAll(state.registry);

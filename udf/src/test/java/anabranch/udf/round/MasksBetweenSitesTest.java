@@ -11,6 +11,7 @@ import anabranch.protocol.message.Noise;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.Protection;
 import anabranch.protocol.message.RoundOutcome;
+import anabranch.protocol.message.RoundReport;
 import anabranch.protocol.message.SiteNotice;
 import anabranch.protocol.message.Ticket;
 import anabranch.protocol.message.UploadTerms;
@@ -159,6 +160,33 @@ class MasksBetweenSitesTest {
   }
 
   @Test
+  void secondUpdateWithNoiseIsANewRoundIfTheSiteHasLostItsFolder() {
+    Plan first = open(three(), new Noise(Noise.By.CLIENTS, 1, 1, 1, 0, 1e-5));
+    checkIn("c", 77, 2, 0);
+    checkIn("c", 77, 2, first.planId());
+
+    assertThat(plane.reports())
+        .extracting(RoundReport::outcome)
+        .containsExactly(RoundOutcome.ABANDONED);
+  }
+
+  @Test
+  void restartsExtendTheDeadlineOnlyUpToItsMaximum() {
+    open(three().maxDeadline(Duration.ofSeconds(170)), null);
+    for (int key = 2; key < 5; key++) {
+      plane.pass(Duration.ofSeconds(50));
+      checkIn("c", key, plane.plan().planId());
+      plane.visible();
+    }
+    assertThat(plane.reports()).isEmpty();
+    plane.pass(Duration.ofSeconds(20));
+
+    assertThat(plane.reports())
+        .extracting(RoundReport::outcome)
+        .containsExactly(RoundOutcome.QUORUM_MISSED);
+  }
+
+  @Test
   void cohortHasNoSpareSitesAfterFailedRounds() {
     start(three(), null);
     List.of("a", "b", "c", "d", "e", "f").forEach(site -> checkIn(site, 1, 0));
@@ -187,6 +215,8 @@ class MasksBetweenSitesTest {
     checkIn("c", 1, 0);
 
     assertThat(plane.plan().cohort()).isEqualTo(SITES);
+    SITES.forEach(this::answer);
+    assertThat(plane.lastReport().note()).contains("older cannot mask between sites");
   }
 
   @Test
@@ -219,6 +249,10 @@ class MasksBetweenSitesTest {
   }
 
   private void checkIn(String site, int key, long blockedPlan) {
+    checkIn(site, UpdateBuilder.session(site), key, blockedPlan);
+  }
+
+  private void checkIn(String site, long session, int key, long blockedPlan) {
     byte[] bytes = new byte[MaskKey.KEY_BYTES];
     Arrays.fill(bytes, (byte) key);
     plane.receive(
@@ -226,7 +260,7 @@ class MasksBetweenSitesTest {
             UpdateBuilder.id(offset++),
             new ClientCheckIn(
                 site,
-                UpdateBuilder.session(site),
+                session,
                 ClientCheckIn.Status.READY,
                 1,
                 0,

@@ -108,6 +108,14 @@ public final class DeadlineExtension implements RoundFeature, StateSection {
     byTime.add(clientId);
   }
 
+  /** Gives every site of a reopened round its time again, up to the plan's maximum. */
+  @Internal
+  public void restart(OpenRound round, long now) {
+    begin(round.plan().planId());
+    round.cohort().forEach(client -> signs.put(client, now - round.visibleAt()));
+    byTime.addAll(signs.keySet());
+  }
+
   /** How long a round stays open after its plan became visible, as far as is known now. */
   public long durationMillis(OpenRound round) {
     long duration = round.plan().durationMillis();

@@ -34,7 +34,7 @@ public final class MasksBetweenSites implements RoundFeature, StateSection {
   /** Those of the open plan, which stay fixed while the sites offer new ones. */
   private final Map<String, MaskKey> planned = new TreeMap<>();
 
-  /** The latest plan for which a site has sent a part, and then lost the rest of its update. */
+  /** The latest plan for which a site may have sent a part, and has lost the rest of its update. */
   private long partlyLostPlan;
 
   /** Of {@link #planned}; null until it is needed. */
@@ -105,7 +105,7 @@ public final class MasksBetweenSites implements RoundFeature, StateSection {
         && !round.completeByClient().containsKey(clientId);
   }
 
-  /** A blocked site has sent a part for this plan, from an update that it no longer has. */
+  /** A site may have sent a part for this plan, from an update that it no longer has. */
   public void notePartlyLost(RoundView round) {
     partlyLostPlan = round.plan().planId();
   }
