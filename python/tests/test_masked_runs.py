@@ -117,6 +117,7 @@ def test_a_site_of_release_0_4_is_named(study, tmp_path):
     )
     subprocess.run(["tar", "x"], input=archive, cwd=tmp_path, check=True)
     study.invite("old")
+    early = study.runs.submit(study.app, MASKED)
     (study.home("old") / "site.yaml").write_text("data: {}\n")
     study.start(
         "old",
@@ -125,6 +126,7 @@ def test_a_site_of_release_0_4_is_named(study, tmp_path):
         program=("env", f"PYTHONPATH={tmp_path / 'python/src'}", sys.executable, "-m", "anabranch"),
     )
     study.until(lambda: any(site["site"] == "old" and site["release"] for site in study.runs.sites()))
+    study.until(lambda: "need a newer release at old" in study.runs.show(early).reason)
     with pytest.raises(
         AnabranchError, match="need a newer release at old: upgrade there, choose other sites"
     ):

@@ -14,9 +14,6 @@ import java.util.TreeMap;
 
 /** Chooses how a masked run's sums are unmasked, and checks what masks between sites need. */
 final class MaskScheme {
-  /** In a site's report. */
-  static final String FEATURE = "masks-between-sites";
-
   static final String ADD_SERVERS =
       "Under 'serve --address', add each with 'anabranch invite NAME --role opener'. On a cluster,"
           + " name them with 'run-manager --openers'";
@@ -42,17 +39,6 @@ final class MaskScheme {
       all.remove(OPENING_DEADLINE);
     }
     return all;
-  }
-
-  /**
-   * @param older the run's sites that lack the feature
-   */
-  static void requireSupport(List<String> older) {
-    require(
-        older.isEmpty(),
-        "masks between sites need a newer release at %s: upgrade there, choose other sites, or use unmasking servers. %s",
-        String.join(", ", older),
-        ADD_SERVERS);
   }
 
   /** The sites would refuse too. They can shorten a training update, but not an exact sum. */

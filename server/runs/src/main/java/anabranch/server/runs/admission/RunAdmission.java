@@ -18,6 +18,7 @@ import anabranch.protocol.privacy.Masks;
 import anabranch.server.runs.host.RunNames;
 import anabranch.server.runs.host.RunSettings;
 import anabranch.server.runs.sites.FeatureQueries;
+import anabranch.server.runs.sites.KeyGroups;
 import anabranch.server.runs.sites.Membership;
 import anabranch.server.runs.sites.Outbox;
 import anabranch.server.runs.sites.RunTopics;
@@ -258,8 +259,8 @@ public record RunAdmission(
         Masks.FEWEST_CONTRIBUTORS,
         sites.size());
     if (RunSettings.masksBetweenSites(given)) {
-      MaskScheme.requireSupport(
-          sites.stream().filter(site -> lacks(site, MaskScheme.FEATURE)).toList());
+      String problem = KeyGroups.lackOfSupport(sites, reports);
+      require(problem.isEmpty(), "%s. %s", problem, MaskScheme.ADD_SERVERS);
       return List.of();
     }
     List<String> openers = topics.membership().openers();

@@ -17,12 +17,15 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.function.Function;
 
 /** Relays and stores the keys that the parties of masked runs confirm. It holds no private key. */
 @Internal
 public final class KeyGroups {
   /** Oldest first. */
   private record Stored(List<Inbox.Group> groups) {}
+
+  private static final String BETWEEN_SITES_FEATURE = "masks-between-sites";
 
   private final Path file;
   private final RunSettings settings;
@@ -57,6 +60,19 @@ public final class KeyGroups {
         : Openers.parse(get(run.status().group()).openers());
   }
 
+  /** Names the sites that have reported without masks between sites; empty if there are none. */
+  public static String lackOfSupport(List<String> sites, Function<String, Outbox> reports) {
+    List<String> older =
+        sites.stream()
+            .filter(site -> reports.apply(site) != Outbox.EMPTY)
+            .filter(site -> !reports.apply(site).features().contains(BETWEEN_SITES_FEATURE))
+            .toList();
+    return older.isEmpty()
+        ? ""
+        : "masks between sites need a newer release at %s: upgrade there, choose other sites, or use unmasking servers"
+            .formatted(String.join(", ", older));
+  }
+
   /** Advances a masked run's key agreement. */
   Members.Keys advance(Run run, RunTopics topics) throws IOException {
     List<String> openers = run.definition().openers();
@@ -65,6 +81,13 @@ public final class KeyGroups {
     }
     Mailboxes mailboxes = topics.mailboxes();
     String id = run.status().group();
+    if (run.definition().masksBetweenSites()) {
+      // A site that had never reported has passed the check at submission.
+      String problem = lackOfSupport(run.current().sites(), mailboxes::report);
+      if (!problem.isEmpty()) {
+        return new Members.Keys(id, problem);
+      }
+    }
     if (id == null) {
       List<String> silent =
           run.current().members().stream()
