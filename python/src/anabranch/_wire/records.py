@@ -36,6 +36,8 @@ class Records:
             version = SchemaVersion(json.loads(file.read_text(encoding="utf-8")))
             self._versions.setdefault(version.name, []).append(version)
             self._by_header[version.header] = version
+        # Parsing an embedded schema costs far more than reading its record.
+        self._by_form = {each.canonical_form: each for each in self._by_header.values()}
         self._self_describing, = self._versions.pop("SelfDescribingRecord")
         lines = (SCHEMAS / "baseline").read_text(encoding="utf-8").splitlines()
         self._baseline = {MARK + bytes.fromhex(line.split()[1]) for line in lines if not line.startswith("#")}
@@ -90,6 +92,8 @@ class Records:
             raise ValueError(f"the schema fingerprint {header[len(MARK):].hex()} is unknown")
         if version is self._self_describing:
             carrier = version.read(body, False)
+            if (known := self._by_form.get(carrier["schema"])) and known is not version:
+                return self._decode(known.header, carrier["body"], branches)
             schema = writer_schema.parse(carrier["schema"].encode())
             name = schema["name"].removeprefix("anabranch.protocol.")
             if name not in self._versions:

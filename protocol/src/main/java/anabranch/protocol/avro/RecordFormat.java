@@ -4,11 +4,14 @@ package anabranch.protocol.avro;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
+import java.nio.charset.StandardCharsets;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.stream.Stream;
 import org.apache.avro.Schema;
+import org.apache.avro.SchemaNormalization;
 import org.apache.avro.generic.GenericData;
 import org.apache.avro.generic.GenericDatumReader;
 
@@ -36,6 +39,9 @@ final class RecordFormat<T> {
   private final GenericDatumReader<Object> reader;
   private final Map<Long, Schema> older = new HashMap<>();
 
+  /** By their canonical form. Parsing an embedded schema costs far more than reading its record. */
+  private final Map<ByteBuffer, Schema> bundled = new HashMap<>();
+
   RecordFormat(Class<T> type, SchemaStore schemas) {
     this.type = type;
     this.schemas = schemas;
@@ -45,6 +51,13 @@ final class RecordFormat<T> {
     this.reader = new GenericDatumReader<>(schema, schema, DATA);
     List<SchemaVersion> versions = schemas.older(schema).stream().map(SchemaVersion::new).toList();
     versions.forEach(version -> older.put(version.fingerprint(), version.schema()));
+    Stream.concat(older.values().stream(), Stream.of(schema))
+        .forEach(
+            each ->
+                bundled.put(
+                    ByteBuffer.wrap(
+                        SchemaNormalization.toParsingForm(each).getBytes(StandardCharsets.UTF_8)),
+                    each));
     this.writer = new RecordWriter(new SchemaVersion(schema), versions);
   }
 
@@ -114,7 +127,9 @@ final class RecordFormat<T> {
     int start = record.body().position() - offset;
     try {
       return read(
-          WriterSchema.parse(record.schema()),
+          Objects.requireNonNullElseGet(
+              bundled.get(ByteBuffer.wrap(record.schema())),
+              () -> WriterSchema.parse(record.schema())),
           new BoundedDecoder(bytes, offset, length, start, mostItems),
           length,
           skipsItems);
