@@ -109,7 +109,7 @@ def test_too_few_rows_are_a_refusal_that_can_pass_between_processes():
 def answer(floor, folder, asked, blocks, versions=(0,)):
     """Returns the skips that a client sends. versions: of the model in each announcement"""
     own = mock.Mock(_protector=Protector(floor, folder), _only_evaluates=False)
-    own.state.samples = 100
+    own.state.samples, own._writer.can_repeat.return_value = 100, False
     asked |= {"planId": 1, "round": 1, "assignment": {"trainBlocks": blocks}}
     with mock.patch.object(client, "requested", return_value=(None, {})):
         for version in versions:
