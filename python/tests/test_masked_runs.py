@@ -67,6 +67,10 @@ def test_one_confirmation_serves_every_kind_of_run(study):
     assert (scored.state, scored.effective_settings["protection.scheme"]) == ("finished", "between-sites")
 
 
+def test_a_plain_run_has_no_scheme(study):
+    assert "protection.scheme" not in study.runs.submit(study.app).effective_settings
+
+
 def test_the_export_and_the_site_name_the_scheme(study, tmp_path):
     study.runs.export(study.trained, tmp_path / "operator")
     study.said("east", r"run 1 \(app\): finished")

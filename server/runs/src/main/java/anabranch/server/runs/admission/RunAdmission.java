@@ -77,6 +77,10 @@ public record RunAdmission(
     public Map<String, String> effective() {
       Map<String, String> effective = new TreeMap<>(config.publicSettings());
       effective.remove("federation");
+      if (config.privacy().kind() != Protection.Kind.MASKED) {
+        // Its default would make the run look protected.
+        effective.remove(RunDefinition.SCHEME);
+      }
       return effective;
     }
   }
