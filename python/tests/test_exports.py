@@ -25,6 +25,8 @@ from anabranch._commands.site_export import _convert
 from anabranch._daemon.worker import _save, _save_tensors
 from anabranch._model.base_digests import published_base, published_digests
 from anabranch._model.model import model_of
+from anabranch._runs.report import write_report
+from anabranch._runs.run import read_run
 from anabranch.publish import describe
 
 pytestmark = pytest.mark.filterwarnings("ignore:1 of 2 rows has no prediction")
@@ -193,6 +195,9 @@ def test_the_report_has_the_runs_facts_as_text(tmp_path):
     assert "<script" not in page and "&lt;script&gt;x" in page and "<polyline" in page
     for fact in "by alice", "statistics of run 3: 90 rows", "no differential privacy", f"<td>{last:.4g}</td>":
         assert fact in page
+    assert "Shortened" not in page
+    write_report(folder, read_run(folder), [{"round": 2}, {"round": 3, "anabranch.shortened": 1.0}])
+    assert "<td>3: the updates were shortened" in (folder / "report.html").read_text("utf-8")
 
 
 @pytest.mark.filterwarnings("ignore:run 10 is running")

@@ -19,6 +19,7 @@ from anabranch._runs.comparison import Row
 from anabranch._runs.run import Run, explanation
 from anabranch._runs.scores import main_metrics, score_text
 from anabranch.privacy._schemes import in_words, scheme_of
+from anabranch.privacy._shortening import METRIC as SHORTENED
 
 FILE = "report.html"
 MAX_CURVES, MAX_POINTS, MAX_ROWS = 3, 400, 30
@@ -94,10 +95,13 @@ def _protection(run: Run, rounds: Sequence[Row], epsilon: str | None) -> Iterabl
     spent = next((row["epsilon"] for row in reversed(rounds) if row.get("epsilon") is not None), None)
     if spent is not None and not epsilon:
         epsilon = f"{table_cell(spent)} at δ = {settings.get('noise.delta')}"
+    shortened = ", ".join(str(row["round"]) for row in rounds if row.get(SHORTENED))
+    why = "the updates were shortened to about half, so as not to reveal that of a missing site"
     return [("Updates", {"plain": "plain: the server can read each site's update",
                          "sealed": "sealed: only the job can read each site's update",
                          "masked": f"masked: secure aggregation{in_words(scheme_of(settings))}"
                          }.get(kind, kind)),
+            *[("Shortened rounds", f"{shortened}: {why}")] * bool(shortened),
             ("Noise", noise if noise in ("none", "unknown") else f"added by {noise}"),
             ("ε", epsilon or ("none: no differential privacy" if noise == "none" else "not known"))]
 

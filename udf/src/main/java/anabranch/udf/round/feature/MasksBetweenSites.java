@@ -153,9 +153,7 @@ public final class MasksBetweenSites implements RoundFeature, StateSection {
         round.plan().round(),
         site,
         SiteNotice.Kind.CLIPPED,
-        "update shortened by secret factors, to half on average: the site has already answered for"
-            + " this model with another cohort, and the difference of the two sums would reveal an"
-            + " update (protection.scheme between-sites)");
+        "update shortened to about half, because masks between sites have had another cohort for this model");
   }
 
   @Override
