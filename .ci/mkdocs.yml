@@ -69,7 +69,6 @@ nav:
       - Block-wise training: docs/scalefl.md
       - Privacy: docs/privacy.md
       - Secure aggregation: docs/secure-aggregation.md
-      - Masks between sites: docs/masks-between-sites.md
   - Reference:
       - Commands: docs/commands.md
       - Python API: docs/python-api.md
@@ -97,6 +96,7 @@ extra:
     docs/deployment.md: [docs/size.md, docs/topics.md]
     docs/choosing-settings.md: [docs/compatibility.md]
     docs/quickstart.md: [docs/data.md]
+    docs/secure-aggregation.md: [docs/masks-between-sites.md]
     docs/benchmarks/README.md: [docs/benchmarks/*.md]
     docs/results/README.md: [docs/results/*.md]
   # Former pages, whose addresses lead to the section that has their content.

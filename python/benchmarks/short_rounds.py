@@ -18,7 +18,7 @@ import anabranch
 from anabranch.privacy import hidden, masks
 from anabranch.privacy._schemes import SCHEMES
 
-SITES, STEP = 3, 2.0**-10
+SITES, VALUES, STEP = 3, 100, 2.0**-10
 PROTECTIONS: dict[str, dict[str, object]] = {
     "plain": {}, **{scheme: {"protection.kind": "masked", "protection.scheme": scheme} for scheme in SCHEMES}}
 BITS, SEGMENT, SEGMENTS = 28, 131_072, 40
@@ -26,7 +26,7 @@ BITS, SEGMENT, SEGMENTS = 28, 131_072, 40
 MASKS = {**{f"{sites} sites": sites - 1 for sites in (3, 10, 50)}, "three unmasking servers": 3}
 
 
-def round_seconds(settings: dict[str, object], values: int, rounds: int) -> list[float]:
+def round_seconds(settings: dict[str, object], rounds: int, values: int = VALUES) -> list[float]:
     """The time from each round's first call of `fit` to that of the next round."""
     began: dict[int, float] = {}
 
@@ -53,13 +53,13 @@ def masking_millis(count: int) -> float:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--values", type=int, default=100, help="in the model (default: 100)")
+    parser.add_argument("--values", type=int, default=VALUES, help="in the model (default: 100)")
     parser.add_argument("--rounds", type=int, default=60, help="per run (default: 60)")
     parser.add_argument("--turns", type=int, default=3, help="runs per protection (default: 3)")
     options = parser.parse_args()
     print(f"| Turn | Plain round, s | {' / plain | '.join(SCHEMES)} / plain |\n|---|---|---|---|")
     for turn in range(1, options.turns + 1):
-        plain, *masked = (statistics.median(round_seconds(settings, options.values, options.rounds))
+        plain, *masked = (statistics.median(round_seconds(settings, options.rounds, options.values))
                           for settings in PROTECTIONS.values())
         ratios = " | ".join(f"{each / plain:.2f}" for each in masked)
         print(f"| {turn} | {plain:.3f} | {ratios} |", flush=True)

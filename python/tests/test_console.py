@@ -12,8 +12,8 @@ class ConsoleTest(unittest.TestCase):
         with contextlib.redirect_stdout(io.StringIO()) as printed:
             console = Console()
             for number, kind in enumerate([None, "MASKED", "MASKED", "SEALED", None, "PLAIN"], 1):
-                console.sent({"round": number, "protection": kind and {"kind": kind, "openers": {"sets": []}}},
-                             {}, 1000)
+                protection = kind and {"kind": kind, "openers": {"sets": []}}
+                console.sent({"round": number, "protection": protection}, {}, 1000)
             console.sent({"round": 7, "protection": {"kind": "MASKED", "openers": None}}, {}, 1000)
         self.assertEqual(["round 2: updates are masked (secure aggregation)",
                           "round 4: updates are sealed: only the job can decrypt them",
