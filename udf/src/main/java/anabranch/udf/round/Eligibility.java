@@ -233,18 +233,22 @@ final class Eligibility {
 
   /** Who has the memory for a stage, and the privacy to spend. */
   private List<ClientCheckIn> able(int stage) {
-    List<ClientCheckIn> able = state.registry.eligible(cohort.requiredMemoryBytes(stage));
-    if (state.features.betweenSites().isOn()) {
-      able = able.stream().filter(c -> state.features.betweenSites().allows(c.clientId())).toList();
-    }
+    List<ClientCheckIn> able = withKeys(stage);
     return hasBudget() ? able.stream().filter(privacy::allows).toList() : able;
+  }
+
+  /** Those with the memory for a stage, and with a mask key if one is needed. */
+  private List<ClientCheckIn> withKeys(int stage) {
+    List<ClientCheckIn> all = state.registry.eligible(cohort.requiredMemoryBytes(stage));
+    return state.features.betweenSites().isOn()
+        ? all.stream().filter(c -> state.features.betweenSites().allows(c.clientId())).toList()
+        : all;
   }
 
   /** Why no round can follow though enough clients are there; else empty. */
   String whyFinished(ModelManifest manifest) {
     if (hasBudget()
         && !isFit(stages.current())
-        && keyless(stages.current()).isEmpty()
         && available() >= policy.leastClients()
         && everAble() >= policy.round().quorum()) {
       return "fewer clients than round.quorum have "
@@ -264,7 +268,7 @@ final class Eligibility {
 
   /** A newcomer for whom a single round costs too much must not end the federation. */
   private long everAble() {
-    return state.registry.eligible(cohort.requiredMemoryBytes(stages.current())).stream()
+    return withKeys(stages.current()).stream()
         .filter(client -> privacy.hasSpent(client) || privacy.allows(client))
         .count();
   }

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import anabranch.protocol.Bytes;
 import anabranch.protocol.codec.TransformCode;
+import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.MaskKey;
 import anabranch.protocol.message.Noise;
@@ -217,6 +218,19 @@ class MasksBetweenSitesTest {
     assertThat(plane.plan().cohort()).isEqualTo(SITES);
     SITES.forEach(this::answer);
     assertThat(plane.lastReport().note()).contains("older cannot mask between sites");
+  }
+
+  @Test
+  void clientWithoutAKeyDoesNotKeepASpentBudgetFromEndingTheRun() {
+    open(three(), new Noise(Noise.By.CLIENTS, 1, 1, 1, 8, 1e-5));
+    plane.checkIn("older");
+    for (int round = 0; round < 20 && plane.announcement().plan() != null; round++) {
+      plane.visible();
+      SITES.forEach(this::answer);
+    }
+
+    assertThat(plane.announcement().state()).isEqualTo(Announcement.State.FINISHED);
+    assertThat(plane.announcement().stateReason()).contains("noise.epsilon");
   }
 
   @Test
