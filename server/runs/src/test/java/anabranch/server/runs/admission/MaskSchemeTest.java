@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.server.runs.admission;
+
+import static org.assertj.core.api.Assertions.assertThatCode;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import anabranch.server.runs.store.Run;
+import anabranch.server.runs.store.RunStore;
+import anabranch.server.runs.store.TestRuns;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Map;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+class MaskSchemeTest {
+  @TempDir Path folder;
+
+  @Test
+  void siteCannotBeLeftOutOfAnExactSumThatHasBegun() throws IOException {
+    Run run = stored("statistics", true);
+
+    assertThatThrownBy(() -> MaskScheme.requireNoOpenSum(run))
+        .hasMessageContaining("has begun a sum of all its sites");
+  }
+
+  @Test
+  void siteCanBeLeftOutBeforeTheFirstSum() throws IOException {
+    Run run = stored("statistics", false);
+
+    assertThatCode(() -> MaskScheme.requireNoOpenSum(run)).doesNotThrowAnyException();
+  }
+
+  @Test
+  void siteCanBeLeftOutOfATraining() throws IOException {
+    Run run = stored("training", true);
+
+    assertThatCode(() -> MaskScheme.requireNoOpenSum(run)).doesNotThrowAnyException();
+  }
+
+  private Run stored(String task, boolean hasSum) throws IOException {
+    Map<String, String> masks =
+        Map.of("protection.kind", "masked", "protection.scheme", "between-sites");
+    Run run =
+        TestRuns.store(
+            new RunStore(folder),
+            1,
+            List.of("a", "b", "c", "d"),
+            Map.of("task", task, "settings", masks, "effective", masks));
+    if (hasSum) {
+      Files.writeString(run.reports(), "{\"outcome\":\"COMPLETED\"}\n");
+    }
+    return run;
+  }
+}
