@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the job publishes for a segment under `shared-low-rank`. See "Shared low rank" in docs/protocol.md."""
+"""What the job publishes for a segment under `shared-grid` and `shared-low-rank`. See docs/protocol.md."""
 from __future__ import annotations
 
 import dataclasses
 import math
+import struct
 from collections.abc import Iterable
 from typing import NamedTuple
 
@@ -22,7 +23,11 @@ WHOLE_UP_TO, PRECISE_UP_TO = 4096, 128  # elements of a tensor's part
 FULL_RANK_FROM = 96  # of rows × columns / (rows + columns)
 FIRST_SCALE, MIN_SCALE, MAX_SCALE = -8, -400, 400
 DEPENDENT = 2.0**-30
+NO_SCALE = -2**15  # of a rotated grid for which nothing has been sent yet
 HEADER_BYTES = 2
+GRID_TAG = 255  # in layout 3, whose header goes on with the rank, a flag and the gain
+GRID_HEADER = struct.Struct("<BBB?f")
+MAX_GAIN = 2.0**60  # above any total weight
 LASTING_ROUNDS = 3  # of saturation
 
 
@@ -57,7 +62,12 @@ def pieces_of(shapes: Iterable[tuple[int, int]], rank: int) -> list[Piece]:
 
 def inflated(values: bytes, segment: Fields) -> bytes:
     """The content of a published record. Raises Refused if it is damaged or too long for its segment."""
-    return inflate(values, HEADER_BYTES + 2 * segment["length"])
+    return inflate(values, GRID_HEADER.size + 2 * segment["length"])
+
+
+def was_limited(content: bytes) -> bool:
+    """Whether the last sum was scaled up less than its weight asked for."""
+    return len(content) >= GRID_HEADER.size and content[0] == GRID_TAG and bool(content[3])
 
 
 def range_of(scale: int) -> float:
@@ -88,32 +98,44 @@ def orthonormal(vectors: Integers) -> Doubles:
 class Directions:
     """Each list has an entry per grid: one for a whole piece, and else its rows' and its columns'.
 
-    tag: the rank and the layout that they belong to
+    tag: the rank and the layout that they belong to; in layout 3, GRID_TAG plus 256 times the rank
     saturated: the rounds in a row in which a site's values were far beyond a range
     vectors: as many rows as the piece's rank. A row of zeros stands for random signs
+    gain: by which the last sum on a rotated grid was multiplied
+    limited: whether that was less than its weight asked for
     """
 
     tag: int
     saturated: int
     scales: list[int]
     vectors: list[Integers]
+    gain: float = math.inf
+    limited: bool = False
 
     @staticmethod
     def read(content: bytes, pieces: list[Piece], tag: int) -> Directions:
         """No content, or that with another tag, gives the directions of a first round."""
         shapes = [(piece.rank, side) for piece in pieces for side in piece.sides]
-        if content[:1] != bytes([tag]):
-            return Directions(tag, 0, [FIRST_SCALE] * len(shapes), [np.zeros(s, np.int64) for s in shapes])
-        ends = np.cumsum([HEADER_BYTES + 2 * len(shapes), *map(math.prod, shapes)])
+        has_grids = tag & 255 == GRID_TAG
+        first = [NO_SCALE if has_grids and not rank else FIRST_SCALE for rank, _ in shapes]
+        if content[:1] != bytes([tag & 255]) or has_grids and content[2:3] != bytes([tag >> 8]):
+            return Directions(tag, 0, first, [np.zeros(s, np.int64) for s in shapes])
+        header = GRID_HEADER.size if has_grids else HEADER_BYTES
+        ends = np.cumsum([header + 2 * len(shapes), *map(math.prod, shapes)])
         require(len(content) == ends[-1], "LENGTH", f"directions of {len(content)} bytes, not {ends[-1]}")
-        scales = np.frombuffer(content[HEADER_BYTES:ends[0]], "<i2").tolist()
-        require(MIN_SCALE <= min(scales) and max(scales) <= MAX_SCALE, "PARAMETER", "a scale is out of range")
+        scales = np.frombuffer(content[header:ends[0]], "<i2").tolist()
+        changed = [own for own, unset in zip(scales, first, strict=True) if own != unset]
+        require(all(MIN_SCALE <= own <= MAX_SCALE for own in changed), "PARAMETER", "a scale is out of range")
         parts = np.split(np.frombuffer(content, np.int8).astype(np.int64), ends[:-1])[1:]
-        return Directions(tag, content[1], scales,
-                          [part.reshape(shape) for part, shape in zip(parts, shapes, strict=True)])
+        limited, gain = GRID_HEADER.unpack_from(content)[3:] if has_grids else (False, math.inf)
+        require(not has_grids or 1 <= gain <= MAX_GAIN, "PARAMETER", "the gain is out of range")
+        vectors = [part.reshape(shape) for part, shape in zip(parts, shapes, strict=True)]
+        return Directions(tag, content[1], scales, vectors, gain, limited)
 
     def content(self) -> bytes:
-        return b"".join([bytes([self.tag, self.saturated]), np.array(self.scales, "<i2").tobytes(),
+        header = (GRID_HEADER.pack(GRID_TAG, self.saturated, self.tag >> 8, self.limited, self.gain)
+                  if self.tag & 255 == GRID_TAG else bytes([self.tag, self.saturated]))
+        return b"".join([header, np.array(self.scales, "<i2").tobytes(),
                          *(each.astype(np.int8).tobytes() for each in self.vectors)])
 
     def basis(self, grid: int, seed: int) -> Doubles:
