@@ -72,7 +72,7 @@ class Classification:
                 pieces = terms.pieces(manifest, segment)
                 old = Directions.read(contents.get(segment["index"], b""), pieces, terms.tag)
                 weights[span] += mean_of(sum(words), pieces, old, terms, SITES, terms.seed_of(segment))
-                contents[segment["index"]] = next_directions(sum(words), pieces, old, 64).content()
+                contents[segment["index"]] = next_directions(sum(words), pieces, old, terms, SITES).content()
         return self.accuracy(weights)
 
 

@@ -52,7 +52,7 @@ class Rounds:
             sent.append(said)
         assert np.abs(words).max() <= terms.half, "the sum would wrap around"
         mean = mean_of(words, self.pieces, self.directions, terms, sum(self.weights), terms.seed_of(SEGMENT))
-        self.directions = next_directions(words, self.pieces, self.directions, terms.max_exponent)
+        self.directions = next_directions(words, self.pieces, self.directions, terms, sum(self.weights))
         return mean, np.average(sent, axis=0, weights=self.weights)
 
 

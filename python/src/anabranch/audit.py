@@ -503,7 +503,8 @@ class Auditor:
                 segment["role"] == "BUFFER" or tensors.untouched(segment)):
             return True
         published = self._directions.get((segment["index"], self.versions(report, segment)[1]))
-        return published == self._low_rank_sum(report, segment).next_content()
+        weight = sum(each["weight"] for each in report["contributions"])
+        return published == self._low_rank_sum(report, segment).next_content(weight)
 
     def _masked_mean(self, report: Fields, segment: Fields, folds: list[Fold]) -> Doubles:
         one = folds[0].update  # all have its positions and its transform

@@ -7,14 +7,25 @@ from collections.abc import Iterable, Mapping
 
 import numpy as np
 
+from anabranch._audit.audit_grid import GridSum
 from anabranch._transport.download import combined_digest
 from anabranch._wire.records import Fields
 from anabranch.codec._directions import MIN_SCALE, Directions, Doubles, Integers, Piece, orthonormal, range_of
-from anabranch.codec._shared_low_rank import DIRECTIONS, STEPS, Terms, with_first_grids, word_count
+from anabranch.codec._lanes import unpacked
+from anabranch.codec._shared_low_rank import (
+    CHECK_WORDS,
+    DIRECTIONS,
+    STEPS,
+    Terms,
+    values_of,
+    with_first_grids,
+)
+from anabranch.codec.splitmix import draw
 from anabranch.privacy import masks
 from anabranch.privacy.hidden import HIDDEN, unpack
 
 FAR_BEYOND, MARGIN, AFTER_RANDOM = 8, 1, 8
+MAX_GROWTH = 4  # of the gain, from one round to the next
 SPREAD = 1.5  # of the published integers of a direction
 
 
@@ -53,7 +64,8 @@ class LowRankSum:
         terms = Terms.of(plan)
         assert terms
         self._terms, self._seed, self._pieces = terms, terms.seed_of(segment), terms.pieces(manifest, segment)
-        self._directions, count = Directions.read(content, self._pieces, terms.tag), word_count(self._pieces)
+        self._directions = Directions.read(content, self._pieces, terms.tag)
+        count = CHECK_WORDS + sum(terms.words_by_grid(self._pieces))
         total = sum((unpack(part["values"], count, terms.bits) for part in parts
                      if part["valueCode"][0] == HIDDEN), np.zeros(count, np.int64))
         self._sums = masks.opened(
@@ -62,24 +74,34 @@ class LowRankSum:
     def mean(self, weight: int) -> Doubles:
         return mean_of(self._sums, self._pieces, self._directions, self._terms, weight, self._seed)
 
-    def next_content(self) -> bytes:
-        return next_directions(self._sums, self._pieces, self._directions, self._terms.max_exponent).content()
+    def next_content(self, weight: int) -> bytes:
+        return next_directions(self._sums, self._pieces, self._directions, self._terms, weight).content()
 
 
-def _split(sums: Integers, pieces: list[Piece]) -> list[tuple[Integers, Integers]]:
-    """Each grid's words, by digit and vector, and its votes."""
-    grids, at = [], 0
-    for piece in pieces:
-        for side in piece.sides:
-            words = sums[at:(at := at + piece.digits * max(1, piece.rank) * side)]
-            grids.append((words.reshape(piece.digits, -1, side), sums[at:(at := at + len(STEPS))]))
-    return grids
+def _split(sums: Integers, pieces: list[Piece], old: Directions, terms: Terms, seed: int
+           ) -> tuple[dict[int, tuple[Integers, Integers]], dict[int, GridSum]]:
+    """By grid: the words by digit and vector, with the votes; and the sums of rotated grids."""
+    grids, rotated = {}, {}
+    sides = [(piece, side) for piece in pieces for side in piece.sides]
+    parts = np.split(sums, np.cumsum(terms.words_by_grid(pieces)))
+    for index, ((piece, side), words) in enumerate(zip(sides, parts, strict=False)):
+        if grid := terms.rotated(piece, draw(seed, index)):
+            rotated[index] = GridSum(grid, words, old.scales[index], terms.max_exponent)
+            continue
+        if terms.has_grids:
+            words = unpacked(words, values_of(piece, side), terms.lanes.projected, terms.half)
+        grids[index] = words[:-len(STEPS)].reshape(piece.digits, -1, side), words[-len(STEPS):]
+    return grids, rotated
+
+
+def _gain(old: Directions, terms: Terms, weight: int) -> float:
+    return min(terms.total_weight / weight, MAX_GROWTH * old.gain)
 
 
 def mean_of(sums: Integers, pieces: list[Piece], directions: Directions, terms: Terms, weight: int, seed: int
             ) -> Doubles:
     """The weighted mean of a segment's changes. weight: of all its updates"""
-    grids, parts = _split(sums, pieces), []
+    (grids, rotated), parts = _split(sums, pieces, directions, terms, seed), []
 
     def values(grid: int) -> Doubles:
         digits = grids[grid][0]
@@ -88,6 +110,9 @@ def mean_of(sums: Integers, pieces: list[Piece], directions: Directions, terms: 
         return np.asarray(numbers * (step / (terms.half * terms.base**(len(digits) - 1))), np.float64)
 
     for piece, grid in with_first_grids(pieces):
+        if grid in rotated:
+            parts.append(rotated[grid].values(_gain(directions, terms, weight)))
+            continue
         if not piece.rank:
             parts.append(values(grid).ravel())
             continue
@@ -103,20 +128,31 @@ def mean_of(sums: Integers, pieces: list[Piece], directions: Directions, terms: 
     return np.concatenate(parts)
 
 
-def next_directions(sums: Integers, pieces: list[Piece], old: Directions, max_exponent: int) -> Directions:
+def next_directions(sums: Integers, pieces: list[Piece], old: Directions, terms: Terms, weight: int
+                    ) -> Directions:
     """What the job publishes after these sums: one step of subspace iteration."""
     scales, vectors, is_beyond = [], [], False
     owners = [piece for piece in pieces for _ in piece.sides]
-    for piece, (words, votes), scale, before in zip(owners, _split(sums, pieces), old.scales, old.vectors,
-                                                    strict=True):
+    grids, rotated = _split(sums, pieces, old, terms, 0)  # no scale depends on the seed
+    for index, (piece, scale, before) in enumerate(zip(owners, old.scales, old.vectors, strict=True)):
+        if index in rotated:
+            scales.append(rotated[index].next_scale())
+            vectors.append(before)
+            is_beyond |= rotated[index].voted_step() >= FAR_BEYOND
+            continue
+        words, votes = grids[index]
         if (votes > 0).any():
             step = STEPS[np.flatnonzero(votes > 0)[-1]]
             scale += step + MARGIN + (AFTER_RANDOM if piece.rank and not before.any() else 0)
             is_beyond |= step >= FAR_BEYOND
         added = piece.rows * piece.columns // words.shape[2]
-        scales.append(max(MIN_SCALE, min(scale, 4 * max_exponent + 2 * (added - 1).bit_length())))
+        scales.append(max(MIN_SCALE, min(scale, 4 * terms.max_exponent + 2 * (added - 1).bit_length())))
         vectors.append(_rounded(words[0]) if piece.rank else before)
-    return Directions(old.tag, min(old.saturated + 1, 127) if is_beyond else 0, scales, vectors)
+    gain = _gain(old, terms, weight)
+    is_limited = any(gain < terms.total_weight / weight or gain > MAX_GROWTH and each.is_nearly_empty()
+                     for each in rotated.values())
+    return Directions(old.tag, min(old.saturated + 1, 127) if is_beyond else 0, scales, vectors,
+                      float(np.float32(gain)), is_limited)
 
 
 def _rounded(sums: Integers) -> Integers:

@@ -72,7 +72,7 @@ class _Loop:
         self._settings, self._folder, self._mailbox, self._supervisor = settings, folder, mailbox, supervisor
         self._backoff, self._provenance = Backoff(), provenance
         features = [LAYOUT_FEATURE, _shared_low_rank.NAME, _shared_low_rank.LAYOUT_FEATURE, SUMS_FEATURE,
-                    MASKS_FEATURE, *ANALYSES_FEATURES]
+                    _shared_low_rank.GRID_NAME, MASKS_FEATURE, *ANALYSES_FEATURES]
         self._identity = {"key": own_key, "features": features,
                           "release": installed_version(),
                           "heartbeatSeconds": HEARTBEAT_SECONDS}

@@ -13,7 +13,6 @@ from anabranch._wire._session import OwnSession
 from anabranch._transport.block_cache import BlockCache
 from anabranch._memory.errors import TrainAgain
 from anabranch.codec import UpdateEncoder
-from anabranch.codec._low_rank_layout import FIRST_LAYOUT, FIRST_LAYOUT_COST, layouts_differ
 from anabranch.codec._shared_low_rank import LowRankEncoder, Terms
 from anabranch.codec.hooks import SegmentHooks
 from anabranch.errors import AnabranchError, Away, SitOut
@@ -32,6 +31,8 @@ from anabranch._transport.runs import RunStart, follows_restore
 from anabranch._base.schedule import Backoff, CheckIns
 from anabranch._model.spans import within
 from anabranch._site import server_facts
+from anabranch._site.encoding_notices import EncodingNotices
+from anabranch._site.receipt_readers import ReceiptReaders
 from anabranch._site.sent_log import SentLog
 from anabranch._site.state import State
 from anabranch._site.cohort import earlier_outcome, listed_outcome, ticket as ticket
@@ -41,7 +42,7 @@ from anabranch._site.trainer import (
 from anabranch._site.update_writer import MOST_BYTES as MOST_BYTES, UpdateWriter, can_be_empty as can_be_empty
 from anabranch._transport.heartbeat import heartbeat
 from anabranch._transport.published_directions import PublishedDirections
-from anabranch._transport.topics import PATIENCE, RING, Receipts, Topics, Vector
+from anabranch._transport.topics import PATIENCE, RING, Topics, Vector
 from anabranch._transport.transfer import MEASURE_SECONDS, Transfers
 from anabranch._transport.transport_memory import release_buffers
 from anabranch._site.uplink import Uplink
@@ -117,14 +118,13 @@ class Client:
         self._manifest_digest = b""
         self._blocks = BlockCache(state.folder)
         self._directions = topics._directions = PublishedDirections(state.folder, PATIENCE)
-        self._has_compared_layouts = False
+        self._encoding_notices = EncodingNotices(state, self._protector._warn_once)
         self._writer = UpdateWriter(self.me, topics, state, self.uplink.signer, self._protector,
                                     self._method_store)
         self._offered: Fields | None = None  # the mask key in the last check-in
         self._is_checking_in = False
         self._reusable: _Work | None = None  # kept while the job may reopen its round
-        self._receipts: Receipts | None = None
-        self._refusals: Receipts | None = None
+        self._receipts = ReceiptReaders(topics, self.me)
 
     def take_part(self, rounds: int | None = None) -> Fields:
         """Answers plans until the federation is finished, or so many receipts came.
@@ -213,9 +213,7 @@ class Client:
         self._method_store.forget_lost_rounds()
         self.state.forget_lost_rounds()
         self.state.enter_run(start, newest)
-        for reader in filter(None, (self._receipts, self._refusals)):
-            reader.close()
-        self._receipts = self._refusals = None
+        self._receipts.close()
         self._open = self._awaited = self._sat_out = self._reusable = None
         self._blocks = BlockCache(self.state.folder)
         self._writer.forget_lost_rounds()
@@ -393,19 +391,15 @@ class Client:
 
     def _take_receipts(self) -> None:
         """Takes those that do not come with announcements."""
-        update = self.state.pending
-        if self._receipts and not (update and update.receipts_since):
-            self._receipts.close()
-            self._receipts = None
-        if update and update.receipts_since:
-            self._receipts = self._receipts or self.topics.receipts(self.me, update.receipts_since)
-            for receipt in self._session.take_separate(self._receipts.poll()):
+        since = self.state.pending.receipts_since if self.state.pending else 0
+        receipts = self._receipts.own(since)
+        if since:
+            for receipt in self._session.take_separate(receipts):
                 if self.state.pending and receipt["planId"] == self.state.pending.plan_id:
                     self._settle(receipt["outcome"])
         signer = self.uplink.signer
         if signer:
-            self._refusals = self._refusals or self.topics.receipts(signer.public.hex(), None)
-            for refusal in self._refusals.poll():
+            for refusal in self._receipts.refusals(signer.public):
                 if refusal["round"] == 0:
                     self.listener.say(f"{self.me} is not enrolled with this invitation's key, or is revoked: "
                                       "ask the federation's operator; retrying periodically")
@@ -546,11 +540,7 @@ class Client:
             self.listener.say("the model was rolled back: residuals of earlier rounds are dropped, "
                               "local tensors are kept")
         terms = Terms.of(plan)
-        if terms and terms.layout == FIRST_LAYOUT and not self._has_compared_layouts:
-            self._has_compared_layouts = True
-            if layouts_differ(manifest, terms.rank):  # a server of release 0.4 does not say so
-                self._protector._warn_once(f"{FIRST_LAYOUT_COST}: the run began with that release, or the "
-                                           "server or another member still has it")
+        self._encoding_notices.give(plan, manifest, terms)
         low_rank = (LowRankEncoder(terms, manifest, self._directions_of(announcement, manifest))
                     if terms else None)
         encoder = UpdateEncoder(self.me, plan, manifest)
@@ -583,8 +573,7 @@ class Client:
 
     def close(self) -> None:
         """Ends what goes on in the background."""
-        for reader in filter(None, (self._receipts, self._refusals)):
-            reader.close()
+        self._receipts.close()
         self.uplink.close()
 
 

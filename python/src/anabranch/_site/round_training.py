@@ -29,10 +29,10 @@ from anabranch._site.trainer import Trained, Vectors
 from anabranch._storage import training_folder
 from anabranch._wire.block_marks import marked
 from anabranch._wire.records import Fields
-from anabranch.codec import UpdateEncoder
+from anabranch.codec import UpdateEncoder, _shared_low_rank
 from anabranch.codec._noised import protects_sites
 from anabranch.codec.frozen import first_plan
-from anabranch.codec.lookahead import looks_ahead, starting_point
+from anabranch.codec.lookahead import Delayed, looks_ahead, starting_point
 from anabranch.errors import SitOut
 
 if TYPE_CHECKING:
@@ -73,6 +73,8 @@ class RoundTraining:
         plan = self._plan
         if looks_ahead(plan):  # not in the constructor, because scores describe the published model
             residual = self._state.residual_on_disk(self._announcement, self._encoder.segments)
+            if (terms := _shared_low_rank.Terms.of(plan)) and terms.has_grids:
+                residual = Delayed(residual, terms, self._encoder.manifest)
             self._version = self._training.load(
                 starting_point(self._received, self._encoder.segments, residual))
         self._local = self._model.read(self.local_names())

@@ -24,6 +24,7 @@ from anabranch._storage.archive import archive, complete_archiving
 from anabranch.errors import AnabranchError
 from anabranch._base.formats import require_format, require_known
 from anabranch._base.presence import exists
+from anabranch.codec._shared_low_rank import residual_marks
 from anabranch.codec.frozen import first_plan
 from anabranch.codec.innovation import Expected
 from anabranch._model.model import Array
@@ -282,7 +283,12 @@ class State:
 
     def residual_on_disk(self, announcement: Fields, segments: Iterable[Fields]) -> Mapping[int, Vector]:
         """Like `residual`, but each segment is read on access. Valid until the next update is settled."""
-        return self._kept(announcement, segments, 0)
+        return self._kept(announcement, segments, len(residual_marks(announcement.get("plan"))))
+
+    def has_other_residual(self, plan: Fields) -> bool:
+        """Whether a plan's encoding cannot use the residuals that are stored for its blocks."""
+        entries = (self._residual.get(str(block), []) for block in plan["assignment"]["trainBlocks"])
+        return any(len(entry) in (3, 4) and entry[3:] != residual_marks(plan) for entry in entries)
 
     def expected(self, announcement: Fields, segments: list[Fields]) -> Expected:
         """What the job has of this client, where it sends innovations."""

@@ -156,7 +156,8 @@ class UpdateWriter:
             metrics = {_shortening.METRIC: 1.0, **dict(list(metrics.items())[:MAX_METRICS - 1])}
         if encoder._low_rank:
             encoder._low_rank.weight = min(samples, plan["maxSamples"])
-        more: list[int] = []
+            encoder._low_rank.heaviest = max(1.0, plan["maxSamples"] / self._state.samples)
+        more = _shared_low_rank.residual_marks(plan)
         rates = self._topics.observer.rates
         lossless = slow_link.compresses(plan, rates)
         with Outbox(self._state.folder, encoder, upload, trained.old, trained.new, lossless) as outbox:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Keeps each segment's newest directions of `shared-low-rank` in a file, and verifies them for a plan."""
+"""Keeps each segment's newest directions and scales in a file, and verifies them for a plan."""
 from __future__ import annotations
 
 import contextlib
@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING
 from anabranch._base import held_files
 from anabranch._storage.vector_file import writing_to
 from anabranch._wire.records import Fields, Records
-from anabranch.codec._directions import HEADER_BYTES, LASTING_ROUNDS, inflated
-from anabranch.codec._shared_low_rank import DIRECTIONS
+from anabranch.codec._directions import GRID_HEADER, HEADER_BYTES, LASTING_ROUNDS, inflated, was_limited
+from anabranch.codec._shared_low_rank import DIRECTIONS, name_of
 from anabranch.errors import SitOut
 
 if TYPE_CHECKING:
@@ -58,9 +58,13 @@ class PublishedDirections:
                 found = self._fetch(topics, block, segments, int(entry[2]), bytes.fromhex(entry[3]))
             digests.update({index: digest for index, (digest, _) in found.items()})
             versions[block["block"]] = block["version"]
-            if any(is_saturated for _, is_saturated in found.values()):
+            if any(was_limited(header) for _, header in found.values()):
+                warn("the model moved less than the mean of the updates: most of the cohort's weight was "
+                     "missing, and the grid of encoding.preset was too coarse for the other sites")
+            if any(header[1] >= LASTING_ROUNDS for _, header in found.values()):
                 warn(f"the changes of '{manifest['blocks'][block['block']]['name']}' keep exceeding the "
-                     "range of shared-low-rank at some site, and the excess stays in its residual")
+                     f"range of {name_of(announcement['plan'])} at some site, and the excess stays in its "
+                     "residual")
 
         def content(index: int) -> bytes:
             if index not in digests:
@@ -75,14 +79,14 @@ class PublishedDirections:
         return content
 
     def _fetch(self, topics: Topics, block: Fields, segments: list[Fields], count: int, digest: bytes
-               ) -> dict[int, tuple[bytes, bool]]:
-        """Returns the digest of each segment that has directions, and whether it is saturated."""
-        found: dict[int, tuple[bytes, bool]] = {}
+               ) -> dict[int, tuple[bytes, bytes]]:
+        """Returns the digest and the header of each segment that has directions."""
+        found: dict[int, tuple[bytes, bytes]] = {}
 
         def is_complete_with(more: Iterable[Fields]) -> bool:
             for segment in more:
                 if len(content := self._read(segment, block["version"])) >= HEADER_BYTES:
-                    found[segment["index"]] = hashlib.sha256(content).digest(), content[1] >= LASTING_ROUNDS
+                    found[segment["index"]] = hashlib.sha256(content).digest(), content[:GRID_HEADER.size]
             return len(found) == count and digest == hashlib.sha256(
                 b"".join(found[index][0] for index in sorted(found))).digest()
 

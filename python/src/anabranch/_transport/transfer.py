@@ -15,7 +15,7 @@ from anabranch._wire import block_marks
 from anabranch._wire.features import max_deadline_millis
 from anabranch._wire.records import Fields
 from anabranch.codec._bounded_error import error_of
-from anabranch.codec._shared_low_rank import Terms, word_count
+from anabranch.codec._shared_low_rank import CHECK_WORDS, Terms
 from anabranch.errors import Away
 
 LINE_SECONDS = 30  # between two printed lines about one transfer
@@ -240,7 +240,8 @@ def upload_bytes(plan: Fields, manifest: Fields) -> int:
     segments = [segment for segment in manifest["segments"] if segment["block"] in trained]
     elements = sum(segment["length"] for segment in segments)
     if terms := Terms.of(plan):
-        return sum(word_count(terms.pieces(manifest, segment)) for segment in segments) * terms.bits // 8
+        words = sum(CHECK_WORDS + sum(terms.words_by_grid(terms.pieces(manifest, each))) for each in segments)
+        return words * terms.bits // 8
     if error := error_of(encoding):
         return int(elements * math.log2(1 / error) / 8)
     return int(elements * encoding["fraction"] * VALUE_BITS.get(encoding["value"], encoding["bits"]) / 8)

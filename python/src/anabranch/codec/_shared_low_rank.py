@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The preset `shared-low-rank`, whose words can be added under masks. See docs/protocol.md."""
+"""The presets `shared-grid` and `shared-low-rank`, whose words can be added under masks."""
 from __future__ import annotations
 
 import itertools
@@ -12,14 +12,16 @@ import numpy as np
 
 from anabranch._wire.features import PREFIX
 from anabranch._wire.records import Fields
-from anabranch.codec._directions import Directions, Doubles, Integers, Piece, range_of
-from anabranch.codec._low_rank_layout import FIRST_LAYOUT, NEWEST_LAYOUT, pieces_in
+from anabranch.codec._directions import GRID_TAG, Directions, Doubles, Integers, Piece, range_of
+from anabranch.codec._lanes import Lanes, lanes_of, packed, words_for
+from anabranch.codec._low_rank_layout import FIRST_LAYOUT, GRID_LAYOUT, pieces_in
+from anabranch.codec._rotated_grid import RotatedGrid
 from anabranch.codec.refusal import Refused
 from anabranch.codec.splitmix import draw
 from anabranch.codec.values import Floats
 from anabranch.errors import SitOut
 
-NAME = "shared-low-rank"
+NAME, GRID_NAME = "shared-low-rank", "shared-grid"
 LAYOUT_FEATURE = "low-rank-layout-2"  # of a standing site, an unmasking server and the server
 TERMS, DIRECTIONS, LAYOUT = PREFIX + "low-rank", PREFIX + "directions", PREFIX + "low-rank-layout"
 DEFAULT_RANK, MAX_RANK, MAX_SITES = 14, 64, 1000
@@ -30,8 +32,22 @@ PRIMES = {8: 251, 9: 509, 10: 1021, 11: 2039, 12: 4093, 13: 8191, 14: 16381, 15:
 
 
 def is_asked(plan: Fields) -> bool:
-    """Whether a plan's encoding is this preset."""
+    """Whether a plan's encoding is one of the two presets."""
+    return projects(plan) or plan["encoding"].get("preset") == GRID_NAME
+
+
+def projects(plan: Fields) -> bool:
     return bool(plan["encoding"].get("preset", "").startswith(NAME + "("))
+
+
+def name_of(plan: Fields) -> str:
+    return NAME if projects(plan) else GRID_NAME
+
+
+def residual_marks(plan: Fields | None) -> list[int]:
+    """What is stored beside a residual. That of a rotated grid is weighted, so no other encoding uses it."""
+    layout = (plan or {}).get("training", {}).get("extra", {}).get(LAYOUT)
+    return [GRID_LAYOUT] if layout == str(GRID_LAYOUT) else []
 
 
 def rank_of(preset: str) -> int | None:
@@ -41,7 +57,7 @@ def rank_of(preset: str) -> int | None:
 
 
 class Terms(NamedTuple):
-    """What a plan fixes for all its sites. total_weight: of the sites that may answer"""
+    """What a plan fixes for all its sites. rank: 0 for `shared-grid`; total_weight: of the cohort"""
 
     rank: int
     sites: int
@@ -57,27 +73,41 @@ class Terms(NamedTuple):
             return None
         rank = re.fullmatch(r".*\((\d{1,2})\)", plan["encoding"]["preset"])
         terms = re.fullmatch(r"([1-9]\d{0,17}),(-?\d{1,2})", plan["training"]["extra"].get(TERMS, ""))
-        if not (rank and terms and 0 < int(rank[1]) <= MAX_RANK and 0 < len(plan["cohort"]) <= MAX_SITES):
-            raise SitOut(f"the plan's terms for {NAME} are malformed")
+        has_rank = not projects(plan) or rank and 0 < int(rank[1]) <= MAX_RANK
+        if not (has_rank and terms and 0 < len(plan["cohort"]) <= MAX_SITES):
+            raise SitOut(f"the plan's terms for {name_of(plan)} are malformed")
         layout = plan["training"]["extra"].get(LAYOUT, str(FIRST_LAYOUT))
-        if layout not in (str(FIRST_LAYOUT), str(NEWEST_LAYOUT)):
-            raise SitOut(f"the plan's layout of {NAME} needs a newer release: upgrade")
-        return Terms(int(rank[1]), len(plan["cohort"]), int(terms[1]), int(terms[2]), plan["seed"],
-                     int(layout))
+        if layout not in map(str, range(FIRST_LAYOUT if rank else GRID_LAYOUT, GRID_LAYOUT + 1)):
+            raise SitOut(f"the plan's layout of {name_of(plan)} needs a newer release: upgrade")
+        return Terms(int(rank[1]) if rank else 0, len(plan["cohort"]), int(terms[1]), int(terms[2]),
+                     plan["seed"], int(layout))
 
     @property
     def tag(self) -> int:
-        """The first byte of the directions that fit these terms."""
-        return self.rank | (self.layout != FIRST_LAYOUT) << 7
+        """Marks the directions that fit these terms."""
+        return GRID_TAG | self.rank << 8 if self.has_grids else self.rank | (self.layout != FIRST_LAYOUT) << 7
 
     @property
-    def bits(self) -> int:
+    def has_grids(self) -> bool:
+        """Whether all that is not projected goes on a rotated grid, and words hold several values."""
+        return self.layout == GRID_LAYOUT
+
+    @property
+    def _projection_bits(self) -> int:
         return max(8, 6 + (self.sites - 1).bit_length())
 
     @property
+    def lanes(self) -> Lanes:
+        return lanes_of(self.sites, self._projection_bits if self.rank else 0)
+
+    @property
+    def bits(self) -> int:
+        return self.lanes.bits if self.has_grids else self._projection_bits
+
+    @property
     def half(self) -> int:
-        """The largest magnitude of a sum of words."""
-        return PRIMES[self.bits] // 2
+        """The largest magnitude of a sum of coefficients."""
+        return PRIMES[self._projection_bits] // 2
 
     @property
     def base(self) -> int:
@@ -93,10 +123,32 @@ class Terms(NamedTuple):
     def seed_of(self, segment: Fields) -> int:
         return draw(self.seed, segment["index"])
 
+    def rotated(self, piece: Piece, seed: int) -> RotatedGrid | None:
+        """None if the piece is projected, or the layout is older. seed: the piece's in this round"""
+        is_rotated = self.has_grids and not piece.rank
+        return RotatedGrid(piece.rows * piece.columns, self.sites, self.lanes, seed) if is_rotated else None
+
+    def words_by_grid(self, pieces: list[Piece]) -> list[int]:
+        return [grid.words if (grid := self.rotated(piece, 0))
+                else words_for(values_of(piece, side), self.lanes.projected if self.has_grids else 1)
+                for piece in pieces for side in piece.sides]
+
+    def on_grid(self, manifest: Fields, segment: Fields) -> list[slice]:
+        """The runs of a segment's elements that go on a rotated grid."""
+        pieces = self.pieces(manifest, segment) if self.has_grids else []
+        ends = itertools.accumulate(piece.rows * piece.columns for piece in pieces)
+        return [slice(end - piece.rows * piece.columns, end)
+                for piece, end in zip(pieces, ends, strict=True) if not piece.rank]
+
+
+def values_of(piece: Piece, side: int) -> int:
+    """The integers of a grid that is not rotated, with its votes."""
+    return piece.digits * max(1, piece.rank) * side + len(STEPS)
+
 
 def word_count(pieces: list[Piece]) -> int:
-    return CHECK_WORDS + sum(piece.digits * max(1, piece.rank) * side + len(STEPS)
-                             for piece in pieces for side in piece.sides)
+    """In layouts 1 and 2."""
+    return CHECK_WORDS + sum(values_of(piece, side) for piece in pieces for side in piece.sides)
 
 
 def with_first_grids(pieces: list[Piece]) -> Iterator[tuple[Piece, int]]:
@@ -108,25 +160,53 @@ class LowRankEncoder:
 
     published: returns the content of a segment's directions by its index, or nothing in a first round
     weight: of the update; set it before encoding
+    heaviest: the cohort's largest weight over the one that this site has checked in with
     """
 
     def __init__(self, terms: Terms, manifest: Fields, published: Callable[[int], bytes]) -> None:
         self.terms, self._manifest, self._published = terms, manifest, published
-        self.weight = 1
+        self.weight, self.heaviest = 1, 1.0
+
+    def with_residual(self, segment: Fields, change: Floats, residual: Floats | None
+                      ) -> tuple[Floats, Floats]:
+        """Returns the values to encode, and the part of the residual that waits for a later round.
+
+        A light site's residual is large next to its own changes. On a rotated grid it is therefore kept as
+        what the model lacks, and does not grow if heavier sites leave. Without an earlier sum there is no
+        telling by how much the job will multiply the next, so the residual waits.
+        """
+        values, waiting = change.copy(), np.zeros(len(change), np.float32)
+        gain = self._directions(segment).gain
+        for run in self.terms.on_grid(self._manifest, segment):
+            values[run] *= np.float32(self.weight / self.terms.total_weight * _expected(gain))
+            if residual is not None and math.isinf(gain):
+                waiting[run] = residual[run]
+        return values if residual is None else values + (residual - waiting), waiting
+
+    def _directions(self, segment: Fields) -> Directions:
+        pieces = self.terms.pieces(self._manifest, segment)
+        try:
+            return Directions.read(self._published(segment["index"]), pieces, self.terms.tag)
+        except Refused as problem:
+            raise SitOut(f"the directions of segment {segment['index']} are malformed: {problem}") from None
 
     def encode(self, segment: Fields, values: Floats) -> tuple[Integers, Floats]:
-        """Returns a segment's words, and the values that they stand for."""
+        """Returns a segment's words, and the values that they stand for. values: from `with_residual`"""
         if self.weight > self.terms.total_weight:
             raise SitOut("this site weighs more than the plan's total weight")
         pieces, seed = self.terms.pieces(self._manifest, segment), self.terms.seed_of(segment)
-        try:
-            directions = Directions.read(self._published(segment["index"]), pieces, self.terms.tag)
-        except Refused as problem:
-            raise SitOut(f"the directions of segment {segment['index']} are malformed: {problem}") from None
+        directions = self._directions(segment)
+        gain = np.float32(_expected(directions.gain))
         words: list[Integers] = []
         sent, start = np.empty(len(values), np.float32), 0
         for piece, grid in with_first_grids(pieces):
             span = slice(start, start := start + piece.rows * piece.columns)
+            if rotated := self.terms.rotated(piece, draw(seed, grid)):
+                own, sent[span] = rotated.encode(values[span] / gain, directions.scales[grid], self.heaviest,
+                                                 self.terms.max_exponent)
+                sent[span] *= gain
+                words.append(own)
+                continue
             if not piece.rank:
                 whole = values[span].astype(np.float64)
                 sent[span] = self._round(whole, piece, directions.scales[grid], words)
@@ -149,15 +229,21 @@ class LowRankEncoder:
         per_unit = self.weight / terms.total_weight * terms.half * finer / range_of(scale)
         units, limit = coefficients * per_unit, terms.limit(self.weight) * finer
         whole = np.clip(np.rint(units), -limit, limit).astype(np.int64)
-        rest = whole.ravel()
+        rest, own = whole.ravel(), []
         for _ in range(piece.digits - 1):
             rest, digit = np.divmod(rest + terms.base // 2, terms.base)
-            words.append(digit - terms.base // 2)
+            own.append(digit - terms.base // 2)
         votes = np.zeros(len(STEPS), np.int64)
         if largest := float(np.abs(units).max()):
             votes[sum(largest > limit * range_of(step) for step in STEPS[:-1])] = 1
-        words += rest, votes
+        values = np.concatenate([*own, rest, votes])
+        words.append(packed(values, terms.lanes.projected, terms.half) if terms.has_grids else values)
         return np.asarray(whole / per_unit, np.float64)
+
+
+def _expected(last_gain: float) -> float:
+    """The factor by which the job will probably multiply the sum on a rotated grid."""
+    return 1 if math.isinf(last_gain) else last_gain
 
 
 def _coarse(values: Floats | Doubles, bits: int) -> Doubles:

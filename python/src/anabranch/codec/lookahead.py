@@ -6,7 +6,7 @@ weights would add the same step to its residual in each of them, and the model w
 """
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 
 import numpy as np
 
@@ -22,8 +22,31 @@ SHARE = np.float32(0.75)  # a residual then settles at 4/3 of the wanted step; b
 
 
 def looks_ahead(plan: Fields) -> bool:
-    asked = plan["training"]["extra"].get(LOOKAHEAD) == "true" or _shared_low_rank.is_asked(plan)
+    asked = plan["training"]["extra"].get(LOOKAHEAD) == "true" or _shared_low_rank.projects(plan)
     return bool((asked or mode_of(plan) == VOTED or Slices.of(plan)) and plan["encoding"]["errorFeedback"])
+
+
+class Delayed(Mapping[int, Floats]):
+    """A residual without the rounding errors of rotated grids, which are no changes that wait."""
+
+    def __init__(self, residual: Mapping[int, Floats], terms: _shared_low_rank.Terms, manifest: Fields
+                 ) -> None:
+        self._residual, self._terms, self._manifest = residual, terms, manifest
+
+    def __getitem__(self, index: int) -> Floats:
+        values = np.array(self._residual[index])
+        for run in self._terms.on_grid(self._manifest, self._manifest["segments"][index]):
+            values[run] = 0
+        return values
+
+    def __contains__(self, index: object) -> bool:
+        return index in self._residual
+
+    def __iter__(self) -> Iterator[int]:
+        return iter(self._residual)
+
+    def __len__(self) -> int:
+        return len(self._residual)
 
 
 def starting_point(received: Mapping[int, Sliced], segments: list[Fields], residual: Mapping[int, Floats]

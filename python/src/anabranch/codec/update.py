@@ -136,7 +136,10 @@ class UpdateEncoder:
             values = method.values(segment, values)
             encoding = {**encoding, "grid": method.grid}
         change = values
-        if fed_back and index in residual:
+        if self._low_rank and segment["role"] != "BUFFER":
+            values, waiting = self._low_rank.with_residual(segment, change, residual.get(index))
+            waiting = self._shorten(index, waiting, None) if self._shorten else waiting
+        elif fed_back and index in residual:
             values = values + residual[index]
         if self._shorten:  # the rest is dropped, because a later sum would give it away
             is_change = encoding["reference"] == "DELTA"
@@ -156,7 +159,7 @@ class UpdateEncoder:
             words, sent = self._low_rank.encode(segment, values)
             return ({"segment": index, "reference": "DELTA", "transform": transform.code,
                      "count": len(values), "indexCode": (DENSE, {}), "index": b"", "valueCode": (HIDDEN, {}),
-                     "values": words.astype("<i4").tobytes(), "group": 1}, values - sent)
+                     "values": words.astype("<i4").tobytes(), "group": 1}, values - sent + waiting)
         if self.slices and not self.slices.includes(segment):
             return ({"segment": index, "reference": "DELTA", "transform": transform.code,
                      **encode_segment(values[:0], OF_BUFFERS, 0).fields},

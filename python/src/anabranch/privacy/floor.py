@@ -49,8 +49,8 @@ class PrivacyFloor:
             single sites' values.
         min_rows: The minimum number of rows from which an update or a held-out score may be computed.
         metrics: The names of the only metrics that may be sent, such as `["heldOutAuc"]`. None permits all.
-        allow_shared_low_rank: Whether the site accepts the `shared-low-rank` encoding, in which the job
-            chooses the directions and ranges of the sum.
+        allow_shared_low_rank: Whether the site accepts the encodings `shared-low-rank` and `shared-grid`, in
+            which the job chooses the directions and ranges of the sum.
         sites: The sites' public signing keys in hexadecimal, by name. With "masked", they take the place of
             `openers`: the site accepts only masks between these sites.
     """
@@ -118,8 +118,9 @@ class PrivacyFloor:
                              "this client's privacy floor excludes: pass allow_signs=True to accept that",
                              "choose another encoding.preset")
         if not self.allow_shared_low_rank and _shared_low_rank.is_asked(plan):
-            raise BelowFloor("the plan's encoding is shared-low-rank, which this site's privacy floor "
-                             "excludes (allow_shared_low_rank)", "choose another encoding.preset")
+            raise BelowFloor(f"the plan's encoding is {_shared_low_rank.name_of(plan)}, which this site's "
+                             "privacy floor excludes (allow_shared_low_rank)",
+                             "choose another encoding.preset")
         if kind == "encrypted" and not self.model_key:
             raise BelowFloor("the plan asks for encrypted updates, but this client has no model key")
         if self.job_key and self.job_key.lower() != asked["jobKey"].lower():

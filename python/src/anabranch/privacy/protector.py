@@ -64,8 +64,8 @@ class Protector:
         low_rank = _shared_low_rank.is_asked(plan)
         if low_rank and (noise and noise["by"] != "TRAINING" or (plan["protection"] or {}).get("clip")
                          or is_asked(plan) or sparse or kind_of(plan) == "encrypted"):
-            raise SitOut("shared-low-rank carries changes over to later rounds, which rules out clipping, "
-                         "noise on the update, innovations and encryption")
+            raise SitOut(f"{_shared_low_rank.name_of(plan)} carries changes over to later rounds, which "
+                         "rules out clipping, noise on the update, innovations and encryption")
         common = has_common_positions(plan) and not sparse and not low_rank
         if common and (plan["encoding"]["index"] not in ("DENSE", "SEEDED") or is_asked(plan)):
             raise SitOut("the plan's encoding selects elements based on the data")
