@@ -117,7 +117,8 @@ public final class Protector {
         "the plan asks for an evaluation, which differential privacy does not cover");
     Refused.unless(
         plan.evaluates() || SharedLowRank.of(plan.encoding()).isEmpty(),
-        "only Python sites support shared-low-rank: use the Python package, or another encoding.preset");
+        "only Python sites support %s: use the Python package, or another encoding.preset",
+        SharedLowRank.of(plan.encoding()).map(SharedLowRank::name).orElse(""));
     Optional<SparseSum.Mode> sparse = SparseSum.modeOf(plan);
     sparse.ifPresent(mode -> admitSparse(plan, mode));
     Refused.unless(

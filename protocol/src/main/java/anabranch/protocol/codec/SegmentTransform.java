@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.protocol.codec;
 
+import anabranch.protocol.Internal;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Segment;
 import java.util.List;
@@ -33,6 +34,12 @@ public sealed interface SegmentTransform permits Identity, Rotation, LowRank {
       return LowRank.of(manifest, segment, factor.seed(), factor.rank(), factors);
     }
     return new Identity(segment.length());
+  }
+
+  /** The randomized Hadamard transform of any run of elements. */
+  @Internal
+  static SegmentTransform rotation(long seed, int length) {
+    return new Rotation(seed, length);
   }
 
   /** Whether elements are their own coefficients. */

@@ -17,6 +17,9 @@ import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Objects;
+import java.util.OptionalInt;
+import java.util.stream.IntStream;
 
 /**
  * A segment's directions and the ranges of its grids. The job stores the bytes that it publishes.
@@ -33,14 +36,24 @@ public final class Directions {
   private static final int AFTER_RANDOM = 8;
 
   private static final int FIRST_SCALE = -8;
-  private static final int MIN_SCALE = -400;
+  static final int MIN_SCALE = -400;
   private static final int HEADER_BYTES = 2;
   private static final int LASTING_ROUNDS = 3;
+
+  /** In layout 3, the header goes on with the rank, a flag and the gain as a float32. */
+  private static final byte GRID_TAG = -1;
+
+  private static final int GRID_HEADER_BYTES = 8;
+  private static final int LIMITED_AT = 3;
+
+  /** By how much the gain may grow from one round to the next. */
+  private static final int MAX_GROWTH = 4;
 
   /** Of a direction's integers. Rounding them turns it by about 11 degrees. */
   private static final double SPREAD = 1.5;
 
   private final byte tag;
+  private final int rank;
   private final List<Grid> grids;
   private final int[] scales;
 
@@ -49,19 +62,29 @@ public final class Directions {
 
   private int saturated;
 
+  /** That of the previous sum; infinite before the first. */
+  private float lastGain = Float.POSITIVE_INFINITY;
+
   /**
    * @param stored null, or that of another rank or layout, gives the directions of a first round
    */
   Directions(int rank, int layout, List<Grid> grids, Bytes stored) {
-    tag = (byte) (layout == SharedLowRank.FIRST_LAYOUT ? rank : rank | 0x80);
+    boolean hasGrids = layout == SharedLowRank.GRID_LAYOUT;
+    tag = hasGrids ? GRID_TAG : (byte) (layout == SharedLowRank.FIRST_LAYOUT ? rank : rank | 0x80);
+    this.rank = rank;
     this.grids = grids;
     scales = new int[grids.size()];
     vectors = new long[grids.size()][][];
-    Arrays.fill(scales, FIRST_SCALE);
+    Arrays.setAll(scales, grid -> isRotated(grid) ? RotatedGrid.NO_SCALE : FIRST_SCALE);
     Arrays.setAll(vectors, grid -> new long[grids.get(grid).rank()][grids.get(grid).side()]);
     ByteBuffer content = stored == null ? null : littleEndian(stored.toArray());
-    if (content != null && content.get() == tag) {
+    if (content != null
+        && content.get() == tag
+        && (!hasGrids || content.get(HEADER_BYTES) == rank)) {
       saturated = content.get();
+      if (hasGrids) {
+        lastGain = content.position(LIMITED_AT + 1).getFloat();
+      }
       for (int grid = 0; grid < scales.length; grid++) {
         scales[grid] = content.getShort();
       }
@@ -84,6 +107,30 @@ public final class Directions {
     return stored.array()[stored.offset() + 1] >= LASTING_ROUNDS;
   }
 
+  /** Whether the sum was scaled up less than its weight asked for. */
+  public static boolean wasLimited(Bytes stored) {
+    return stored.array()[stored.offset()] == GRID_TAG
+        && stored.array()[stored.offset() + LIMITED_AT] != 0;
+  }
+
+  boolean isRotated(int grid) {
+    return tag == GRID_TAG && grids.get(grid).rank() == 0;
+  }
+
+  int scale(int grid) {
+    return scales[grid];
+  }
+
+  /**
+   * The factor for the sums of rotated grids. If the heavy sites are suddenly missing, the others
+   * have rounded with far too large a step, and the whole factor would magnify their errors.
+   *
+   * @param wanted the cohort's weight over that of the updates
+   */
+  double gain(double wanted) {
+    return Math.min(wanted, (double) MAX_GROWTH * lastGain);
+  }
+
   /** The record for the deltas topic. No chain of deltas includes a negative version. */
   public static ModelDelta record(Segment segment, long version, Bytes stored) {
     ByteArrayOutputStream packed = new ByteArrayOutputStream();
@@ -102,9 +149,13 @@ public final class Directions {
             Bytes.of(packed.toByteArray())));
   }
 
-  /** Four scales to a power of two. */
   double range(int grid) {
-    return Math.scalb(4.0 + Math.floorMod(scales[grid], 4), Math.floorDiv(scales[grid], 4) - 2);
+    return rangeOf(scales[grid]);
+  }
+
+  /** Four scales to a power of two. */
+  static double rangeOf(int scale) {
+    return Math.scalb(4.0 + Math.floorMod(scale, 4), Math.floorDiv(scale, 4) - 2);
   }
 
   /**
@@ -129,44 +180,67 @@ public final class Directions {
     return Arrays.stream(vector).allMatch(value -> value == 0);
   }
 
-  /** The bytes that follow from these sums of words: one step of subspace iteration. */
-  Bytes next(long[] sums, int maxExponent) {
+  /**
+   * The bytes that follow from a round: one step of subspace iteration, and the voted scales.
+   *
+   * @param sums by grid, with its votes at the end; null for a rotated one
+   * @param rotated by grid; null for the others
+   */
+  Bytes next(long[][] sums, RotatedGrid[] rotated, double wantedGain, int maxExponent) {
+    int header = tag == GRID_TAG ? GRID_HEADER_BYTES : HEADER_BYTES;
     int size = grids.stream().mapToInt(grid -> Short.BYTES + grid.rank() * grid.side()).sum();
-    ByteBuffer content = littleEndian(new byte[HEADER_BYTES + size]);
-    content.position(HEADER_BYTES + Short.BYTES * grids.size());
+    ByteBuffer content = littleEndian(new byte[header + size]);
+    content.position(header + Short.BYTES * grids.size());
     boolean isBeyond = false;
-    int at = 0;
     for (int index = 0; index < grids.size(); index++) {
-      Grid grid = grids.get(index);
-      putRounded(content, sums, at, grid);
-      at += grid.words();
-      int voted = STEPS.length - 1;
-      while (voted >= 0 && sums[at - STEPS.length + voted] <= 0) {
-        voted--;
+      int scale;
+      if (isRotated(index)) {
+        scale = rotated[index].nextScale(maxExponent);
+        isBeyond |= rotated[index].votedStep() >= FAR_BEYOND;
+      } else {
+        putRounded(content, sums[index], grids.get(index));
+        OptionalInt voted = votedStep(sums[index]);
+        scale = nextScale(index, voted, maxExponent);
+        isBeyond |= voted.orElse(0) >= FAR_BEYOND;
       }
-      int scale = scales[index];
-      if (voted >= 0) {
-        boolean wasRandom =
-            grid.rank() > 0 && Arrays.stream(vectors[index]).allMatch(Directions::isZero);
-        scale += STEPS[voted] + MARGIN + (wasRandom ? AFTER_RANDOM : 0);
-        isBeyond |= STEPS[voted] >= FAR_BEYOND;
-      }
-      // A projection can exceed the elements by the root of the number that it adds up.
-      int root = Integer.SIZE - Integer.numberOfLeadingZeros(grid.added() - 1);
-      content.putShort(
-          HEADER_BYTES + Short.BYTES * index,
-          (short) Math.max(MIN_SCALE, Math.min(scale, 4 * maxExponent + 2 * root)));
+      content.putShort(header + Short.BYTES * index, (short) scale);
     }
-    content.put(0, tag);
-    content.put(1, (byte) (isBeyond ? Math.min(saturated + 1, Byte.MAX_VALUE) : 0));
+    content.rewind().put(tag).put((byte) (isBeyond ? Math.min(saturated + 1, Byte.MAX_VALUE) : 0));
+    if (tag == GRID_TAG) {
+      double gain = gain(wantedGain);
+      boolean isLimited =
+          Arrays.stream(rotated)
+              .filter(Objects::nonNull)
+              .anyMatch(grid -> gain < wantedGain || gain > MAX_GROWTH && grid.isNearlyEmpty());
+      content.put((byte) rank).put((byte) (isLimited ? 1 : 0)).putFloat((float) gain);
+    }
     return Bytes.of(content.array());
   }
 
-  private static void putRounded(ByteBuffer content, long[] sums, int from, Grid grid) {
+  private static OptionalInt votedStep(long[] sums) {
+    return IntStream.range(0, STEPS.length)
+        .filter(vote -> sums[sums.length - STEPS.length + vote] > 0)
+        .map(vote -> STEPS[vote])
+        .max();
+  }
+
+  private int nextScale(int index, OptionalInt voted, int maxExponent) {
+    Grid grid = grids.get(index);
+    int scale = scales[index];
+    if (voted.isPresent()) {
+      boolean wasRandom =
+          grid.rank() > 0 && Arrays.stream(vectors[index]).allMatch(Directions::isZero);
+      scale += voted.getAsInt() + MARGIN + (wasRandom ? AFTER_RANDOM : 0);
+    }
+    // A projection can exceed the elements by the root of the number that it adds up.
+    int root = Integer.SIZE - Integer.numberOfLeadingZeros(grid.added() - 1);
+    return Math.max(MIN_SCALE, Math.min(scale, 4 * maxExponent + 2 * root));
+  }
+
+  private static void putRounded(ByteBuffer content, long[] sums, Grid grid) {
     long[][] rows = new long[grid.rank()][];
     Arrays.setAll(
-        rows,
-        row -> Arrays.copyOfRange(sums, from + row * grid.side(), from + (row + 1) * grid.side()));
+        rows, row -> Arrays.copyOfRange(sums, row * grid.side(), (row + 1) * grid.side()));
     for (double[] unit : GramSchmidt.orthonormal(rows)) {
       double largest = Arrays.stream(unit).map(Math::abs).reduce(0x1p-20, Math::max);
       double factor = Math.min(SPREAD * Math.sqrt(unit.length), Byte.MAX_VALUE / largest);

@@ -18,7 +18,8 @@ import java.util.Optional;
 import java.util.stream.IntStream;
 
 /**
- * Adds up the words of a round under {@code shared-low-rank}, with or without masks.
+ * Adds up the words of a round under {@code shared-grid} or {@code shared-low-rank}, with or
+ * without masks.
  *
  * @param sites that may answer
  * @param totalWeight of those
@@ -85,16 +86,17 @@ public record LowRankSum(
     String terms = plan.training().extra().getOrDefault(TERMS, "");
     int rank = preset.get().rank();
     if (!terms.matches("[1-9][0-9]{0,17},-?[0-9]{1,2}")
-        || rank < 1
+        || rank < (plan.encoding().preset().equals(SharedLowRank.GRID_NAME) ? 0 : 1)
         || rank > SharedLowRank.MAX_RANK
         || plan.cohort().isEmpty()
         || plan.cohort().size() > SharedLowRank.MAX_SITES) {
-      throw new IllegalArgumentException("the plan's terms for shared-low-rank are malformed");
+      throw new IllegalArgumentException(
+          "the plan's terms for %s are malformed".formatted(preset.get().name()));
     }
     String layout = plan.training().extra().getOrDefault(LAYOUT, "1");
-    if (!layout.matches("[12]")) {
+    if (!layout.matches(preset.get().projects() ? "[123]" : "3")) {
       throw new IllegalArgumentException(
-          "the plan's layout of shared-low-rank needs a newer release: upgrade");
+          "the plan's layout of %s needs a newer release: upgrade".formatted(preset.get().name()));
     }
     String[] numbers = terms.split(",");
     return Optional.of(
@@ -108,12 +110,25 @@ public record LowRankSum(
             Integer.parseInt(layout)));
   }
 
+  public SharedLowRank preset() {
+    return new SharedLowRank(rank);
+  }
+
+  /** Null if each word has a single value. */
+  private Lanes lanes() {
+    return layout == SharedLowRank.GRID_LAYOUT ? Lanes.of(sites, preset().projects()) : null;
+  }
+
   public int bits() {
-    return SharedLowRank.bits(sites);
+    Lanes lanes = lanes();
+    return lanes == null ? SharedLowRank.bits(sites) : lanes.bits();
   }
 
   public int words(ModelManifest manifest, Segment segment) {
-    return new SharedLowRank(rank).words(manifest, segment, layout);
+    Lanes lanes = lanes();
+    return lanes == null
+        ? preset().words(manifest, segment, layout)
+        : SharedLowRank.words(preset().grids(manifest, segment, layout), lanes);
   }
 
   /**
@@ -140,27 +155,42 @@ public record LowRankSum(
    */
   public Optional<Result> open(
       ModelManifest manifest, Segment segment, long[] added, long weight, Bytes stored) {
-    Masks masks = new Masks(bits());
-    long half = masks.prime() / 2;
-    long[] sums = masks.centered(added, added.length - 1);
+    long[] sums = new Masks(bits()).centered(added, added.length - 1);
     if (added[sums.length] != 0
         || weight > totalWeight
         || IntStream.range(sums.length - SharedLowRank.CHECK_WORDS, sums.length)
             .anyMatch(i -> sums[i] != 0)) {
       return Optional.empty();
     }
-    List<Grid> grids = new SharedLowRank(rank).grids(manifest, segment, layout);
+    List<Grid> grids = preset().grids(manifest, segment, layout);
     Directions directions = new Directions(rank, layout, grids, keepsDirections ? stored : null);
     long own = SplitMix64.longAt(seed, segment.index());
     double[] mean = new double[segment.length()];
+    long half = new Masks(SharedLowRank.bits(sites)).prime() / 2;
+    double gain = (double) totalWeight / weight;
+    Lanes lanes = lanes();
+    long[][] ofGrids = new long[grids.size()][];
+    RotatedGrid[] rotated = new RotatedGrid[grids.size()];
     double[][] ofRows = null;
     int word = 0;
     int element = 0;
     for (int index = 0; index < grids.size(); index++) {
       Grid grid = grids.get(index);
-      double range = directions.range(index) * ((double) totalWeight / weight);
-      double[][] values = values(sums, word, grid, half, range);
-      word += grid.words();
+      int from = word;
+      word += lanes == null ? grid.words() : grid.words(lanes);
+      if (directions.isRotated(index)) {
+        rotated[index] =
+            RotatedGrid.read(sums, from, grid.side(), lanes, sites, directions.scale(index));
+        rotated[index].expand(
+            SplitMix64.longAt(own, index), directions.gain(gain), maxExponent, mean, element);
+        element += grid.side();
+        continue;
+      }
+      ofGrids[index] =
+          lanes == null
+              ? Arrays.copyOfRange(sums, from, word)
+              : Lanes.unpack(sums, from, grid.words(), lanes.projected(), half);
+      double[][] values = values(ofGrids[index], grid, half, directions.range(index) * gain);
       if (grid.rank() == 0) {
         System.arraycopy(values[0], 0, mean, element, grid.side());
         element += grid.side();
@@ -173,17 +203,17 @@ public record LowRankSum(
         ofRows = null;
       }
     }
-    return Optional.of(new Result(mean, directions.next(sums, maxExponent)));
+    return Optional.of(new Result(mean, directions.next(ofGrids, rotated, gain, maxExponent)));
   }
 
-  private double[][] values(long[] sums, int from, Grid grid, long half, double range) {
+  private double[][] values(long[] sums, Grid grid, long half, double range) {
     long base = 2 * (half / (2L * sites)) + 1;
     long[] numbers = new long[grid.values()];
     long place = 1;
     for (int digit = 0; digit < grid.digits(); digit++) {
       place *= digit == 0 ? 1 : base;
       for (int i = 0; i < numbers.length; i++) {
-        numbers[i] += place * sums[from + digit * numbers.length + i];
+        numbers[i] += place * sums[digit * numbers.length + i];
       }
     }
     double step = range / (half * place);

@@ -4,6 +4,7 @@ package anabranch.protocol.lowrank;
 import anabranch.protocol.Internal;
 import anabranch.protocol.codec.BoundedError;
 import anabranch.protocol.codec.EncodingSettings;
+import anabranch.protocol.codec.Hidden;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Role;
 import anabranch.protocol.model.Segment;
@@ -12,16 +13,21 @@ import java.util.ArrayList;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Optional;
+import java.util.function.IntPredicate;
+import java.util.stream.IntStream;
 
 /**
  * The preset that projects each matrix onto directions that all clients know, after PowerSGD
  * (Vogels et al., arXiv 1905.13727). The projections are linear, so they can be added under masks.
  *
- * @param rank the number of directions on each side of a large matrix
+ * @param rank the number of directions on each side of a large matrix; 0 for the preset {@code
+ *     shared-grid}, which projects nothing
  */
 @Internal
 public record SharedLowRank(int rank) {
   public static final String NAME = "shared-low-rank";
+  public static final String GRID_NAME = "shared-grid";
+  public static final SharedLowRank GRID = new SharedLowRank(0);
   public static final int DEFAULT_RANK = 14;
   public static final int MAX_RANK = 64;
 
@@ -29,9 +35,12 @@ public record SharedLowRank(int rank) {
   public static final int FIRST_LAYOUT = 1;
 
   /** Sends narrow matrices and output layers whole. */
-  public static final int NEWEST_LAYOUT = 2;
+  public static final int WHOLE_LAYOUT = 2;
 
-  /** By which the members of submitted runs say that they know {@link #NEWEST_LAYOUT}. */
+  /** Sends all that is not projected on a rotated grid, and packs several values into a word. */
+  public static final int GRID_LAYOUT = 3;
+
+  /** By which the members of submitted runs say that they know {@link #WHOLE_LAYOUT}. */
   public static final String LAYOUT_FEATURE = "low-rank-layout-2";
 
   /** With more, the exact products of a sum would overflow. */
@@ -44,6 +53,9 @@ public record SharedLowRank(int rank) {
 
   private static final int WHOLE_UP_TO = 4096;
   private static final int PRECISE_UP_TO = 128;
+
+  /** The size of a tensor that layout 3 does not project. */
+  private static final int SMALL_UP_TO = 65_536;
 
   /**
    * Values that are rounded to one step: a whole tensor, or the coefficients of a matrix's rows or
@@ -62,11 +74,19 @@ public record SharedLowRank(int rank) {
     int words() {
       return digits * values() + Directions.STEPS.length;
     }
+
+    /** In layout 3. */
+    int words(Lanes lanes) {
+      return rank == 0 ? RotatedGrid.words(side, lanes) : Lanes.words(words(), lanes.projected());
+    }
   }
 
   /** Returns the preset that these settings ask for, if any. */
   public static Optional<SharedLowRank> of(EncodingSettings settings) {
     String name = settings.preset();
+    if (name.equals(GRID_NAME)) {
+      return Optional.of(GRID);
+    }
     return name.startsWith(NAME + "(")
         ? Optional.of(
             new SharedLowRank(
@@ -75,25 +95,59 @@ public record SharedLowRank(int rank) {
   }
 
   public EncodingSettings settings() {
-    return EncodingSettings.dense(NAME + "(" + rank + ")").withErrorFeedback(true);
+    return EncodingSettings.dense(projects() ? NAME + "(" + rank + ")" : GRID_NAME)
+        .withErrorFeedback(true);
   }
 
-  /** The number of words in which a client sends a parameter segment. */
+  public boolean projects() {
+    return rank > 0;
+  }
+
+  /** Without arguments. Standing sites and unmasking servers report it as a feature. */
+  public String name() {
+    return projects() ? NAME : GRID_NAME;
+  }
+
+  /** The sites and unmasking servers that support it, for a message. */
+  public String releases() {
+    return projects() ? "release 0.4 or later" : "a release after 0.4";
+  }
+
+  /** The number of words in which a client sends a parameter segment in layout 1 or 2. */
   public int words(ModelManifest manifest, Segment segment, int layout) {
     return CHECK_WORDS + grids(manifest, segment, layout).stream().mapToInt(Grid::words).sum();
   }
 
-  /** Whether it matters to this model which layout a round has. */
+  static int words(List<Grid> grids, Lanes lanes) {
+    return CHECK_WORDS + grids.stream().mapToInt(grid -> grid.words(lanes)).sum();
+  }
+
+  /** Whether a parameter segment has this many bytes in some layout and cohort. */
+  public boolean canHaveLength(ModelManifest manifest, Segment segment, int bytes) {
+    List<Grid> grids = grids(manifest, segment, GRID_LAYOUT);
+    IntPredicate hasWords =
+        words ->
+            IntStream.rangeClosed(bits(1), bits(MAX_SITES))
+                .anyMatch(bits -> bytes == Hidden.packedBytes(words, bits));
+    return Lanes.ofAnyCohort(projects()).stream()
+            .anyMatch(lanes -> bytes == Hidden.packedBytes(words(grids, lanes), lanes.bits()))
+        || projects()
+            && IntStream.of(FIRST_LAYOUT, WHOLE_LAYOUT)
+                .map(layout -> words(manifest, segment, layout))
+                .anyMatch(hasWords);
+  }
+
+  /** Whether layout 1 projects a matrix of this model for which that loses too much. */
   public boolean layoutsDiffer(ModelManifest manifest) {
     return manifest.segments().stream()
         .filter(segment -> segment.role() != Role.BUFFER)
         .anyMatch(
             segment ->
                 !grids(manifest, segment, FIRST_LAYOUT)
-                    .equals(grids(manifest, segment, NEWEST_LAYOUT)));
+                    .equals(grids(manifest, segment, WHOLE_LAYOUT)));
   }
 
-  /** The width of a word, which leaves each of so many clients about six bits. */
+  /** The width of a projection's sum, which leaves each of so many clients about six bits. */
   public static int bits(int sites) {
     return Math.max(Byte.SIZE, 6 + Integer.SIZE - Integer.numberOfLeadingZeros(sites - 1));
   }
@@ -107,7 +161,9 @@ public record SharedLowRank(int rank) {
       int sides = shape.rows() + shape.columns();
       // A narrow matrix gets a lower rank, so that it takes no more bits per element than others.
       int own = Math.min(rank, -Math.floorDiv(-rank * size, FULL_RANK_FROM * sides));
-      if (size > Math.max(WHOLE_UP_TO, 2 * own * sides)
+      if (projects()
+          && size > Math.max(WHOLE_UP_TO, 2 * own * sides)
+          && (layout != GRID_LAYOUT || tensor.size() > SMALL_UP_TO)
           && (layout == FIRST_LAYOUT || !WholeTensors.include(tensor, manifest, rank))) {
         grids.add(new Grid(own, shape.rows(), shape.columns(), 1));
         grids.add(new Grid(own, shape.columns(), shape.rows(), 1));

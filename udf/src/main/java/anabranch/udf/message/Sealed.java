@@ -19,6 +19,7 @@ import anabranch.udf.stage.freezing.Movement;
  * @param residualGrew whether its downlink residual was found to grow in this version
  * @param directions digest of those that were published with it; null without any
  * @param saturated whether clients keep exceeding the ranges of those
+ * @param limited whether its sum on the grid was scaled up less than its weight asked for
  */
 public record Sealed(
     int segment,
@@ -31,7 +32,35 @@ public record Sealed(
     Bytes elected,
     boolean residualGrew,
     Digest directions,
-    boolean saturated) {
+    boolean saturated,
+    boolean limited) {
+
+  public Sealed(
+      int segment,
+      long sequence,
+      long version,
+      Digest digest,
+      double squaredChange,
+      Movement movement,
+      boolean spoiled,
+      Bytes elected,
+      boolean residualGrew,
+      Digest directions,
+      boolean saturated) {
+    this(
+        segment,
+        sequence,
+        version,
+        digest,
+        squaredChange,
+        movement,
+        spoiled,
+        elected,
+        residualGrew,
+        directions,
+        saturated,
+        false);
+  }
 
   public Sealed(
       int segment,

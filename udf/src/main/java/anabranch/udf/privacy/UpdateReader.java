@@ -37,7 +37,6 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.util.Arrays;
 import java.util.Optional;
-import java.util.stream.IntStream;
 
 /**
  * Takes updates out of their envelopes, and checks what can be checked of values that are hidden.
@@ -247,24 +246,20 @@ public final class UpdateReader {
    * The layout and the width of the words depend on the plan, and are checked when they are added.
    */
   private void checkLowRank(SegmentUpdate part, Segment segment) throws MalformedUpdateException {
-    int words = lowRank.words(manifest, segment, SharedLowRank.NEWEST_LAYOUT);
-    boolean fits =
-        hasWords(part, words)
-            || hasWords(part, lowRank.words(manifest, segment, SharedLowRank.FIRST_LAYOUT));
-    if (!fits
+    int bytes = part.values().length();
+    // An unmasking server from before the preset answers for every element, and has to be named.
+    boolean isOlderAnswer =
+        protection.openers() != null
+            && bytes == Hidden.packedBytes(segment.length(), protection.bits());
+    if (!(isOlderAnswer || lowRank.canHaveLength(manifest, segment, bytes))
         || !(part.valueCode() instanceof Hidden)
         || !(part.indexCode() instanceof Dense)
         || part.index().length() > 0) {
       throw new MalformedUpdateException(
           Reason.WRONG_PROTECTION,
-          "segment %d does not have the %d words of %s, which needs a Python site of release 0.4 or later: upgrade it"
-              .formatted(segment.index(), words, common.preset()));
+          "segment %d does not have the words of %s, which needs a Python site of %s: upgrade it"
+              .formatted(segment.index(), common.preset(), lowRank.releases()));
     }
-  }
-
-  private static boolean hasWords(SegmentUpdate part, int words) {
-    return IntStream.rangeClosed(SharedLowRank.bits(1), SharedLowRank.bits(SharedLowRank.MAX_SITES))
-        .anyMatch(bits -> part.values().length() == Hidden.packedBytes(words, bits));
   }
 
   private boolean isSparseSum(Segment segment) {

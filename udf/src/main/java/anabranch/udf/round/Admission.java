@@ -236,7 +236,7 @@ final class Admission {
       refusals.reject(
           update,
           Rejection.WRONG_REFERENCE,
-          "this round's layout of shared-low-rank needs a newer release than 0.4: upgrade the site");
+          "this round's encoding needs a newer release than 0.4: upgrade the site");
     } else if (weights.isOverweight(update, client, round)) {
       UpdateWeight most = weights.capped(update, client, round);
       refusals.reject(

@@ -25,6 +25,9 @@ final class LowRankLayouts implements StateSection {
       "shared-low-rank uses the layout of release 0.4, which sends narrow matrices and output"
           + " layers at low rank and can cost much accuracy: ";
 
+  private static final String NO_GRID =
+      "shared-low-rank uses the layout of release 0.4, which has no grid for small tensors: ";
+
   /**
    * @param note for the round's report
    */
@@ -38,6 +41,9 @@ final class LowRankLayouts implements StateSection {
 
   private boolean hasToldOfLoss = true;
 
+  /** A run keeps the layout with which it began. */
+  private int newest = SharedLowRank.WHOLE_LAYOUT;
+
   LowRankLayouts(ModelManifest manifest) {
     this.manifest = manifest;
   }
@@ -46,6 +52,7 @@ final class LowRankLayouts implements StateSection {
   void startFresh() {
     inheritedFirst = false;
     hasToldOfLoss = false;
+    newest = SharedLowRank.GRID_LAYOUT;
   }
 
   /**
@@ -53,18 +60,26 @@ final class LowRankLayouts implements StateSection {
    * @param olderOpeners the unmasking servers that are needed and know only the first layout
    */
   Choice choose(SharedLowRank preset, List<ClientCheckIn> eligible, List<Integer> olderOpeners) {
+    if (!preset.projects()) {
+      startFresh();
+      return new Choice(SharedLowRank.GRID_LAYOUT, "");
+    }
     String loss = hasToldOfLoss ? "" : LOSSY;
     hasToldOfLoss = true;
-    if (!differByRank.computeIfAbsent(preset.rank(), rank -> preset.layoutsDiffer(manifest))) {
-      return new Choice(SharedLowRank.FIRST_LAYOUT, loss);
-    }
     String remedy =
         inheritedFirst
             ? "the run began with that release, so start a new one from its weights"
             : upgrades(eligible, olderOpeners);
-    return remedy.isEmpty()
-        ? new Choice(SharedLowRank.NEWEST_LAYOUT, loss)
-        : new Choice(SharedLowRank.FIRST_LAYOUT, Notes.join(loss, FIRST_LAYOUT + remedy));
+    boolean differs =
+        differByRank.computeIfAbsent(preset.rank(), rank -> preset.layoutsDiffer(manifest));
+    if (remedy.isEmpty() && (differs || newest == SharedLowRank.GRID_LAYOUT)) {
+      return new Choice(newest, loss);
+    }
+    String cost =
+        differs
+            ? FIRST_LAYOUT + remedy
+            : newest == SharedLowRank.GRID_LAYOUT ? NO_GRID + remedy : "";
+    return new Choice(SharedLowRank.FIRST_LAYOUT, Notes.join(loss, cost));
   }
 
   /** A site may have been restarted with an older release after the plan was made. */
@@ -98,11 +113,14 @@ final class LowRankLayouts implements StateSection {
   public void write(DataOutput out) throws IOException {
     out.writeBoolean(inheritedFirst);
     out.writeBoolean(hasToldOfLoss);
+    out.writeByte(newest);
   }
 
   @Override
   public void read(DataInputStream in) throws IOException {
     inheritedFirst = in.readBoolean();
     hasToldOfLoss = in.readBoolean();
+    // Version 1 of the section ends here.
+    newest = in.available() == 0 ? SharedLowRank.WHOLE_LAYOUT : in.readByte();
   }
 }

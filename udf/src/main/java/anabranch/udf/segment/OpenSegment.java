@@ -569,6 +569,7 @@ final class OpenSegment {
       Order.Publish order, Bytes values, double squaredChange, Movement movement, boolean grew) {
     Digest digest = Digest.ofContent(values.array(), 0, values.length());
     Bytes directions = store.directions.get();
+    boolean hasMoved = directions != null && squaredChange > 0;
     out.seal(
         new Sealed(
             order.segment(),
@@ -583,7 +584,8 @@ final class OpenSegment {
             directions == null
                 ? null
                 : Digest.ofContent(directions.array(), directions.offset(), directions.length()),
-            directions != null && squaredChange > 0 && Directions.isSaturated(directions)));
+            hasMoved && Directions.isSaturated(directions),
+            hasMoved && Directions.wasLimited(directions)));
     store.elected.put(null);
   }
 

@@ -18,6 +18,10 @@ import java.util.stream.Collectors;
  * @param latest by block, the number of its segments that have directions, and their digest
  */
 record PublishedDirections(Entries<Integer, String> latest) {
+  static final String LIMITED =
+      "the model moved less than the mean of the updates: most of the cohort's weight was missing,"
+          + " and the grid of encoding.preset was too coarse for the other sites";
+
   private static final int NAMED = 3;
 
   void record(int block, List<Sealed> segments) {
@@ -50,7 +54,7 @@ record PublishedDirections(Entries<Integer, String> latest) {
     if (blocks.isEmpty()) {
       return "";
     }
-    return ("the changes of %s%s keep exceeding the range of shared-low-rank, and the excess stays"
+    return ("the changes of %s%s keep exceeding the range of encoding.preset, and the excess stays"
             + " in the sites' residuals: lower training.learning-rate, or raise"
             + " model.max-exponent.parameters if it is set")
         .formatted(

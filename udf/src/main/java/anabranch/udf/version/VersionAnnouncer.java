@@ -153,6 +153,7 @@ public final class VersionAnnouncer {
     int spoiled = 0;
     Set<String> growing = new LinkedHashSet<>();
     Set<String> saturated = new LinkedHashSet<>();
+    boolean limited = false;
     for (int block : draft.awaited()) {
       List<Sealed> parts = new ArrayList<>();
       for (Segment segment : manifest.segmentsOf(block)) {
@@ -167,6 +168,7 @@ public final class VersionAnnouncer {
         if (part.saturated()) {
           saturated.add(manifest.blocks().get(block).name());
         }
+        limited |= part.limited();
         squaredChange += part.squaredChange();
         if (part.movement() != null) {
           moved = moved == null ? part.movement() : moved.plus(part.movement());
@@ -213,7 +215,8 @@ public final class VersionAnnouncer {
                   Instant.ofEpochMilli(now),
                   deltaNorm,
                   movement,
-                  GrowingResiduals.addTo(note(draft.report(), spoiled, saturated), growing));
+                  GrowingResiduals.addTo(
+                      note(draft.report(), spoiled, saturated, limited), growing));
       out.accept(
           new OutputRecord(
               Topic.ROUNDS,
@@ -227,9 +230,14 @@ public final class VersionAnnouncer {
     }
   }
 
-  private static String note(RoundReport report, int spoiled, Set<String> saturated) {
+  private static String note(
+      RoundReport report, int spoiled, Set<String> saturated, boolean limited) {
     String lost = spoiled + " " + Marker.LOST_SEGMENTS + ": a mask was wrong, or a record is gone";
-    return Stream.of(report.note(), spoiled == 0 ? "" : lost, PublishedDirections.note(saturated))
+    return Stream.of(
+            report.note(),
+            spoiled == 0 ? "" : lost,
+            PublishedDirections.note(saturated),
+            limited ? PublishedDirections.LIMITED : "")
         .filter(text -> !text.isEmpty())
         .collect(Collectors.joining("; "));
   }

@@ -16,6 +16,7 @@ import anabranch.protocol.codec.SegmentTransform;
 import anabranch.protocol.codec.SegmentUpdate;
 import anabranch.protocol.codec.TransformCode;
 import anabranch.protocol.json.JsonRecords;
+import anabranch.protocol.lowrank.LowRankSum;
 import anabranch.protocol.lowrank.SharedLowRank;
 import anabranch.protocol.message.AggregationSummary;
 import anabranch.protocol.message.Announcement;
@@ -141,10 +142,16 @@ final class SampleRecords {
     int coefficients = SegmentTransform.of(transform, manifest, segment).coefficients();
     Optional<SharedLowRank> lowRank = SharedLowRank.of(encoding);
     if (lowRank.isPresent()) {
-      int bits = SharedLowRank.bits(config.cohort().size());
-      Bytes words =
-          Hidden.pack(
-              new long[lowRank.get().words(manifest, segment, SharedLowRank.NEWEST_LAYOUT)], bits);
+      LowRankSum sum =
+          new LowRankSum(
+              lowRank.get().rank(),
+              config.cohort().size(),
+              1,
+              0,
+              0,
+              true,
+              SharedLowRank.GRID_LAYOUT);
+      Bytes words = Hidden.pack(new long[sum.words(manifest, segment)], sum.bits());
       return new SegmentUpdate(
           segment.index(),
           Reference.DELTA,

@@ -184,7 +184,8 @@ final class Unmasking {
     if (LowRankSum.of(round.plan()).isEmpty()) {
       return Optional.empty();
     }
-    int newest = SharedLowRank.NEWEST_LAYOUT;
+    int layout = LowRankSum.of(round.plan()).orElseThrow().layout();
+    int newest = Math.max(layout, SharedLowRank.WHOLE_LAYOUT);
     return answered(LowRankSum.SUPPORT_METRIC, newest, true).size() >= threshold()
         ? Optional.of(List.of())
         : Optional.of(answered(LowRankSum.SUPPORT_METRIC, newest, false))
@@ -194,12 +195,14 @@ final class Unmasking {
   /** Why the sum was not opened. */
   String note() {
     if (!outdated().isEmpty() && LowRankSum.of(round.plan()).isPresent()) {
-      return answered(LowRankSum.SUPPORT_METRIC, SharedLowRank.FIRST_LAYOUT, false).isEmpty()
+      SharedLowRank preset = LowRankSum.of(round.plan()).orElseThrow().preset();
+      return preset.projects()
+              && answered(LowRankSum.SUPPORT_METRIC, SharedLowRank.FIRST_LAYOUT, false).isEmpty()
           ? ("unmasking servers %s do not support this layout of shared-low-rank: upgrade them. The"
                   + " next rounds use the layout of release 0.4")
               .formatted(outdated())
-          : "unmasking servers %s do not support shared-low-rank: upgrade them"
-              .formatted(outdated());
+          : "unmasking servers %s do not support %s: upgrade them"
+              .formatted(outdated(), preset.name());
     }
     return outdated().isEmpty()
         ? ("%d unmasking servers are needed, and %d answered within protection.opening-deadline"

@@ -137,10 +137,13 @@ public record Refusals(
     }
     long number = round.plan().round();
     String cause = detail.isBlank() ? "" : ": " + detail;
-    // This is all that a site of release 0.3 or earlier says about a masked plan with that preset.
+    // This is all that a site from before the preset says about a masked plan with it.
     if (detail.equals("the plan has error feedback")
         && SharedLowRank.of(round.plan().encoding()).isPresent()) {
-      cause = ": shared-low-rank needs a Python site of release 0.4 or later, so upgrade it";
+      SharedLowRank preset = SharedLowRank.of(round.plan().encoding()).orElseThrow();
+      cause =
+          ": %s needs a Python site of %s, so upgrade it"
+              .formatted(preset.name(), preset.releases());
     }
     notices.add(
         skipped

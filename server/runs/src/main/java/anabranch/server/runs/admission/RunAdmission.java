@@ -37,6 +37,7 @@ import java.util.Objects;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.Function;
+import java.util.stream.Stream;
 
 /**
  * Checks a submission, and defines its run. This may wait for the brokers and for files.
@@ -125,10 +126,17 @@ public record RunAdmission(
         RunPatience.ofRounds(given, settings.validate(given, sites.size()), sites.size());
     FederationConfig config = settings.validate(resolved, sites.size());
     if (SharedLowRank.of(config.encoding()).isPresent()) {
-      List<String> older = sites.stream().filter(site -> lacks(site, SharedLowRank.NAME)).toList();
+      SharedLowRank preset = SharedLowRank.of(config.encoding()).orElseThrow();
+      // Unmasking servers do not report shared-low-rank.
+      List<String> older =
+          Stream.concat(sites.stream(), preset.projects() ? Stream.empty() : openers.stream())
+              .filter(member -> lacks(member, preset.name()))
+              .toList();
       require(
           older.isEmpty(),
-          "shared-low-rank needs release 0.4 or later at %s: upgrade there, or choose other sites or another encoding.preset",
+          "%s needs %s at %s: upgrade there, or choose other sites or another encoding.preset",
+          preset.name(),
+          preset.releases(),
           String.join(", ", older));
     }
     int offered =
