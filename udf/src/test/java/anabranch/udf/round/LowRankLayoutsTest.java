@@ -35,7 +35,10 @@ import java.io.DataInputStream;
 import java.io.DataOutputStream;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
+import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
@@ -57,11 +60,11 @@ class LowRankLayoutsTest {
   void newSitesGetTheNewestLayoutAndTheOperatorLearnsOnceThatItIsLossy() {
     start(77, policy(LOW_RANK, false), NEW);
 
-    assertThat(layout()).isEqualTo(2);
+    assertThat(layout()).isEqualTo(3);
     assertThat(round().note()).isEqualTo(LOSSY);
     plane.restart(Duration.ofSeconds(1));
     assertThat(round().note()).isEmpty();
-    assertThat(layout()).isEqualTo(2);
+    assertThat(layout()).isEqualTo(3);
   }
 
   @Test
@@ -71,7 +74,7 @@ class LowRankLayoutsTest {
     assertThat(layout()).isEqualTo(1);
     checkIn("c", NEW);
     assertThat(round().note()).contains("layout of release 0.4").endsWith(": upgrade c");
-    assertThat(layout()).isEqualTo(2);
+    assertThat(layout()).isEqualTo(3);
   }
 
   @Test
@@ -98,12 +101,11 @@ class LowRankLayoutsTest {
   }
 
   @Test
-  void nobodyIsNamedIfBothLayoutsAreEqual() {
+  void olderSiteIsNamedEvenIfNoAccuracyIsAtStake() {
     start(10, policy(LOW_RANK, true), OLD);
 
     assertThat(plane.plan().training().extra()).doesNotContainKey("anabranch.low-rank-layout");
-    assertThat(maskedRound(1).note()).isEqualTo(LOSSY);
-    assertThat(maskedRound(1).note()).isEmpty();
+    assertThat(maskedRound(1).note()).endsWith("has no grid for small tensors: upgrade c");
   }
 
   @Test
@@ -118,9 +120,9 @@ class LowRankLayoutsTest {
     plane.pass(Duration.ofSeconds(10));
     assertThat(layout()).isEqualTo(1);
     assertThat(maskedRound(1).note()).endsWith(": upgrade unmasking servers [1]");
-    assertThat(maskedRound(2).outcome()).isEqualTo(RoundOutcome.COMPLETED);
-    assertThat(layout()).isEqualTo(2);
-    assertThat(maskedRound(2).outcome()).isEqualTo(RoundOutcome.COMPLETED);
+    assertThat(maskedRound(3).outcome()).isEqualTo(RoundOutcome.COMPLETED);
+    assertThat(layout()).isEqualTo(3);
+    assertThat(maskedRound(3).outcome()).isEqualTo(RoundOutcome.COMPLETED);
   }
 
   @Test
@@ -145,7 +147,47 @@ class LowRankLayoutsTest {
     plane = plane.twin(policy(LOW_RANK, false));
     updates.forEach(plane::receive);
 
+    assertThat(layout()).isEqualTo(3);
+  }
+
+  @Test
+  void runThatBeganWithLayoutTwoKeepsIt() throws IOException {
+    start(77, policy(LOW_RANK, true), NEW);
+    plane.state().layouts.read(stored("1e79b084"));
+    maskedRound(3);
+    plane.restart(Duration.ofSeconds(1));
+    plane.visible();
+
     assertThat(layout()).isEqualTo(2);
+    assertThat(maskedRound(2).outcome()).isEqualTo(RoundOutcome.COMPLETED);
+    assertThat(layout()).isEqualTo(2);
+  }
+
+  @Test
+  void storedGridLayoutStaysReadable() throws IOException {
+    start(77, policy(LOW_RANK, false), NEW);
+    plane.state().layouts.read(stored("b423140f"));
+    round();
+
+    assertThat(layout()).isEqualTo(3);
+  }
+
+  @Test
+  void gridHasNoOlderLayoutAndNamesAnOlderUnmaskingServer() {
+    start(77, policy(SharedLowRank.GRID.settings(), true), NEW);
+
+    assertThat(maskedRound(0).note())
+        .contains("unmasking servers [1] do not support shared-grid: upgrade them");
+    plane.pass(Duration.ofSeconds(10));
+    assertThat(layout()).isEqualTo(3);
+    assertThat(maskedRound(3).outcome()).isEqualTo(RoundOutcome.COMPLETED);
+    assertThat(plane.lastReport().note()).isEmpty();
+  }
+
+  private static DataInputStream stored(String commit) throws IOException {
+    Path file = Path.of("src/test/resources/releases", commit, "low-rank-layout.txt");
+    return new DataInputStream(
+        new ByteArrayInputStream(HexFormat.of().parseHex(Files.readString(file).strip())));
   }
 
   private static FederationPolicy policy(EncodingSettings encoding, boolean masked) {
