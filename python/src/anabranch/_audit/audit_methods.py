@@ -19,6 +19,7 @@ RULES: Mapping[str, Mapping[str, float]] = {
 OPTIMIZERS: Mapping[str, Mapping[str, float]] = {
     "sgd": {"learning-rate": 1},
     "momentum": {"learning-rate": 1, "momentum": 0.9},
+    "nesterov": {"learning-rate": 0.7, "momentum": 0.9},
     "control-variate": {"share": 1, "memory": 0.99},
     "adagrad": {"learning-rate": 0.1, "tau": 1e-9},
     "adam": {"learning-rate": 0.1, "beta1": 0.9, "beta2": 0.99, "tau": 1e-9},

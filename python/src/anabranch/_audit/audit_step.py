@@ -14,7 +14,7 @@ from anabranch._audit.bands import Doubles
 from anabranch.codec.ranges import saturated
 from anabranch.codec.values import Floats
 
-ARRAYS = {"sgd": 0, "momentum": 1, "control-variate": 1, "adagrad": 1, "adam": 2, "yogi": 2}
+ARRAYS = {"sgd": 0, "momentum": 1, "nesterov": 1, "control-variate": 1, "adagrad": 1, "adam": 2, "yogi": 2}
 
 
 class Mixing(NamedTuple):
@@ -95,10 +95,10 @@ class Step(NamedTuple):
         name, values = self.optimizer
         if name == "sgd":
             return values[0] * delta, []
-        if name == "momentum":
+        if name in ("momentum", "nesterov"):
             rate, momentum = values
             velocity = momentum * moments[0] + delta
-            return rate * velocity, [velocity]
+            return rate * (delta + momentum * velocity if name == "nesterov" else velocity), [velocity]
         if name == "control-variate":
             share, memory = values
             return delta + moments[0], [memory * (moments[0] + share * delta)]

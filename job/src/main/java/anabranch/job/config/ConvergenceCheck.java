@@ -10,6 +10,7 @@ import anabranch.protocol.message.PlanExtras;
 import anabranch.udf.aggregation.optimizer.Adam;
 import anabranch.udf.aggregation.optimizer.ControlVariate;
 import anabranch.udf.aggregation.optimizer.Momentum;
+import anabranch.udf.aggregation.optimizer.Nesterov;
 import anabranch.udf.aggregation.optimizer.ServerOptimizer;
 import anabranch.udf.aggregation.optimizer.Sgd;
 import anabranch.udf.aggregation.optimizer.Yogi;
@@ -105,7 +106,9 @@ public final class ConvergenceCheck {
     double rate =
         optimizer instanceof Sgd sgd
             ? sgd.learningRate()
-            : optimizer instanceof Momentum momentum ? momentum.learningRate() : 0;
+            : optimizer instanceof Momentum momentum
+                ? momentum.learningRate()
+                : optimizer instanceof Nesterov nesterov ? nesterov.learningRate() : 0;
     if (config.aggregation().rule().givesDirection() && rate >= 1) {
       add(
           "aggregation.rule",
@@ -209,13 +212,13 @@ public final class ConvergenceCheck {
       return;
     }
     // Adam and Yogi divide by the size of the noise, so only delay affects them.
-    boolean amplifiesNoise = optimizer instanceof Momentum;
+    boolean amplifiesNoise = optimizer instanceof Momentum || optimizer instanceof Nesterov;
     String cause = "";
     if (config.round().trigger().mostStaleness() > 0) {
       cause = "the stale updates of round.trigger";
     } else if (delaysUpdates()) {
       cause = "error feedback, which delays most of an update";
-    } else if (SharedLowRank.of(encoding).isPresent()) {
+    } else if (SharedLowRank.of(encoding).filter(SharedLowRank::projects).isPresent()) {
       cause = "shared-low-rank, which delays most of an update";
     } else if (hasSparseDownlink()) {
       cause = "a sparse downlink, which delays most of a step";
@@ -250,6 +253,9 @@ public final class ConvergenceCheck {
   private double serverMomentum() {
     if (optimizer instanceof Momentum momentum) {
       return momentum.momentum();
+    }
+    if (optimizer instanceof Nesterov nesterov) {
+      return nesterov.momentum();
     }
     if (optimizer instanceof Adam adam) {
       return adam.beta1();

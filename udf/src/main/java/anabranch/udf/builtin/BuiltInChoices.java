@@ -5,6 +5,7 @@ import anabranch.udf.aggregation.optimizer.Adagrad;
 import anabranch.udf.aggregation.optimizer.Adam;
 import anabranch.udf.aggregation.optimizer.ControlVariate;
 import anabranch.udf.aggregation.optimizer.Momentum;
+import anabranch.udf.aggregation.optimizer.Nesterov;
 import anabranch.udf.aggregation.optimizer.Sgd;
 import anabranch.udf.aggregation.optimizer.Yogi;
 import anabranch.udf.aggregation.rule.CoordinateCountMean;
@@ -65,6 +66,7 @@ public final class BuiltInChoices implements ChoiceProvider {
         // ServerOptimizer
         Sgd.class,
         Momentum.class,
+        Nesterov.class,
         ControlVariate.class,
         Adagrad.class,
         Adam.class,
