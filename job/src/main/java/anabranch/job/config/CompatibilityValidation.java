@@ -85,7 +85,7 @@ final class CompatibilityValidation {
     }
     if (checks.get(PrivacyKeys.KIND) == Protection.Kind.MASKED
         && BoundedError.of(checks.get(EncodingKeys.ENCODING_PRESET)).isPresent()) {
-      return ". For slow links under secure aggregation, use the preset shared-low-rank";
+      return ". For slow links under secure aggregation, use the preset shared-grid";
     }
     if (checks.get(EncodingKeys.ENCODING_PRESET).sparsification().fraction() == 1) {
       return "";

@@ -102,7 +102,9 @@ final class ImpliedKeys {
       all.imply(
           EncodingKeys.ENCODING_PRESET,
           List.of(
-              "downlink.preset=bounded-error(0.3)",
+              SharedLowRank.of(preset).orElseThrow().projects()
+                  ? "downlink.preset=bounded-error(0.3)"
+                  : "downlink.preset=bounded-error(0.1)",
               // Its ranges follow the updates, so masks need not narrow them.
               "model.max-exponent.parameters=" + MagnitudeBounds.DEFAULT_PARAMETERS));
     }

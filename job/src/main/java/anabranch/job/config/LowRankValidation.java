@@ -4,7 +4,7 @@ package anabranch.job.config;
 import anabranch.protocol.lowrank.SharedLowRank;
 import java.util.function.BooleanSupplier;
 
-/** Checks what {@code shared-low-rank} needs beyond its declared capabilities. */
+/** Checks what {@code shared-grid} and {@code shared-low-rank} need beyond their capabilities. */
 final class LowRankValidation {
   private LowRankValidation() {}
 
@@ -32,6 +32,15 @@ final class LowRankValidation {
         EncodingKeys.ENCODING_ERROR_FEEDBACK,
         () -> !checks.errorFeedback(),
         "most of each change would be lost. Remove encoding.error-feedback");
+    refuse(
+        checks,
+        EncodingKeys.ENCODING_LOOKAHEAD,
+        () ->
+            checks.get(EncodingKeys.ENCODING_LOOKAHEAD)
+                && SharedLowRank.of(checks.get(EncodingKeys.ENCODING_PRESET))
+                    .filter(SharedLowRank::projects)
+                    .isEmpty(),
+        "its residual holds rounding errors, not delayed changes. Remove encoding.lookahead");
     refuse(
         checks,
         PrivacyKeys.BITS,

@@ -208,12 +208,21 @@ public final class EncodingPresets {
               "After Vogels et al., arXiv 1905.13727",
               given -> new BoundedError(given.share()).settings()),
           new EncodingPreset(
+              SharedLowRank.GRID_NAME,
+              List.of(),
+              SharedLowRank.GRID_NAME,
+              "Rotated values in three levels of a common step; Python sites only",
+              "About log₂(2K + 1) at K sites",
+              "**Recommended** for [slow links under secure aggregation](#shared-grid)",
+              "After Suresh et al., arXiv 1611.00429",
+              given -> SharedLowRank.GRID.settings()),
+          new EncodingPreset(
               SharedLowRank.NAME,
               List.of(new PresetParameter.SharedRank()),
               "shared-low-rank(14)",
               "Projections onto directions from the previous sum, on a common grid; Python sites only",
-              "At four sites, about rank/13 in wide matrices and 8 in others",
-              "For [slow links under secure aggregation](#shared-low-rank); can cost accuracy",
+              "At four sites, about rank/13 in wide matrices and 3.2 in others",
+              "For [large models on the slowest links](#shared-low-rank); can cost accuracy",
               "After Vogels et al., arXiv 1905.13727",
               given -> new SharedLowRank(given.whole()).settings()));
 

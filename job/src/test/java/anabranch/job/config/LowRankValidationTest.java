@@ -70,11 +70,34 @@ class LowRankValidationTest {
   }
 
   @Test
+  void gridTakesNoiseInTrainingAndMomentumAndRefusesTheRestByName() throws ConfigException {
+    String grid = "encoding.preset=shared-grid; ";
+    for (String protection : PROTECTIONS) {
+      FederationConfig config = load(grid + "aggregation.optimizer=nesterov" + protection);
+
+      assertThat(config.policy().downlink().encoding().preset()).isEqualTo("bounded-error(0.1)");
+      assertThat(ConvergenceCheck.warnings(config)).isEmpty();
+      assertThat(load(grid + "noise.by=training" + protection).encoding().preset())
+          .isEqualTo("shared-grid");
+      for (String setting :
+          List.of(
+              "noise.by=job",
+              "noise.by=clients",
+              "aggregation.clipping=norm(1)",
+              "encoding.lookahead=true")) {
+        assertThatThrownBy(() -> load(grid + setting + protection))
+            .hasMessageContaining("shared-grid")
+            .hasMessageContaining(setting.split("=")[0]);
+      }
+    }
+  }
+
+  @Test
   void misplacedPresetsNameTheRightOne() {
     assertThatThrownBy(() -> load("downlink.preset=shared-low-rank"))
         .hasMessageContaining("Set it as encoding.preset");
     assertThatThrownBy(() -> load("encoding.preset=bounded-error" + MASKS))
-        .hasMessageContaining("use the preset shared-low-rank");
+        .hasMessageContaining("use the preset shared-grid");
     assertThatThrownBy(() -> load("encoding.preset=shared-low-rank(65)"))
         .hasMessageContaining("rank must be 1 to 64");
   }
