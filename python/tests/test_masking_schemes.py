@@ -63,6 +63,7 @@ def digest(weights):
         {"privacy.preset": "masked-top-k"},
         pytest.param(MASKED, marks=full),
         pytest.param({**MASKED, "encoding.preset": "shared-low-rank"}, marks=full),
+        pytest.param({**MASKED, "encoding.preset": "shared-grid"}, marks=full),
         pytest.param({**MASKED, "encoding.preset": "subsample(0.2)", "protection.bits": 12}, marks=full),
         pytest.param({"privacy.preset": "safer-top-binary"}, marks=full),
         pytest.param(
