@@ -28,10 +28,15 @@ def simulate_app(app: str | os.PathLike[str], sites: Sequence[str | os.PathLike[
                  ) -> dict[str, Result]:
     """sites: folders with a site.yaml, which give the sites their names; by default those in `APP/sites`"""
     folder = AppFolder(app)
+    return simulate_with(folder, sites, DEFAULTS | folder.settings(settings), statistics)
+
+
+def simulate_with(folder: AppFolder, sites: Sequence[str | os.PathLike[str]], values: Mapping[str, str],
+                  statistics: Document | None, only_scores: bool = False) -> dict[str, Result]:
+    """values: all settings of the run. only_scores: prints nothing, and trains no local-only baseline"""
     configs = _configs([pathlib.Path(each) for each in sites] or sorted(
         each for each in (folder.path / SITES).glob("[!.]*") if each.is_dir()))
-    values = DEFAULTS | folder.settings(settings)
-    rounds, seed = _integer(values, "round.limit"), _integer(values, "seed")
+    rounds, seed = integer_setting(values, "round.limit"), integer_setting(values, "seed")
     # `fit` may read files too, and all sites call it in this process.
     tables = {path: stated for config in configs.values() for path, stated in config.tables.items()}
     with declared(tables), imported(folder.archive) as module:
@@ -50,7 +55,8 @@ def simulate_app(app: str | os.PathLike[str], sites: Sequence[str | os.PathLike[
             code.make_model, code.fit, {name: own["data"] for name, own in loaded.items()},
             test=_TestsBySite({name: own.get("test") for name, own in loaded.items()}),
             samples={name: own["samples"] for name, own in loaded.items() if own.get("samples")},
-            rounds=rounds, settings=values, max_memory=budgets or None, **shared, **options)
+            rounds=rounds, settings=values, max_memory=budgets or None, quiet=only_scores,
+            alone=not only_scores, **shared, **options)
 
 
 def _configs(paths: Sequence[pathlib.Path]) -> dict[str, SiteConfig]:
@@ -71,7 +77,7 @@ def _configs(paths: Sequence[pathlib.Path]) -> dict[str, SiteConfig]:
     return configs
 
 
-def _integer(settings: Mapping[str, str], key: str) -> int:
+def integer_setting(settings: Mapping[str, str], key: str) -> int:
     try:
         return int(settings[key])
     except ValueError:

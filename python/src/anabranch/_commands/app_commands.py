@@ -7,10 +7,12 @@ import argparse
 import pathlib
 from collections.abc import Sequence
 
+from anabranch._apps.comparison import compare_encoding
 from anabranch._apps.folder import AppFolder
 from anabranch._apps.scaffold import write_app
 from anabranch._apps.simulation import simulate_app
 from anabranch._base import documents, shell_words
+from anabranch._commands.comparison_table import print_comparison, print_pair
 
 
 def add_settings(parser: argparse.ArgumentParser) -> None:
@@ -44,11 +46,18 @@ def simulate(program: str, arguments: Sequence[str]) -> None:
     add_settings(parser)
     parser.add_argument("--statistics", metavar="FILE", type=pathlib.Path,
                         help="the result.json of an exported statistics run, for an app that uses one")
+    parser.add_argument("--compare-encoding", metavar="SEEDS", type=int,
+                        help="run with and without the encoding on this many seeds, and print the bytes and "
+                             "the difference in score")
     given = parser.parse_intermixed_args(arguments)
     statistics = given.statistics and documents.read(given.statistics)
     if statistics is not None and not {"columns", "rows", "sites"} <= statistics.keys():
         parser.error(f"{given.statistics} is not the result.json of a statistics run")
-    simulate_app(given.app, given.sites, dict(given.set), statistics)
+    if given.compare_encoding is None:
+        simulate_app(given.app, given.sites, dict(given.set), statistics)
+    else:
+        print_comparison(compare_encoding(given.app, given.sites, dict(given.set), statistics,
+                                          given.compare_encoding, print_pair))
 
 
 def sign(program: str, arguments: Sequence[str]) -> None:

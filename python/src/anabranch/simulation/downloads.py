@@ -10,13 +10,25 @@ import shutil
 import threading
 from collections.abc import Sequence
 
+from anabranch._site.client import downloaded
 from anabranch._storage.vector_file import VectorFile, writing_to
 from anabranch._transport.block_cache import BlockCache
 from anabranch._transport.topics import Topics
+from anabranch._transport.transfer import Observer
 from anabranch._wire.records import Fields
 
 Content = tuple[int, bytes]  # a block and its announced digest
 NEWEST = ""  # holds each block's newest version for the sites that have yet to fetch it
+
+
+class _Meter(Observer):
+    """Reports to whoever listened when the simulation began, although the sites have threads of their own."""
+
+    def __init__(self) -> None:
+        self._report = downloaded.get()
+
+    def advanced(self, size: int, remaining: int) -> None:
+        self._report(size)
 
 
 class SharedDownloads:
@@ -24,6 +36,7 @@ class SharedDownloads:
 
     def __init__(self, topics: Topics, folder: pathlib.Path) -> None:
         self._topics, self._folder, self._cache = topics, folder, BlockCache(folder)
+        topics.observer = _Meter()
         self._lock = threading.Lock()
         self._files: dict[Content, VectorFile] = {}
         self._holders: collections.Counter[Content] = collections.Counter()
