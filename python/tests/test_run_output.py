@@ -116,6 +116,13 @@ def test_the_score_of_a_partial_network_is_labelled_and_is_not_the_runs(store):
     assert store.runs.compare([8])[0]["heldOutAccuracy"] == float(store.rows("list")["8"]["value"]) == 0.17
 
 
+def test_a_rounds_note_is_shown_as_text(store):
+    reports = store.runs.show(8).reports()
+    reports[-1]["note"] = "west: update shortened\x1b[2J"
+    store.write_reports(8, reports)
+    assert "\nround 4: west: update shortened" in store.command("show", 8) and "\x1b" not in store.output
+
+
 def test_a_setting_is_not_taken_for_the_version_of_a_score(store):
     for run in 8, 9:
         own = {"training.extra.data": f"set{run}", "training.extra.data_version": f"v{run}"}

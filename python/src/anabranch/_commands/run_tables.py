@@ -113,6 +113,9 @@ def describe(run: Run) -> None:
                  [_round(run, report) for report in run.reports()[-LAST_ROUNDS:]]):
         print()
         print_rows(rows, "table")
+    for report in run.reports()[-LAST_ROUNDS:]:
+        if report.get("note"):
+            print(printable(f"round {report['round']}: {report['note']}"))
     if run.flink and run.flink["exception"]:
         print(f"\nFlink's newest exception, at {run.flink['exception_at']}:")
         print(*map(printable, run.flink["exception"].expandtabs(4).splitlines()), sep="\n")
