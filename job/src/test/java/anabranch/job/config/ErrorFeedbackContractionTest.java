@@ -36,7 +36,7 @@ class ErrorFeedbackContractionTest {
         .flatMap(each -> each)
         .distinct()
         // The Java encoder does not have it.
-        .filter(preset -> !preset.startsWith("shared-low-rank"))
+        .filter(preset -> !preset.startsWith("shared-"))
         .filter(preset -> fedBackByClients(preset) || fedBackByTheJob(preset));
   }
 

@@ -30,7 +30,7 @@ class EncoderBenchmarkITCase {
     benchmark.run(2);
 
     JsonNode presets = new ObjectMapper().readTree(benchmark.json()).path("presets");
-    assertThat(presets).as("all but shared-low-rank").hasSize(EncodingPresets.all().size() - 1);
+    assertThat(presets).as("all but the shared ones").hasSize(EncodingPresets.all().size() - 2);
     for (JsonNode preset : presets) {
       assertThat(preset.path("javaMilliseconds").asDouble()).isPositive();
       assertThat(preset.path("pythonMilliseconds").asDouble()).isPositive();
