@@ -68,8 +68,8 @@ def test_every_round_completes_with_about_a_bit_per_parameter(study):
 
     assert [each["outcome"] for each in reports] == ["COMPLETED"] * 5
     assert "is lossy" in reports[0]["note"] and [each["note"] for each in reports[1:]] == [""] * 4
-    head = 25 * 200  # sent whole, in one byte per value
-    assert 0.8 * 200 * 701 < 8 * (reports[-1]["contributions"][0]["payloadBytes"] - head) < 1.2 * 200 * 701
+    head = 3 * 25 * 200  # on the grid, in three bits per value
+    assert 0.8 * 200 * 701 < 8 * reports[-1]["contributions"][0]["payloadBytes"] - head < 1.2 * 200 * 701
 
 
 def test_killed_processes_and_lost_directions_change_no_bit(study):

@@ -1,0 +1,75 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`shared-grid` in submitted runs with masks between sites. The tests share a server."""
+
+import contextlib
+import re
+
+import pytest
+from consortium import write_app
+from test_low_rank_in_runs import APP, SETTINGS, SITES
+from test_site_faults import Study
+
+from anabranch._apps.folder import AppFolder
+
+pytestmark = pytest.mark.full
+
+
+@pytest.fixture(scope="module")
+def study(tmp_path_factory):
+    with Study(tmp_path_factory.mktemp("grid")) as study, contextlib.closing(study.relay):
+        study.serve()
+        study.app = write_app(study.folder / "app", APP, SETTINGS.replace("shared-low-rank", "shared-grid"))
+        for site in SITES:
+            study.invite(site)
+            study.start_site(site)
+            study.command(site, "site", "approve", AppFolder(study.app).archive.sha256)
+        run = study.runs.submit(study.app)
+        for site in SITES:
+            study.said(site, "keys await confirmation")
+            review = study.command(site, "site", "review")
+            study.command(site, "site", "confirm", re.search(r"fingerprint (\w{32})", review)[1])
+        study.undisturbed = study.ended(run)
+        yield study
+
+
+def test_every_round_completes_with_under_three_bits_per_parameter(study):
+    reports = study.undisturbed.reports()
+
+    assert [(each["outcome"], each["note"]) for each in reports] == [("COMPLETED", "")] * 5
+    assert all(8 * each["contributions"][0]["payloadBytes"] < 2.9 * (200 * 726) for each in reports)
+
+
+def test_killed_processes_and_lost_scales_change_no_bit(study):
+    run = study.runs.submit(study.app, {"training.extra.gated": "yes"})
+
+    def train(number):
+        (study.folder / str(number)).touch()
+        study.until(lambda: len(study.runs.show(run).reports()) == number)
+
+    train(1)
+    study.kill("operator")
+    study.serve()
+    train(2)
+    train(3)
+    # The others answer round 4, and have to mask their stored words again when this site is back.
+    study.kill("west")
+    (study.folder / "4").touch()
+    for file in study.home("west").rglob("directions-*"):
+        file.unlink()
+    study.start_site("west")
+    train(4)
+    train(5)
+
+    assert study.ended(run).digest == study.undisturbed.digest
+
+
+def test_a_slow_link_that_is_cut_in_every_round_changes_no_bit(study):
+    study.relay.bytes_per_second = 60_000
+    try:
+        run = study.runs.submit(study.app)
+        for number in range(1, 5):
+            study.until(lambda done=number: len(study.runs.show(run).reports()) >= done)
+            study.relay.cut_all()
+        assert study.ended(run).digest == study.undisturbed.digest
+    finally:
+        study.relay.bytes_per_second = None
