@@ -177,7 +177,7 @@ def test_shared_low_rank_projects_only_large_wide_matrices_and_loses_nothing():
     delayed = Delayed(ones, terms, rounds.manifest)
 
     assert norm(total - change) < 0.03 * norm(change)
-    assert sum(each.sum() for each in delayed.values()) == 120_000
+    assert sum(each.sum() for each in delayed.values()) == 120_000 + 200
 
 
 def test_damaged_scales_are_refused_or_give_words_within_the_limits():

@@ -60,6 +60,11 @@ def pieces_of(shapes: Iterable[tuple[int, int]], rank: int) -> list[Piece]:
     return [piece(*shape) for shape in shapes]
 
 
+def is_rotated(piece: Piece, tag: int) -> bool:
+    """Beside projections, vectors cost so little that they keep their finer digits."""
+    return tag & 255 == GRID_TAG and not piece.rank and (tag == GRID_TAG or piece.rows > 1)
+
+
 def inflated(values: bytes, segment: Fields) -> bytes:
     """The content of a published record. Raises Refused if it is damaged or too long for its segment."""
     return inflate(values, GRID_HEADER.size + 2 * segment["length"])
@@ -117,7 +122,7 @@ class Directions:
         """No content, or that with another tag, gives the directions of a first round."""
         shapes = [(piece.rank, side) for piece in pieces for side in piece.sides]
         has_grids = tag & 255 == GRID_TAG
-        first = [NO_SCALE if has_grids and not rank else FIRST_SCALE for rank, _ in shapes]
+        first = [NO_SCALE if is_rotated(each, tag) else FIRST_SCALE for each in pieces for _ in each.sides]
         if content[:1] != bytes([tag & 255]) or has_grids and content[2:3] != bytes([tag >> 8]):
             return Directions(tag, 0, first, [np.zeros(s, np.int64) for s in shapes])
         header = GRID_HEADER.size if has_grids else HEADER_BYTES

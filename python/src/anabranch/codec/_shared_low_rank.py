@@ -12,7 +12,7 @@ import numpy as np
 
 from anabranch._wire.features import PREFIX
 from anabranch._wire.records import Fields
-from anabranch.codec._directions import GRID_TAG, Directions, Doubles, Integers, Piece, range_of
+from anabranch.codec._directions import GRID_TAG, Directions, Doubles, Integers, Piece, is_rotated, range_of
 from anabranch.codec._lanes import Lanes, lanes_of, packed, words_for
 from anabranch.codec._low_rank_layout import FIRST_LAYOUT, GRID_LAYOUT, pieces_in
 from anabranch.codec._rotated_grid import RotatedGrid
@@ -89,7 +89,7 @@ class Terms(NamedTuple):
 
     @property
     def has_grids(self) -> bool:
-        """Whether all that is not projected goes on a rotated grid, and words hold several values."""
+        """Whether the layout has rotated grids, and words that hold several values."""
         return self.layout == GRID_LAYOUT
 
     @property
@@ -124,9 +124,9 @@ class Terms(NamedTuple):
         return draw(self.seed, segment["index"])
 
     def rotated(self, piece: Piece, seed: int) -> RotatedGrid | None:
-        """None if the piece is projected, or the layout is older. seed: the piece's in this round"""
-        is_rotated = self.has_grids and not piece.rank
-        return RotatedGrid(piece.rows * piece.columns, self.sites, self.lanes, seed) if is_rotated else None
+        """None if the piece is sent in another way. seed: the piece's in this round"""
+        length = piece.rows * piece.columns
+        return RotatedGrid(length, self.sites, self.lanes, seed) if is_rotated(piece, self.tag) else None
 
     def words_by_grid(self, pieces: list[Piece]) -> list[int]:
         return [grid.words if (grid := self.rotated(piece, 0))
@@ -138,7 +138,7 @@ class Terms(NamedTuple):
         pieces = self.pieces(manifest, segment) if self.has_grids else []
         ends = itertools.accumulate(piece.rows * piece.columns for piece in pieces)
         return [slice(end - piece.rows * piece.columns, end)
-                for piece, end in zip(pieces, ends, strict=True) if not piece.rank]
+                for piece, end in zip(pieces, ends, strict=True) if is_rotated(piece, self.tag)]
 
 
 def values_of(piece: Piece, side: int) -> int:

@@ -114,7 +114,7 @@ public final class Directions {
   }
 
   boolean isRotated(int grid) {
-    return tag == GRID_TAG && grids.get(grid).rank() == 0;
+    return grids.get(grid).digits() == 0;
   }
 
   int scale(int grid) {

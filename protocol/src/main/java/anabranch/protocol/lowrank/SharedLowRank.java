@@ -37,7 +37,10 @@ public record SharedLowRank(int rank) {
   /** Sends narrow matrices and output layers whole. */
   public static final int WHOLE_LAYOUT = 2;
 
-  /** Sends all that is not projected on a rotated grid, and packs several values into a word. */
+  /**
+   * Sends the matrices that are not projected on a rotated grid, and packs several values into a
+   * word.
+   */
   public static final int GRID_LAYOUT = 3;
 
   /** By which the members of submitted runs say that they know {@link #WHOLE_LAYOUT}. */
@@ -64,7 +67,7 @@ public record SharedLowRank(int rank) {
    * @param rank 0 for a whole tensor
    * @param side the length of each vector
    * @param added the number of elements that a value is computed from
-   * @param digits the words of each value
+   * @param digits the words of each value; 0 on a rotated grid
    */
   record Grid(int rank, int side, int added, int digits) {
     int values() {
@@ -77,7 +80,7 @@ public record SharedLowRank(int rank) {
 
     /** In layout 3. */
     int words(Lanes lanes) {
-      return rank == 0 ? RotatedGrid.words(side, lanes) : Lanes.words(words(), lanes.projected());
+      return digits == 0 ? RotatedGrid.words(side, lanes) : Lanes.words(words(), lanes.projected());
     }
   }
 
@@ -167,6 +170,8 @@ public record SharedLowRank(int rank) {
           && (layout == FIRST_LAYOUT || !WholeTensors.include(tensor, manifest, rank))) {
         grids.add(new Grid(own, shape.rows(), shape.columns(), 1));
         grids.add(new Grid(own, shape.columns(), shape.rows(), 1));
+      } else if (layout == GRID_LAYOUT && (!projects() || shape.rows() > 1)) {
+        grids.add(new Grid(0, size, 1, 0));
       } else {
         grids.add(new Grid(0, size, 1, size <= PRECISE_UP_TO ? 4 : size <= WHOLE_UP_TO ? 2 : 1));
       }
