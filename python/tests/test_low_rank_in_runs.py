@@ -117,8 +117,7 @@ def test_a_site_can_refuse_the_preset(study):
     config.write_text(config.read_text() + "privacy:\n  allow_shared_low_rank: false\n")
     study.said("south", "has changed: privacy")
 
-    run = study.runs.submit(study.app)
-    report = study.until(lambda: study.runs.show(run).reports())[0]
+    run = study.ended(study.runs.submit(study.app))
 
-    assert report["outcome"] != "COMPLETED" and "south" in report["note"]
-    assert "privacy floor excludes" in report["note"]
+    assert run.phase == "refused" and "refused by south" in run.reason
+    assert "privacy floor excludes" in run.reason
