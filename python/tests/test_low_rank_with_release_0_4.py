@@ -93,7 +93,7 @@ class Mixed(Consortium):
         """Each round's outcome with the layout that its uploads show, and the notes."""
         assert self.ended(run).state == "finished"
         reports = self.runs.show(run).reports()
-        rounds = [(each["outcome"], {2 if own["payloadBytes"] > CLASSES * 384 else 1
+        rounds = [(each["outcome"], {3 if own["payloadBytes"] > CLASSES * 384 / 4 else 1
                                      for own in each["contributions"]}) for each in reports]
         return rounds, [each["note"] for each in reports]
 
@@ -107,8 +107,10 @@ def test_an_older_site_and_an_older_unmasking_server_are_named(tmp_path, older):
         assert len(warned) == 1 and warned[0].endswith("upgrade west, notary")
         assert rounds == [("COMPLETED", {1})] * 2 and "upgrade west and unmasking servers [1]" in notes[1]
 
-        run, warned = study.submit(classes=10)  # both layouts send this model whole
-        assert not warned and not any("layout" in note for note in study.rounds(run)[1])
+        run, warned = study.submit(classes=10)  # no layout projects this model
+        assert not warned and "has no grid for small tensors: upgrade west" in study.rounds(run)[1][-1]
+        with pytest.raises(anabranch.AnabranchError, match="after 0.4 at west, notary: upgrade"):
+            study.runs.submit(study.app, {"encoding.preset": "shared-grid"})
 
         study.kill("west")
         run, _ = study.submit()
@@ -122,7 +124,7 @@ def test_an_older_site_and_an_older_unmasking_server_are_named(tmp_path, older):
         del study.programs[OPENER]
         study.start(OPENER, "opener", "--invitation=own.invite")
         rounds, notes = study.rounds(study.submit()[0])
-        assert rounds == [("COMPLETED", {2})] * 2 and not any("layout" in note for note in notes)
+        assert rounds == [("COMPLETED", {3})] * 2 and not any("layout" in note for note in notes)
 
 
 def test_an_older_server_is_named(tmp_path, older):
