@@ -70,15 +70,13 @@ record Lanes(int bits, int coarse, int fine, int projected) {
   static long[] unpack(long[] words, int from, int values, int digits, long limit) {
     int base = Math.toIntExact(2 * limit + 1);
     long[] unpacked = new long[values];
-    int rest = 0;
-    for (int i = 0, left = 0, next = from; i < values; i++, left--) {
-      if (left == 0) {
-        rest = Math.toIntExact(words[next++]);
-        left = digits;
+    for (int first = 0; first < values; first += digits) {
+      int rest = Math.toIntExact(words[from + first / digits]);
+      for (int i = first; i < Math.min(first + digits, values); i++) {
+        int higher = Math.floorDiv(rest + base / 2, base);
+        unpacked[i] = rest - higher * base;
+        rest = higher;
       }
-      int higher = Math.floorDiv(rest + base / 2, base);
-      unpacked[i] = rest - higher * base;
-      rest = higher;
     }
     return unpacked;
   }
