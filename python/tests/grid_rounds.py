@@ -35,7 +35,7 @@ class GridRounds:
                 change = changes[site][span].astype(np.float32)
                 values, waiting = encoder.with_residual(segment, change, residual)
                 words, sent = encoder.encode(segment, values)
-                residual[:] = values - sent + waiting
+                residual[:] = values - sent + (0 if waiting is None else waiting)
                 sums = sums + words
             pieces = terms.pieces(self.manifest, segment)
             assert len(sums) == CHECK_WORDS + sum(terms.words_by_grid(pieces))

@@ -14,7 +14,7 @@ from anabranch._transport.transfer import upload_bytes
 from anabranch._wire.block_marks import SETTING
 from anabranch.codec._directions import Directions
 from anabranch.codec._low_rank_layout import layouts_differ, pieces_in
-from anabranch.codec._shared_low_rank import LAYOUT, Terms, word_count
+from anabranch.codec._shared_low_rank import CHECK_WORDS, LAYOUT, Terms, values_of
 from anabranch.errors import SitOut
 
 VECTORS = list(map(json.loads, (RESOURCES / "low-rank-layouts.jsonl").read_text("utf-8").splitlines()))
@@ -90,7 +90,9 @@ def test_a_matrix_is_narrow_exactly_if_layout_1_lowers_its_rank():
 @pytest.mark.parametrize("vector", VECTORS, ids=lambda each: str(VECTORS.index(each)))
 def test_the_words_are_those_of_the_shared_vectors(vector):
     manifest = manifest_of(*vector["trained"], **{key: vector[key] for key in ("frozen", "local", "buffers")})
-    words = [sum(word_count(pieces_in(manifest, each, vector["rank"], layout))
+    words = [sum(CHECK_WORDS + sum(values_of(piece, side)
+                                   for piece in pieces_in(manifest, each, vector["rank"], layout)
+                                   for side in piece.sides)
                  for each in manifest["segments"] if each["role"] != "BUFFER") for layout in (1, 2)]
 
     assert words == vector["words"] and layouts_differ(manifest, vector["rank"]) == (words[0] != words[1])

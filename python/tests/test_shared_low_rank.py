@@ -16,7 +16,7 @@ from anabranch._transport.cluster import Record
 from anabranch._transport.published_directions import PublishedDirections
 from anabranch._wire.records import Records
 from anabranch.codec._directions import Directions, inflated, orthonormal
-from anabranch.codec._shared_low_rank import DIRECTIONS, PRIMES, TERMS, LowRankEncoder, Terms, word_count
+from anabranch.codec._shared_low_rank import CHECK_WORDS, DIRECTIONS, PRIMES, TERMS, LowRankEncoder, Terms
 from anabranch.codec.refusal import Refused
 from anabranch.errors import SitOut
 from anabranch.privacy.masks import prime
@@ -47,7 +47,7 @@ class Rounds:
         for site, encoder.weight in enumerate(self.weights):
             values = changes[site].astype(np.float32) + self.residuals[site]
             own, said = encoder.encode(SEGMENT, values)
-            assert len(own) == word_count(self.pieces)
+            assert len(own) == CHECK_WORDS + sum(self.terms.words_by_grid(self.pieces))
             words, self.residuals[site] = words + own, values - said
             sent.append(said)
         assert np.abs(words).max() <= terms.half, "the sum would wrap around"

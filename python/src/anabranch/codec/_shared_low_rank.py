@@ -146,11 +146,6 @@ def values_of(piece: Piece, side: int) -> int:
     return piece.digits * max(1, piece.rank) * side + len(STEPS)
 
 
-def word_count(pieces: list[Piece]) -> int:
-    """In layouts 1 and 2."""
-    return CHECK_WORDS + sum(values_of(piece, side) for piece in pieces for side in piece.sides)
-
-
 def with_first_grids(pieces: list[Piece]) -> Iterator[tuple[Piece, int]]:
     return zip(pieces, itertools.accumulate((len(piece.sides) for piece in pieces), initial=0), strict=False)
 
@@ -166,29 +161,34 @@ class LowRankEncoder:
     def __init__(self, terms: Terms, manifest: Fields, published: Callable[[int], bytes]) -> None:
         self.terms, self._manifest, self._published = terms, manifest, published
         self.weight, self.heaviest = 1, 1.0
+        self._last: tuple[int, Directions] | None = None
 
     def with_residual(self, segment: Fields, change: Floats, residual: Floats | None
-                      ) -> tuple[Floats, Floats]:
-        """Returns the values to encode, and the part of the residual that waits for a later round.
+                      ) -> tuple[Floats, Floats | None]:
+        """Returns the values to encode, and any part of the residual that waits for a later round.
 
         A light site's residual is large next to its own changes. On a rotated grid it is therefore kept as
         what the model lacks, and does not grow if heavier sites leave. Without an earlier sum there is no
         telling by how much the job will multiply the next, so the residual waits.
         """
+        if not (runs := self.terms.on_grid(self._manifest, segment)):
+            return change if residual is None else change + residual, None
         values, waiting = change.copy(), np.zeros(len(change), np.float32)
         gain = self._directions(segment).gain
-        for run in self.terms.on_grid(self._manifest, segment):
+        for run in runs:
             values[run] *= np.float32(self.weight / self.terms.total_weight * _expected(gain))
             if residual is not None and math.isinf(gain):
                 waiting[run] = residual[run]
         return values if residual is None else values + (residual - waiting), waiting
 
     def _directions(self, segment: Fields) -> Directions:
-        pieces = self.terms.pieces(self._manifest, segment)
-        try:
-            return Directions.read(self._published(segment["index"]), pieces, self.terms.tag)
-        except Refused as problem:
-            raise SitOut(f"the directions of segment {segment['index']} are malformed: {problem}") from None
+        if self._last is None or self._last[0] != segment["index"]:
+            index, pieces = segment["index"], self.terms.pieces(self._manifest, segment)
+            try:
+                self._last = index, Directions.read(self._published(index), pieces, self.terms.tag)
+            except Refused as problem:
+                raise SitOut(f"the directions of segment {index} are malformed: {problem}") from None
+        return self._last[1]
 
     def encode(self, segment: Fields, values: Floats) -> tuple[Integers, Floats]:
         """Returns a segment's words, and the values that they stand for. values: from `with_residual`"""

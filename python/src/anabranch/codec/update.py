@@ -138,7 +138,7 @@ class UpdateEncoder:
         change = values
         if self._low_rank and segment["role"] != "BUFFER":
             values, waiting = self._low_rank.with_residual(segment, change, residual.get(index))
-            waiting = self._shorten(index, waiting, None) if self._shorten else waiting
+            waiting = self._shorten(index, waiting, None) if self._shorten and waiting is not None else waiting
         elif fed_back and index in residual:
             values = values + residual[index]
         if self._shorten:  # the rest is dropped, because a later sum would give it away
@@ -157,9 +157,10 @@ class UpdateEncoder:
         if self._low_rank and segment["role"] != "BUFFER":  # the words are packed when they are protected
             require_finite(values)
             words, sent = self._low_rank.encode(segment, values)
+            left = np.subtract(values, sent, out=sent)
             return ({"segment": index, "reference": "DELTA", "transform": transform.code,
                      "count": len(values), "indexCode": (DENSE, {}), "index": b"", "valueCode": (HIDDEN, {}),
-                     "values": words.astype("<i4").tobytes(), "group": 1}, values - sent + waiting)
+                     "values": words.astype("<i4").tobytes(), "group": 1}, left if waiting is None else left + waiting)
         if self.slices and not self.slices.includes(segment):
             return ({"segment": index, "reference": "DELTA", "transform": transform.code,
                      **encode_segment(values[:0], OF_BUFFERS, 0).fields},
