@@ -78,13 +78,30 @@ public record BoundedError(double error) {
    * @param values the finite elements of the matrices, from the front
    */
   public SegmentUpdate encode(int segment, float[] values, List<Shape> shapes) {
+    return encode(segment, values, shapes, null);
+  }
+
+  /**
+   * The same, for a sender that needs what it has sent.
+   *
+   * @param sent gets the bits that decoding the update would give; may be null
+   */
+  public SegmentUpdate encode(
+      int segment, float[] values, List<Shape> shapes, DecodedSegment sent) {
     int count = shapes.stream().mapToInt(shape -> shape.rows * shape.columns).sum();
-    Bytes bytes = pack(values, count, shapes).orElseGet(() -> Bytes.ofFloats(values, 0, count));
+    Optional<Bytes> packed = pack(values, count, shapes, sent);
+    if (sent != null) {
+      if (packed.isEmpty()) {
+        System.arraycopy(values, 0, sent.values(), 0, count);
+      }
+      sent.hold(count, true);
+    }
+    Bytes bytes = packed.orElseGet(() -> Bytes.ofFloats(values, 0, count));
     return new SegmentUpdate(
         segment, Reference.DELTA, count, new Dense(), Bytes.EMPTY, new F32(), bytes);
   }
 
-  private Optional<Bytes> pack(float[] values, int count, List<Shape> shapes) {
+  private Optional<Bytes> pack(float[] values, int count, List<Shape> shapes, DecodedSegment sent) {
     if (!(MatrixFitter.largest(values, 0, count) < MAX_MAGNITUDE)) {
       return Optional.empty();
     }
@@ -93,7 +110,11 @@ public record BoundedError(double error) {
     for (Shape shape : shapes) {
       int size = shape.rows * shape.columns;
       double bound = error * Math.max(TIGHTEST, Math.min(1, Math.sqrt(size / LARGE)));
-      matrices.add(MatrixFitter.fit(values, offset, shape.rows, shape.columns, bound));
+      Approximation fitted = MatrixFitter.fit(values, offset, shape.rows, shape.columns, bound);
+      matrices.add(fitted);
+      if (sent != null) {
+        fitted.values(sent.values(), offset);
+      }
       offset += size;
     }
     List<byte[]> sections = PackedMatrices.write(matrices);

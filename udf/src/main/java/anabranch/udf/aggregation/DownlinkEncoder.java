@@ -91,11 +91,14 @@ public final class DownlinkEncoder {
     }
     long seed = SplitMix64.longAt(version, segment);
     Optional<BoundedError> bounded = BoundedError.of(encoding);
-    SegmentUpdate update =
-        bounded.isPresent()
-            ? bounded.get().encode(segment, change, shapes(segment, change.length, elements))
-            : encoder.encode(segment, change, 0, change.length, Reference.DELTA, encoding, seed);
-    decode(update, change.length);
+    SegmentUpdate update;
+    if (bounded.isPresent()) {
+      update =
+          bounded.get().encode(segment, change, shapes(segment, change.length, elements), decoded);
+    } else {
+      update = encoder.encode(segment, change, 0, change.length, Reference.DELTA, encoding, seed);
+      decode(update, change.length);
+    }
     float[] values = published.clone();
     decoded.applyTo(Reference.DELTA, values, 0);
     return new Step(update, values, encoding.sparsification().unbiased() ? null : residual(change));
