@@ -4,8 +4,10 @@
 import contextlib
 import re
 
+import numpy as np
 import pytest
-from consortium import write_app
+from consortium import table_of, write_app
+from safetensors.numpy import load_file
 from test_low_rank_in_runs import APP, SETTINGS, SITES
 from test_site_faults import Study
 
@@ -61,6 +63,32 @@ def test_killed_processes_and_lost_scales_change_no_bit(study):
     train(5)
 
     assert study.ended(run).digest == study.undisturbed.digest
+
+
+def test_after_a_rollback_the_model_follows_fedavg(study):
+    for number in range(1, 6):
+        (study.folder / str(number)).unlink(missing_ok=True)
+    run = study.runs.submit(study.app, {"training.extra.gated": "yes"})
+    (study.folder / "1").touch()
+    study.until(lambda: study.runs.show(run).reports())
+    study.command("operator", "pause", "--run", run.id)
+    (study.folder / "2").touch()
+    study.command("operator", "rollback", 1, "--run", run.id)
+    for number in range(3, 8):
+        (study.folder / str(number)).touch()
+    study.command("operator", "resume", "--run", run.id)
+    ended = study.ended(run)
+    steps = sum(each["outcome"] == "COMPLETED" for each in ended.reports()) - 1
+    tables = [table_of(site) for site in SITES]
+    target = np.average([np.random.default_rng(len(each)).normal(size=(200, 700)) for each in tables], 0,
+                        list(map(len, tables)))
+
+    def error(result, rounds):
+        wanted = (1 - 0.7**rounds) * target
+        return np.linalg.norm(load_file(result.model_file())["matrix"] - wanted) / np.linalg.norm(wanted)
+
+    assert (ended.state, steps >= 4) == ("finished", True)
+    assert error(ended, steps) < 1.5 * error(study.undisturbed, 5) < 0.5
 
 
 def test_a_slow_link_that_is_cut_in_every_round_changes_no_bit(study):
