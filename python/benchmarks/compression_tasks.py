@@ -100,6 +100,8 @@ def mobilenet(_: pathlib.Path) -> Task:
     import timm
 
     network = timm.create_model("mobilenetv3_small_050.lamb_in1k", pretrained=True, num_classes=10)
+    for each in network.classifier.parameters():  # a random classifier would wreck the features
+        nn.init.zeros_(each)
     for layer in network.modules():
         if isinstance(layer, nn.BatchNorm2d):  # the statistics of ImageNet do not fit these images
             layer.track_running_stats, layer.running_mean, layer.running_var = False, None, None
