@@ -11,9 +11,11 @@ import itertools
 import operator
 import pathlib
 import re
-from collections.abc import Iterator, Sequence
-from typing import Any
+import zlib
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Any, Literal, NamedTuple
 
+from anabranch._totals.csv_block import Block
 from anabranch._totals.csv_header import find_header
 from anabranch._totals.table_format import TableFormat
 from anabranch._totals.tables import Cells, Table, TableError, caseless, chunk_rows, reading
@@ -25,6 +27,14 @@ BYTE_ORDER_MARKS = {codecs.BOM_UTF8: "utf-8-sig", codecs.BOM_UTF32_LE: "utf-32",
                     codecs.BOM_UTF32_BE: "utf-32", codecs.BOM_UTF16_LE: "utf-16",
                     codecs.BOM_UTF16_BE: "utf-16"}
 WESTERN = "windows-1252"  # what Excel writes in Western locales
+
+
+class _Position(NamedTuple):
+    """rows: that have been read. fields: of each. limit: the offset in the file that ends the next chunk"""
+
+    rows: int
+    fields: int
+    limit: int
 
 
 class CsvTable(Table):
@@ -46,11 +56,40 @@ class CsvTable(Table):
         self._width = max((place for place, title in enumerate(self.titles, 1) if title), default=0)
 
     def chunks(self, places: Sequence[int]) -> Iterator[list[Cells]]:
-        size, getters = chunk_rows(len(self.titles)), list(map(operator.itemgetter, places))
-        with reading(self._path), self._records() as (text, reader):
+        """Both ways of reading end their chunks at the same rows, because sums of floats depend on that."""
+        size, done = chunk_rows(len(self.titles)), _Position(0, 0, CHUNK_BYTES)
+        with reading(self._path), self._records() as (text, _):
+            while block := self._regular_block(text, size, done):
+                yield [block.column(place) for place in places]
+                done = _Position(done.rows + block.rows, block.fields, text.buffer.tell() + CHUNK_BYTES)
+        if block is None:
+            yield from self._irregular_chunks(places, size, done)
+
+    def _regular_block(self, text: Any, size: int, done: _Position) -> Block | Literal[False] | None:
+        """Returns False at the end of the file, and None if the next chunk's lines are not regular."""
+        lines: list[str] = []
+        try:
+            while batch := list(itertools.islice(text, min(size, BATCH_ROWS))):
+                lines += batch
+                if len(lines) >= size or text.buffer.tell() > done.limit:
+                    break
+        except (OSError, EOFError, ValueError, zlib.error):  # an earlier row may have another error
+            return None
+        if not lines:
+            return False
+        block = Block.of(lines, self.separator) if text.buffer.tell() < done.limit + CHUNK_BYTES else None
+        if not (block and self._width <= block.fields <= len(self.titles)
+                and done.fields in (0, block.fields)):
+            return None
+        self.last_row = next(self._reader(lines[-1:]))
+        return block
+
+    def _irregular_chunks(self, places: Sequence[int], size: int, done: _Position) -> Iterator[list[Cells]]:
+        getters = list(map(operator.itemgetter, places))
+        with reading(self._path), self._records(done.rows) as (text, reader):
             columns: list[list[str]] = [[] for _ in places]
-            limit = CHUNK_BYTES
-            for rows in self._batches(reader, min(size, BATCH_ROWS)):
+            limit = done.limit
+            for rows in self._batches(reader, min(size, BATCH_ROWS), done):
                 for column, getter in zip(columns, getters, strict=True):
                     column += map(getter, rows)
                 if len(columns[0]) >= size or text.buffer.tell() > limit:
@@ -113,20 +152,23 @@ class CsvTable(Table):
         return self._open(self._path, "rt", encoding=self.encoding, newline="")
 
     @contextlib.contextmanager
-    def _records(self) -> Iterator[tuple[Any, Any]]:
+    def _records(self, skipped_lines: int = 0) -> Iterator[tuple[Any, Any]]:
         with self._text() as text:
-            for _ in range(self.header.end):
+            for _ in range(self.header.end + skipped_lines):
                 text.readline()
-            reader = csv.reader(text, delimiter=self.separator, skipinitialspace=True, strict=True)
+            reader = self._reader(text)
             try:
                 yield text, reader
             except csv.Error as problem:
-                line = self.header.end + reader.line_num
+                line = self.header.end + skipped_lines + reader.line_num
                 raise csv.Error(f"{problem}, at or before line {line}") from None
 
-    def _batches(self, reader: Iterator[list[str]], size: int) -> Iterator[list[list[str]]]:
+    def _reader(self, lines: Iterable[str]) -> Any:
+        return csv.reader(lines, delimiter=self.separator, skipinitialspace=True, strict=True)
+
+    def _batches(self, reader: Iterator[list[str]], size: int, done: _Position) -> Iterator[list[list[str]]]:
         """Yields the rows that are not empty. All must be equally long, or else cells may have shifted."""
-        first, count, fields = operator.itemgetter(0), 0, 0
+        first, count, fields = operator.itemgetter(0), done.rows, done.fields
         while rows := list(itertools.islice(reader, size)):
             if not (all(rows) and all(map(str.strip, map(first, rows)))):
                 rows = list(filter(_has_content, rows))

@@ -11,6 +11,7 @@ import numpy as np
 
 from anabranch._base.vectors import Array
 from anabranch._totals.cells import BOOLEANS, MISSING, OTHER_MARK, SPACERS, is_missing, ungrouped
+from anabranch._totals.csv_block import BlockColumn
 from anabranch._totals.decimal_marks import NAMES, Marks, Sample
 from anabranch._totals.query import MAX_MAGNITUDE
 from anabranch._totals.tables import Cells, Printed, Stored, Table, TableError
@@ -83,6 +84,8 @@ class NumericColumn:
         return True
 
     def _parse(self, cells: Sequence[str], first_row: int) -> Array:
+        if isinstance(cells, BlockColumn) and (numbers := self._parse_block(cells, first_row)) is not None:
+            return numbers
         text = "\0".join(cells)
         is_written = not isinstance(cells, Printed)
         if self._mark and is_written:
@@ -102,6 +105,14 @@ class NumericColumn:
                 else "it as a missing code in site.yaml"), first_row + row, cell)
         if is_written and not self._mark:
             self._marks.observe(cells, text, first_row)
+        return values
+
+    def _parse_block(self, cells: BlockColumn, first_row: int) -> Array | None:
+        values, marks = cells.numbers() or (None, set())
+        if self._mark:
+            return None if OTHER_MARK[self._mark] in marks else values
+        if marks - self._marks.sure:
+            self._marks.observe(cells, cells.joined.decode(), first_row)
         return values
 
     def _without_words(self, cells: Sequence[str], first_row: int, reject: Reject) -> list[str]:
