@@ -70,6 +70,7 @@ class DurableTest(unittest.TestCase):
         }
 
     def test_the_content_is_synced_before_the_rename_and_the_folder_after_it(self) -> None:
+        self.state._journal.close()  # test_state_journal.py covers the writes through it
         for name, writer in self.writers().items():
             with self.subTest(name), self.recorded() as events:
                 writer()
@@ -88,10 +89,11 @@ class DurableTest(unittest.TestCase):
 
     def test_the_files_of_an_update_are_stored_before_the_state_that_names_them(self) -> None:
         with self.recorded() as events:
-            self.state.prepare(ANNOUNCEMENT, 1, {}, [b"x"], {0: Draft(self.state.folder, "left", 2)})
-        renames = [index for index, event in enumerate(events) if event.startswith("rename")]
-        self.assertEqual([events[index + 1] for index in renames], ["sync anna"] * 3)
-        self.assertEqual(events[renames[-1]], "rename state.json")
+            left_out = {0: Draft(self.state.folder, "left", 100_000)}
+            self.state.prepare(ANNOUNCEMENT, 1, {}, [bytes(400_000)], left_out)
+        self.assertEqual([event.partition("-")[0] for event in events], [
+            "rename residual", "sync residual", "rename update", "sync update", "sync anna",
+            "sync state.journal", "rename state.json"])
 
     def test_method_state_is_committed_before_its_receipt_is_recorded(self) -> None:
         self.writers()["method.staged"]()

@@ -127,7 +127,8 @@ class OutboxTest(unittest.TestCase):
             self.assertTrue(self.streamed(number, **asked) == self.whole(number, **asked), f"round {number}")
 
     def files(self) -> set[str]:
-        return {file.name for file in self.folder.iterdir()} - {"lock", "state.json", "sent.jsonl"}
+        return {file.name for file in self.folder.iterdir()} - {
+            "lock", "state.json", "state.journal", "sent.jsonl"}
 
     def test_every_preset(self) -> None:
         for preset in PRESETS:

@@ -96,6 +96,16 @@ def append(file: pathlib.Path, content: bytes) -> None:
         sync_folder(file.parent)
 
 
+def write_at(file: pathlib.Path, offset: int, content: bytes, *, durable: bool = True) -> None:
+    """Replaces the end of a file whose name is on the disk already. A crash may damage that end."""
+    with writing_to(file.parent), open(file, "r+b", opener=held_files.opener) as stream:
+        stream.seek(offset)
+        stream.write(content)
+        stream.truncate()
+        if durable:
+            sync_file(stream)
+
+
 def delete(file: pathlib.Path) -> None:
     """Deletes a file that must not come back."""
     with writing_to(file.parent):

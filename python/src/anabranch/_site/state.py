@@ -16,6 +16,7 @@ from typing import Any, Iterable, Iterator, Mapping
 import numpy as np
 
 from anabranch._base import held_files
+from anabranch._site.state_journal import StateJournal
 from anabranch._storage import training_folder
 from anabranch._wire import features
 from anabranch._base._durable import make_private_folder, replacing
@@ -98,8 +99,10 @@ class State:
         if not locked(self._lock):
             self._lock.close()
             raise AnabranchError(f"{client} is already running: another process uses its state in {folder}")
-        self._file = folder / "state.json"
+        self._file, self._journal = folder / "state.json", StateJournal(folder)
+        self._verified: dict[str, tuple[int, int]] = {}  # of each residual, its checksum and its time
         try:
+            self._journal.recover()
             complete_archiving(folder)
             self.resumed = exists(self._file)  # whether the session is from before this process
             self._take_up({"format": FORMAT, "federation": federation, "client": client})
@@ -124,6 +127,8 @@ class State:
         self._residual: dict[str, list[Any]] = stored.get("residual", {})
         self.pending = Pending(**stored["pending"]) if stored.get("pending") else None
         self.save()
+        if self.survives_restarts:
+            self._journal.begin()
 
     def _read(self) -> Fields:
         try:
@@ -161,7 +166,8 @@ class State:
 
     def _keep_run(self, run: Run) -> None:
         if run != self.run:
-            self._write("run.json", [json.dumps(run._asdict(), indent=1).encode()])
+            has_only_advanced = self.run.started and run == self.run._replace(sequence=run.sequence)
+            self._replace("run.json", run._asdict(), durable=not has_only_advanced)
             self.run = run
 
     def enter_run(self, start: RunStart, newest: Fields) -> pathlib.Path | None:
@@ -172,6 +178,7 @@ class State:
         """
         moved = None
         if not self._belongs_to(start, newest):
+            self._journal.close()
             moved = archive(self.folder)
             session, samples, self.resumed = self.session, self.samples, False
             self._take_up(self._who)
@@ -251,27 +258,43 @@ class State:
 
     def save(self) -> None:
         """Replaces the state on the disk, then deletes what it does not name."""
+        self._save(durable=True)
+
+    def _save(self, durable: bool) -> None:
+        """durable: False for a change that the site makes again if a power loss undoes it"""
         pending = dataclasses.asdict(self.pending) if self.pending else None
         if pending and pending["masks"] is None:  # earlier releases refuse a field that they do not know
             del pending["masks"]
-        text = json.dumps({
-            **self._who, "session": self.session, "samples": self.samples, "rounds": self.rounds,
-            "asked": self.asked, "answered": self._answered, "manifest": self._manifest,
-            "residual": self._residual, "pending": pending}, indent=1)
-        self._write("state.json", [text.encode()])
         named = {entry[0] for entry in self._residual.values()}
         if self.pending:
             named |= {self.pending.file, *(entry[0] for entry in self.pending.residual.values())}
-        for file in [*self.folder.glob("*.unfinished"), *self.folder.glob("*.records"),
-                     *self.folder.glob("residual-*")]:
-            if file.name not in named:
-                held_files.discard(file)
+        unnamed = [name for name in self._files() if name not in named]
+        self._replace("state.json", {
+            **self._who, "session": self.session, "samples": self.samples, "rounds": self.rounds,
+            "asked": self.asked, "answered": self._answered, "manifest": self._manifest,
+            "residual": self._residual, "pending": pending},
+            # The earlier state needs its files, and the journal can restore only the small ones.
+            durable or not all(name in self._journal for name in unnamed))
+        for name in unnamed:
+            held_files.discard(self.folder / name)
+            self._verified.pop(name, None)
+
+    def _files(self) -> list[str]:
+        """Those that are deleted unless the state names them."""
+        with writing_to(self.folder):
+            return [name for name in os.listdir(self.folder)
+                    if name.endswith((".unfinished", ".records")) or name.startswith("residual-")]
+
+    def _replace(self, name: str, document: Fields, durable: bool) -> None:
+        self._journal.replace(name, json.dumps(document, indent=1).encode(), durable)
 
     def _write(self, name: str, content: Iterable[bytes | memoryview], lasting: bool = True) -> None:
-        """Replaces a file as a whole. lasting: also if the power fails."""
-        with replacing(self.folder / name, durable=lasting) as out:
+        """Replaces a file as a whole. lasting: also if the power fails once a saved state names it."""
+        with replacing(self.folder / name, durable=False) as out:
             for part in content:
                 out.write(part)
+        if lasting:
+            self._journal.add(name)
 
     def has_answered(self, plan_id: int) -> bool:
         """Whether a plan must not be trained again."""
@@ -325,7 +348,9 @@ class State:
 
     def _vector(self, name: str, checksum: int) -> VectorFile:
         file = self.folder / name
-        self._require_intact(file, checksum)
+        if not exists(file) or self._verified.get(name) != (checksum, file.stat().st_mtime_ns):
+            self._require_intact(file, checksum)
+            self._verified[name] = checksum, file.stat().st_mtime_ns
         return VectorFile(file, file.stat().st_size // FLOAT_BYTES)
 
     def prepare(self, announcement: Fields, samples: int, metrics: Mapping[str, float],
@@ -344,12 +369,14 @@ class State:
         for block, vector in left_out.items():
             file = f"residual-{block}-{name}"
             if isinstance(vector, Draft):
-                vector.commit(file, durable=True)
+                vector.commit(file)
+                self._journal.add(file)
             else:
                 self._write(file, byte_chunks(vector))
             with writing_to(self.folder):
-                residual[str(block)] = [file, checksum_of(self.folder / file, FLOAT_BYTES * len(vector)),
-                                        versions[block], *more]
+                checksum = checksum_of(self.folder / file, FLOAT_BYTES * len(vector))
+                self._verified[file] = checksum, (self.folder / file).stat().st_mtime_ns
+            residual[str(block)] = [file, checksum, versions[block], *more]
         lengths, checksum = self._write_records(f"update-{name}.records", records)
         since = max(block["publishedAt"] for block in announcement["blocks"]) if plan["draw"] else 0
         self.pending = Pending(
@@ -414,7 +441,7 @@ class State:
         """The cluster has all of the pending update."""
         assert self.pending
         self.pending.acknowledged = True
-        self.save()
+        self._save(durable=False)
 
     def settle(self, folded: bool | None) -> None:
         """The pending update's receipt is there; None: what became of it will never be known."""
@@ -426,7 +453,7 @@ class State:
             for block in self.pending.residual:
                 self._residual.pop(block, None)
         self.pending = None
-        self.save()
+        self._save(durable=False)
 
     def training(self, announcement: Fields) -> pathlib.Path:
         """The folder of this plan's training: empty, or as it was when the process ended in it."""
@@ -492,6 +519,8 @@ class State:
 
     def close(self) -> None:
         """Gives the folder free; what is in it stays."""
+        with contextlib.suppress(AnabranchError):  # the next start completes it
+            self._journal.close()
         self._lock.close()
 
 
