@@ -13,6 +13,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import org.apache.kafka.clients.consumer.CloseOptions;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.common.TopicPartition;
@@ -27,6 +28,7 @@ public final class AnnouncementReader implements AutoCloseable {
   private static final int MOST_STRAY_RECORDS = 8;
 
   private final KafkaConsumer<byte[], byte[]> consumer;
+  private final CloseOptions closing;
   private final BandwidthLimiter downlink;
   private final int lookBack;
   private final TopicPartition partition;
@@ -46,6 +48,7 @@ public final class AnnouncementReader implements AutoCloseable {
   public AnnouncementReader(
       KafkaConnection connection, Topics topics, BandwidthLimiter downlink, int lookBack) {
     this.consumer = connection.openSmallConsumer();
+    closing = connection.closing();
     this.downlink = downlink;
     this.lookBack = lookBack;
     this.partition = new TopicPartition(topics.plans(), 0);
@@ -111,6 +114,6 @@ public final class AnnouncementReader implements AutoCloseable {
 
   @Override
   public void close() {
-    consumer.close(KafkaConnection.CLOSE);
+    consumer.close(closing);
   }
 }

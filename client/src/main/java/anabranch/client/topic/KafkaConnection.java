@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.client.topic;
 
+import anabranch.protocol.Internal;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
@@ -74,6 +75,27 @@ public record KafkaConnection(String bootstrapServers, Map<String, String> prope
 
   // While records of a partition wait here, no more of it are fetched.
   private static final String ONE = "1";
+
+  private static final String PARKED_MILLIS = "10000";
+
+  /**
+   * For readers that only wait for new records. The broker holds their fetches for seconds, and
+   * answers at once when a record comes. Any other request of such a reader waits behind its fetch.
+   */
+  @Internal
+  public KafkaConnection parked() {
+    Map<String, String> all = new HashMap<>(properties);
+    all.put(ConsumerConfig.FETCH_MAX_WAIT_MS_CONFIG, PARKED_MILLIS);
+    return new KafkaConnection(bootstrapServers, all);
+  }
+
+  /** A parked reader does not wait for its fetch. */
+  @Internal
+  public CloseOptions closing() {
+    return PARKED_MILLIS.equals(properties.get(ConsumerConfig.FETCH_MAX_WAIT_MS_CONFIG))
+        ? CloseOptions.timeout(Duration.ZERO)
+        : CLOSE;
+  }
 
   /** A consumer of what is committed, for all that comes or much of it. */
   public KafkaConsumer<byte[], byte[]> openConsumer() {

@@ -11,6 +11,7 @@ import anabranch.protocol.message.RoundReport;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import org.apache.kafka.clients.consumer.CloseOptions;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.common.TopicPartition;
@@ -22,12 +23,14 @@ import org.apache.kafka.common.TopicPartition;
 public final class RoundReportReader implements AutoCloseable {
 
   private final KafkaConsumer<byte[], byte[]> consumer;
+  private final CloseOptions closing;
   private final TopicPartition partition;
 
   /** A reader that begins with the first report. */
   public RoundReportReader(KafkaConnection connection, Topics topics) {
     partition = new TopicPartition(topics.rounds(), 0);
     consumer = connection.openConsumer();
+    closing = connection.closing();
     consumer.assign(List.of(partition));
     consumer.seekToBeginning(List.of(partition));
   }
@@ -66,6 +69,6 @@ public final class RoundReportReader implements AutoCloseable {
 
   @Override
   public void close() {
-    consumer.close(KafkaConnection.CLOSE);
+    consumer.close(closing);
   }
 }

@@ -83,7 +83,8 @@ final class LogCleanup implements AutoCloseable {
   private void run() {
     BandwidthLimiter unlimited = new BandwidthLimiter(Bandwidth.UNLIMITED);
     try (AnnouncementReader plans =
-        new AnnouncementReader(connection, config.topics(), unlimited, Announcement.RING)) {
+        new AnnouncementReader(
+            connection.parked(), config.topics(), unlimited, Announcement.RING)) {
       boolean warned = false;
       while (!closed.await(PERIOD_MILLIS, TimeUnit.MILLISECONDS)) {
         try {

@@ -3,6 +3,7 @@ package anabranch.cli;
 
 import anabranch.client.invitation.LocalLogin;
 import anabranch.client.topic.AnnouncementReader;
+import anabranch.client.topic.KafkaConnection;
 import anabranch.client.topic.RoundReportReader;
 import anabranch.job.config.ConfigException;
 import anabranch.job.config.FederationConfig;
@@ -196,14 +197,11 @@ final class ServeCommand implements Callable<Integer> {
       LocalFederation federation, ServeFolder folder, JobStart start, PrintWriter out)
       throws Exception {
     VersionKeeper keeper = null;
-    try (AnnouncementReader plans =
-            new AnnouncementReader(federation.connection(), federation.config().topics());
-        RoundReportReader reports =
-            new RoundReportReader(federation.connection(), federation.config().topics());
-        Participation participation =
-            new Participation(federation.connection(), federation.config().topics());
-        ProgressReader progress =
-            new ProgressReader(federation.connection(), federation.config().topics())) {
+    KafkaConnection parked = federation.connection().parked();
+    try (AnnouncementReader plans = new AnnouncementReader(parked, federation.config().topics());
+        RoundReportReader reports = new RoundReportReader(parked, federation.config().topics());
+        Participation participation = new Participation(parked, federation.config().topics());
+        ProgressReader progress = new ProgressReader(parked, federation.config().topics())) {
       ServeTerminal.skipEarlier(reports);
       List<Announcement> news = plans.poll(Duration.ZERO);
       if (news.isEmpty()) {

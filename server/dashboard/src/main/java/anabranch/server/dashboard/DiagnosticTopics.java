@@ -58,6 +58,8 @@ record DiagnosticTopics(
         }
       } catch (InterruptException e) {
         throw Follower.interrupted(e);
+      } finally {
+        Follower.close(committed, connection);
       }
     }
   }

@@ -68,7 +68,8 @@ final class FederationView {
 
   /** The loops that keep it current. Each needs a thread, and runs until that is interrupted. */
   List<Runnable> followers() {
-    DiagnosticTopics diagnostics = new DiagnosticTopics(connection, topics, sites, this::put);
+    DiagnosticTopics diagnostics =
+        new DiagnosticTopics(connection.parked(), topics, sites, this::put);
     return List.of(
         new Follower(this::follow, message -> put("trouble", message)),
         new Follower(diagnostics::follow, message -> put("diagnosticsTrouble", message)),
@@ -82,10 +83,11 @@ final class FederationView {
   }
 
   private void follow() throws InterruptedException {
-    try (AnnouncementReader plans = new AnnouncementReader(connection, topics);
-        RoundReportReader reports = new RoundReportReader(connection, topics);
+    KafkaConnection parked = connection.parked();
+    try (AnnouncementReader plans = new AnnouncementReader(parked, topics);
+        RoundReportReader reports = new RoundReportReader(parked, topics);
         ModelCache model = new ModelCache(connection, topics);
-        KafkaConsumer<byte[], byte[]> clients = connection.openConsumer()) {
+        KafkaConsumer<byte[], byte[]> clients = parked.openConsumer()) {
       try {
         CompactedTopic.begin(clients, topics.clients());
         fields.remove("trouble");
@@ -97,6 +99,8 @@ final class FederationView {
         }
       } catch (InterruptException e) {
         throw Follower.interrupted(e);
+      } finally {
+        Follower.close(clients, parked);
       }
     }
   }

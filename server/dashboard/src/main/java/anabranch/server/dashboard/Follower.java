@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.server.dashboard;
 
+import anabranch.client.topic.KafkaConnection;
 import java.time.Duration;
 import java.util.function.Consumer;
+import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.common.errors.InterruptException;
 
 /**
@@ -41,5 +43,10 @@ record Follower(Loop loop, Consumer<String> trouble) implements Runnable {
   static InterruptedException interrupted(InterruptException cause) {
     Thread.interrupted();
     return new InterruptedException(cause.getMessage());
+  }
+
+  /** A plain {@code close} would wait for a parked fetch. After this one, it does nothing. */
+  static void close(KafkaConsumer<?, ?> consumer, KafkaConnection connection) {
+    consumer.close(connection.closing());
   }
 }

@@ -15,6 +15,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.function.ObjLongConsumer;
+import org.apache.kafka.clients.consumer.CloseOptions;
 import org.apache.kafka.clients.consumer.ConsumerConfig;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
@@ -35,6 +36,7 @@ public final class ProgressReader implements AutoCloseable {
   private static final long LOOK_BACK = 20_000;
 
   private final KafkaConsumer<byte[], byte[]> consumer;
+  private final CloseOptions closing;
   private final Topics topics;
 
   public ProgressReader(KafkaConnection connection, Topics topics) {
@@ -47,6 +49,7 @@ public final class ProgressReader implements AutoCloseable {
     this.consumer =
         new KafkaConsumer<>(settings, new ByteArrayDeserializer(), new ByteArrayDeserializer());
     this.topics = topics;
+    closing = connection.closing();
   }
 
   /** Passes on each new progress record with its timestamp. */
@@ -77,6 +80,6 @@ public final class ProgressReader implements AutoCloseable {
 
   @Override
   public void close() {
-    consumer.close();
+    consumer.close(closing);
   }
 }

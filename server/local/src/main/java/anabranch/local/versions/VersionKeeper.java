@@ -115,8 +115,8 @@ public final class VersionKeeper implements AutoCloseable {
   private void follow() throws InterruptedException {
     BandwidthLimiter unlimited = new BandwidthLimiter(Bandwidth.UNLIMITED);
     try (AnnouncementReader plans =
-            new AnnouncementReader(connection, topics, unlimited, Announcement.RING);
-        RoundReportReader reports = new RoundReportReader(connection, topics)) {
+            new AnnouncementReader(connection.parked(), topics, unlimited, Announcement.RING);
+        RoundReportReader reports = new RoundReportReader(connection.parked(), topics)) {
       VersionChoice choice = new VersionChoice(KeptVersion.readAll(connection, topics));
       Map<String, KeptVersion> written = new HashMap<>(choice.kept());
       ModelManifest manifest =

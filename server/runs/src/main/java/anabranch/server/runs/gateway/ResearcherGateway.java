@@ -39,6 +39,10 @@ import org.apache.kafka.common.TopicPartition;
 @Internal
 public final class ResearcherGateway implements AutoCloseable {
   private static final Duration POLL = Duration.ofMillis(500);
+
+  /** Until the first researcher is invited. */
+  private static final Duration UNUSED_POLL = Duration.ofSeconds(2);
+
   private static final Duration RETRY = Duration.ofSeconds(2);
 
   /** After which a researcher is told that a request is still being worked on. */
@@ -108,7 +112,7 @@ public final class ResearcherGateway implements AutoCloseable {
         }
         while (!closed && !registry.exists()) {
           researchers = List.of();
-          LockSupport.parkNanos(POLL.toNanos());
+          LockSupport.parkNanos(UNUSED_POLL.toNanos());
         }
         serve(registry);
       } catch (IOException | RuntimeException e) {
