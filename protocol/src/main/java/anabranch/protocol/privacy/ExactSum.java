@@ -46,7 +46,7 @@ public final class ExactSum {
   public static final String SUPPORT_METRIC = "exactSums";
 
   private static final String LENGTH_METRIC = PlanExtras.PREFIX + "words.";
-  private static final int DIGEST_BYTES = 32;
+  static final int DIGEST_BYTES = 32;
   private static final int MAX_RUNS = 24;
 
   /** So many words fit one Kafka record. */
