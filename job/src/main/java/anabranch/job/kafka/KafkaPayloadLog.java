@@ -4,6 +4,7 @@ package anabranch.job.kafka;
 import anabranch.protocol.Topics;
 import anabranch.protocol.codec.SegmentUpdate;
 import anabranch.protocol.model.ModelManifest;
+import anabranch.udf.message.OutputRecord;
 import anabranch.udf.message.RecordId;
 import anabranch.udf.payload.PayloadLog;
 import anabranch.udf.payload.RecentPayloads;
@@ -66,6 +67,7 @@ public final class KafkaPayloadLog implements PayloadLog {
         new RecentPayloads((long) (HEAP_SHARE * Runtime.getRuntime().maxMemory()));
     private final LogReader reader =
         new LogReader(new Topics(federation), clientProperties, updates.open(manifest), recent);
+    private final LogWriter writer = new LogWriter(new Topics(federation), clientProperties);
     private int users;
   }
 
@@ -105,6 +107,11 @@ public final class KafkaPayloadLog implements PayloadLog {
     }
 
     @Override
+    public void append(OutputRecord record) {
+      shared.writer.write(record);
+    }
+
+    @Override
     public void close() {
       synchronized (SHARED) {
         if (closed) {
@@ -117,7 +124,9 @@ public final class KafkaPayloadLog implements PayloadLog {
         }
         SHARED.remove(key);
       }
-      shared.reader.close();
+      try (shared.writer) {
+        shared.reader.close();
+      }
     }
   }
 }

@@ -95,9 +95,20 @@ public sealed interface Order {
    * @param mixing how far what was folded moves them
    * @param noise that is added to its sum first, or null
    * @param untrained elements that stay as they are, or null
+   * @param streamedSum the number of an exact sum that is published at once and leaves the values
+   *     as they are; otherwise null
    */
-  record Step(int segment, long number, Mixing mixing, Perturbation noise, Untrained untrained)
+  record Step(
+      int segment,
+      long number,
+      Mixing mixing,
+      Perturbation noise,
+      Untrained untrained,
+      Integer streamedSum)
       implements Order {
+    public Step(int segment, long number, Mixing mixing, Perturbation noise, Untrained untrained) {
+      this(segment, number, mixing, noise, untrained, null);
+    }
 
     public Step(int segment, long number, Mixing mixing, Perturbation noise) {
       this(segment, number, mixing, noise, null);

@@ -173,6 +173,12 @@ public final class OrderBook {
         new Order.PublishAverage(segment.index(), next(segment), modelVersion, slot, timestamp));
   }
 
+  /** Has the exact sum of what was folded published without a checkpoint. */
+  @Internal
+  public void streamSum(int segment, int number) {
+    output.accept(new Order.Step(segment, next[segment]++, null, null, null, number));
+  }
+
   public void discard(int segment) {
     output.accept(new Order.Discard(segment, next[segment]++));
   }

@@ -324,6 +324,12 @@ public final class AggregateOperatorFactory extends AbstractStreamOperatorFactor
     }
 
     @Override
+    public void publishNow(OutputRecord publication) {
+      // It waits for the broker, so that no checkpoint forgets a record that was not stored.
+      log.append(publication);
+    }
+
+    @Override
     public void seal(Sealed segment) {
       output.collect(SEALED, new StreamRecord<>(segment));
     }

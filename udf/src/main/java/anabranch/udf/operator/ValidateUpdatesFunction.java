@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.operator;
 
+import anabranch.protocol.Bytes;
 import anabranch.protocol.avro.Records;
 import anabranch.protocol.codec.DecodedSegment;
 import anabranch.protocol.codec.Dense;
 import anabranch.protocol.codec.MalformedUpdateException;
 import anabranch.protocol.codec.MalformedUpdateException.Reason;
+import anabranch.protocol.codec.PackedValues;
 import anabranch.protocol.codec.RandomFactors;
 import anabranch.protocol.codec.Reference;
 import anabranch.protocol.codec.SegmentDecoder;
@@ -22,7 +24,9 @@ import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Role;
 import anabranch.protocol.model.Segment;
 import anabranch.protocol.privacy.ExactSum;
+import anabranch.protocol.privacy.StreamedSum;
 import anabranch.udf.aggregation.MagnitudeBounds;
+import anabranch.udf.aggregation.rule.SummingRule;
 import anabranch.udf.message.ConsumedRecord;
 import anabranch.udf.message.RecordHeader;
 import anabranch.udf.message.RecordHeader.FromClient;
@@ -31,7 +35,10 @@ import anabranch.udf.privacy.UpdateReader;
 import anabranch.udf.roster.SignatureCheck;
 import anabranch.udf.round.AggregationPolicy;
 import anabranch.udf.similarity.UpdateSketch;
+import java.util.ArrayList;
 import java.util.BitSet;
+import java.util.List;
+import java.util.ListIterator;
 import java.util.Map;
 import java.util.Optional;
 import org.apache.flink.api.common.functions.OpenContext;
@@ -44,6 +51,9 @@ import org.apache.flink.util.Collector;
  * log, and for a while in memory. It holds no state and never throws.
  */
 public final class ValidateUpdatesFunction extends ProcessFunction<ConsumedRecord, RecordHeader> {
+
+  /** Of one record, so that the aggregator need not unpack it again. */
+  private static final int MAX_UNPACKED_BYTES = 16 << 20;
 
   private final ModelManifest manifest;
   private final MagnitudeBounds bounds;
@@ -136,8 +146,10 @@ public final class ValidateUpdatesFunction extends ProcessFunction<ConsumedRecor
       }
       UpdateReader.Opened opened = reader.read(record.value());
       update = opened.update();
-      RecordHeader.Update header = check(record, update, reader.ticket(opened));
-      payloads.remember(record.id(), record.size(), TensorList.segmentsOf(update));
+      List<SegmentUpdate> parts = new ArrayList<>(TensorList.segmentsOf(update));
+      RecordHeader.Update header = check(record, update, reader.ticket(opened), parts);
+      long unpacked = parts.stream().mapToLong(part -> part.values().length()).sum();
+      payloads.remember(record.id(), (int) Math.max(record.size(), unpacked), parts);
       return header;
     } catch (MalformedUpdateException e) {
       if (update == null && record.value() != null) {
@@ -155,7 +167,11 @@ public final class ValidateUpdatesFunction extends ProcessFunction<ConsumedRecor
     }
   }
 
-  private RecordHeader.Update check(ConsumedRecord record, ClientUpdate update, Ticket ticket)
+  /**
+   * @param parts the update's segments; packed ones may be replaced by their values
+   */
+  private RecordHeader.Update check(
+      ConsumedRecord record, ClientUpdate update, Ticket ticket, List<SegmentUpdate> parts)
       throws MalformedUpdateException {
     BitSet seen = new BitSet();
     BitSet zeros = new BitSet();
@@ -167,7 +183,8 @@ public final class ValidateUpdatesFunction extends ProcessFunction<ConsumedRecor
     double squaredNorm = 0;
     double squaredBufferNorm = 0;
     Map<String, Double> metrics = update.part() == 0 ? update.metrics() : Map.of();
-    for (SegmentUpdate part : TensorList.segmentsOf(update)) {
+    for (ListIterator<SegmentUpdate> each = parts.listIterator(); each.hasNext(); ) {
+      SegmentUpdate part = each.next();
       Segment segment = segment(part, seen);
       if (segment.role() == Role.BUFFER) {
         requireReference(part, Reference.WEIGHTS);
@@ -185,7 +202,7 @@ public final class ValidateUpdatesFunction extends ProcessFunction<ConsumedRecor
       payloadBytes += (long) part.index().length() + part.values().length();
       denseBytes += (long) Float.BYTES * segment.length();
       if (ExactSum.isSummed(manifest, segment)) {
-        metrics = ExactSum.withLengths(metrics, ExactSum.lengths(part.values()).orElseThrow());
+        metrics = describeSum(metrics, part.values());
       }
       if (reader.hides(segment)) {
         continue;
@@ -194,6 +211,12 @@ public final class ValidateUpdatesFunction extends ProcessFunction<ConsumedRecor
       // What the plan does not ask for is refused later, and may be made to take gigabytes here.
       boolean measured = buffer || transformation.describes(part.transform());
       double squares = check(part, segment, buffer || sketching, measured);
+      if (isFoldedOnArrival()
+          && denseBytes <= MAX_UNPACKED_BYTES
+          && PackedValues.isPacked(part)
+          && decoded.count() == part.count()) {
+        each.set(part.withValues(Bytes.ofFloats(decoded.values(), 0, part.count())));
+      }
       if (buffer) {
         variances.check(segment, decoded);
         squaredBufferNorm += squares;
@@ -233,6 +256,21 @@ public final class ValidateUpdatesFunction extends ProcessFunction<ConsumedRecor
         ticket,
         TensorList.in(update, manifest),
         zeros.isEmpty() ? null : zeros.stream().toArray());
+  }
+
+  /** Otherwise updates wait in the cache, which holds many more of them packed. */
+  private boolean isFoldedOnArrival() {
+    return aggregation.rule() instanceof SummingRule
+        && !aggregation.selection().isOn()
+        && !aggregation.weighting().isOn();
+  }
+
+  private Map<String, Double> describeSum(Map<String, Double> metrics, Bytes payload) {
+    return StreamedSum.isOn(manifest)
+        ? ExactSum.withLengths(
+            StreamedSum.of(payload).orElseThrow().addTo(metrics),
+            ExactSum.lengths(StreamedSum.runsOf(payload)).orElseThrow())
+        : ExactSum.withLengths(metrics, ExactSum.lengths(payload).orElseThrow());
   }
 
   private Segment segment(SegmentUpdate part, BitSet seen) throws MalformedUpdateException {

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.payload;
 
+import anabranch.protocol.Internal;
 import anabranch.protocol.codec.SegmentUpdate;
+import anabranch.udf.message.OutputRecord;
 import anabranch.udf.message.RecordId;
 import java.io.Serializable;
 import java.util.List;
@@ -47,6 +49,12 @@ public interface PayloadLog extends Serializable {
      *     cannot be read at all
      */
     void read(RecordId id, int segment, BiConsumer<SegmentPayload, Throwable> answer);
+
+    /** Writes a record outside any transaction, and returns once the log has stored it. */
+    @Internal
+    default void append(OutputRecord record) {
+      throw new UnsupportedOperationException("this log can only be read");
+    }
 
     @Override
     void close();

@@ -29,6 +29,7 @@ import anabranch.protocol.privacy.ExchangeKey;
 import anabranch.protocol.privacy.MaskedBuffers;
 import anabranch.protocol.privacy.OpenerKey;
 import anabranch.protocol.privacy.Positions;
+import anabranch.protocol.privacy.StreamedSum;
 import anabranch.protocol.privacy.Tickets;
 import anabranch.protocol.signature.RecordSignature;
 import java.io.IOException;
@@ -233,12 +234,15 @@ public final class UpdateReader {
     }
   }
 
-  private static void checkExactSum(SegmentUpdate part) throws MalformedUpdateException {
-    if (!(part.valueCode() instanceof Hidden) || ExactSum.lengths(part.values()).isEmpty()) {
+  private void checkExactSum(SegmentUpdate part) throws MalformedUpdateException {
+    boolean isStreamed = StreamedSum.isOn(manifest);
+    Bytes runs = isStreamed ? StreamedSum.runsOf(part.values()) : part.values();
+    if (!(part.valueCode() instanceof Hidden) || ExactSum.lengths(runs).isEmpty()) {
       throw new MalformedUpdateException(
           Reason.WRONG_PROTECTION,
-          "segment %d does not have the words of an exact sum, which needs a Python site of release 0.4 or later"
-              .formatted(part.segment()));
+          "segment %d does not have the words of an exact sum, which needs a Python site of %s"
+              .formatted(
+                  part.segment(), isStreamed ? "a release after 0.4" : "release 0.4 or later"));
     }
   }
 

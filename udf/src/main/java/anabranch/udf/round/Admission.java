@@ -16,7 +16,6 @@ import anabranch.protocol.message.RoundReceipts;
 import anabranch.protocol.message.SiteNotice;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Role;
-import anabranch.protocol.privacy.ExactSum;
 import anabranch.protocol.privacy.MaskedBuffers;
 import anabranch.udf.message.RecordHeader;
 import anabranch.udf.message.RecordId;
@@ -118,6 +117,7 @@ final class Admission {
   /** Judges all that waits for a check-in: the round ends. */
   void judgeAllEarly(long now) {
     judgeEarly(state.early.due(Long.MAX_VALUE), now);
+    state.sums.expire();
   }
 
   private void judgeEarly(List<RecordHeader.Update> updates, long now) {
@@ -127,7 +127,10 @@ final class Admission {
     }
   }
 
-  private void judge(RecordHeader.Update update, long now) {
+  void judge(RecordHeader.Update update, long now) {
+    if (state.sums.takeIfOutOfTurn(update, now)) {
+      return;
+    }
     state.traffic.addRecord(update.size());
     ClientCheckIn client = state.registry.get(update.clientId());
     if (client == null) {
@@ -287,7 +290,7 @@ final class Admission {
           "%d payload bytes, at most %d",
           bytesWith(submission, update),
           round.maxUpdateBytes());
-    } else if (!hasLengthsOfOthers(update, round)) {
+    } else if (!state.sums.hasLengthsOfOthers(update, round)) {
       refusals.reject(
           update,
           Rejection.WRONG_REFERENCE,
@@ -298,13 +301,6 @@ final class Admission {
     } else {
       take(update, client, round);
     }
-  }
-
-  private boolean hasLengthsOfOthers(RecordHeader.Update update, OpenRound round) {
-    return !ExactSum.isAsked(round.plan(), manifest)
-        || round.submissions().values().stream()
-            .map(other -> ExactSum.lengthsIn(other.metrics()))
-            .allMatch(ExactSum.lengthsIn(update.metrics())::equals);
   }
 
   /** The first segment that is not wanted, or -1. */

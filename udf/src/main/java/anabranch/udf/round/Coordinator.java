@@ -441,6 +441,10 @@ public final class Coordinator {
   }
 
   private void closeIfDue(long now) {
+    if (state.sums.publishComplete(held -> admission.judge(held, now), now)) {
+      // A site may have restarted after it had answered that sum.
+      keys.renewIfAsked(now, note -> abandon(note, now));
+    }
     if (state.rounds.phase() == Phase.OPEN
         && (state.isRoundDue(policy) || state.isRoundLost(policy))) {
       close(now);

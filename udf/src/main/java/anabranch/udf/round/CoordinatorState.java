@@ -74,6 +74,7 @@ public final class CoordinatorState {
   final RoundBackoff backoff;
   final RoundGrids grids;
   final LowRankLayouts layouts;
+  final StreamedSums sums;
   final RoundFeatures features;
 
   private final RunIdentity run;
@@ -99,6 +100,7 @@ public final class CoordinatorState {
     backoff = sections.add(new RoundBackoff(rounds, model, control));
     grids = sections.add(new RoundGrids());
     layouts = sections.add(new LowRankLayouts(manifest));
+    sums = sections.add(new StreamedSums(manifest, this));
     run = sections.add(new RunIdentity());
     sections.add(StateSection.of("stages", out -> stages.write(out), this::readStages));
     features =

@@ -54,4 +54,13 @@ final class MovementProbe {
     IntStream.range(0, sample.length).forEach(i -> values[i] = of[sample[i]]);
     return values;
   }
+
+  static double squaredChange(float[] values, float[] old) {
+    double total = 0;
+    for (int i = 0; i < values.length; i++) {
+      double change = (double) values[i] - old[i];
+      total += Double.isFinite(change) ? change * change : 0;
+    }
+    return total;
+  }
 }

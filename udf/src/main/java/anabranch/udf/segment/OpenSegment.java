@@ -355,7 +355,7 @@ final class OpenSegment {
       }
       return;
     }
-    unpublished |= !isUntouched(order.untrained(), segment);
+    unpublished |= !isUntouched(order.untrained(), segment) && order.streamedSum() == null;
     if (terms().reference() == Reference.WEIGHTS && residual.get() != null) {
       // Owed to a sequence of changes, which ends here.
       residual.set(null);
@@ -366,7 +366,7 @@ final class OpenSegment {
     }
     sums.set(Gathering.together(sums.get(), gathering == null ? null : gathering.sums));
     if (ExactSum.isSummed(manifest, segment)) {
-      openExactSum();
+      openExactSum(segment, order.streamedSum());
       return;
     }
     ServerStep.Mean wide = null;
@@ -403,15 +403,19 @@ final class OpenSegment {
   }
 
   /** After a spoiled sum the digest stays, so the sites send their values again. */
-  private void openExactSum() {
+  private void openExactSum(Segment segment, Integer streamed) {
     Optional<Bytes> sum =
-        weight > 0 && !lost ? ExactSum.open(sums.get()[0], model.get()) : Optional.empty();
-    if (sum.isPresent()) {
+        weight > 0 && !lost
+            ? ExactSumSegment.open(manifest, sums.get(), model.get())
+            : Optional.empty();
+    if (streamed != null) {
+      out.publishNow(publisher.streamedSum(segment, streamed, sum.orElse(null)));
+    } else if (sum.isPresent()) {
       store.exactSum.put(sum.get());
       published.set(published.get() == null ? model.get() : published.get());
       model.set(ExactSum.model(sum.get()));
     }
-    spoiled = sum.isEmpty();
+    spoiled = streamed == null && sum.isEmpty();
     forgetContributions();
   }
 
@@ -537,7 +541,7 @@ final class OpenSegment {
       out.publish(publisher.whole(segment, order.version(), values, order.timestamp()));
     }
     Movement movement = probe.measure(round.probe(), segment, before, next.values(), store.trace);
-    seal(order, values, squaredChange(next.values(), before), movement, grew);
+    seal(order, values, MovementProbe.squaredChange(next.values(), before), movement, grew);
   }
 
   /** What is published; what its encoding leaves out is kept. */
@@ -587,14 +591,5 @@ final class OpenSegment {
             hasMoved && Directions.isSaturated(directions),
             hasMoved && Directions.wasLimited(directions)));
     store.elected.put(null);
-  }
-
-  private static double squaredChange(float[] values, float[] old) {
-    double total = 0;
-    for (int i = 0; i < values.length; i++) {
-      double change = (double) values[i] - old[i];
-      total += Double.isFinite(change) ? change * change : 0;
-    }
-    return total;
   }
 }

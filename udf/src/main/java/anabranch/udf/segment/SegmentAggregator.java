@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.segment;
 
+import anabranch.protocol.Internal;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.udf.message.Order;
 import anabranch.udf.message.OutputRecord;
@@ -35,6 +36,12 @@ public final class SegmentAggregator {
 
     /** A record for the model, the deltas or the control topic. */
     void publish(OutputRecord publication);
+
+    /** A record that is readable at once, and may be written again after a restart. */
+    @Internal
+    default void publishNow(OutputRecord publication) {
+      publish(publication);
+    }
 
     /** The word that a version of a segment is out, which follows the version itself. */
     void seal(Sealed segment);

@@ -11,6 +11,7 @@ import anabranch.protocol.message.ModelSegment;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Segment;
 import anabranch.protocol.privacy.ExactSum;
+import anabranch.protocol.privacy.StreamedSum;
 import anabranch.udf.message.Order;
 import anabranch.udf.message.OutputRecord;
 import java.nio.charset.StandardCharsets;
@@ -80,12 +81,33 @@ final class SegmentPublisher {
 
   /** Its key is its digest, so compaction never removes it. */
   OutputRecord exactSum(Segment segment, Order.Publish order, Bytes sum) {
+    return sum(
+        ExactSum.KEY + ExactSum.digest(sum).toHex(),
+        segment,
+        order.version(),
+        sum,
+        order.timestamp());
+  }
+
+  /**
+   * It belongs to no version, and gets its time when it is written.
+   *
+   * @param sum null if it cannot be opened
+   */
+  OutputRecord streamedSum(Segment segment, int number, Bytes sum) {
+    return sum == null
+        ? sum(StreamedSum.UNOPENED_KEY + number, segment, 0, Bytes.EMPTY, 0)
+        : sum(ExactSum.KEY + ExactSum.digest(sum).toHex(), segment, 0, sum, 0);
+  }
+
+  private static OutputRecord sum(
+      String key, Segment segment, long version, Bytes sum, long timestamp) {
     return new OutputRecord(
         Topic.AVERAGE,
         0,
-        (ExactSum.KEY + ExactSum.digest(sum).toHex()).getBytes(StandardCharsets.UTF_8),
-        Records.encode(new ModelSegment(segment.block(), segment.index(), order.version(), sum)),
-        order.timestamp());
+        key.getBytes(StandardCharsets.UTF_8),
+        Records.encode(new ModelSegment(segment.block(), segment.index(), version, sum)),
+        timestamp);
   }
 
   private OutputRecord aside(

@@ -41,6 +41,9 @@ public final class DeadlineExtension implements RoundFeature, StateSection {
 
   private int awaitedQuorum;
 
+  /** How long the open round's earlier streamed sums have taken. Signs count from their end. */
+  private long sumsMillis;
+
   public DeadlineExtension(ClientRegistry registry) {
     this.registry = registry;
   }
@@ -54,6 +57,14 @@ public final class DeadlineExtension implements RoundFeature, StateSection {
   @Override
   public void onOpen(RoundView round) {
     begin(0);
+    sumsMillis = 0;
+  }
+
+  /** Gives the round's next streamed sum the whole deadline. */
+  @Internal
+  public void beginSum(OpenRound round, long now) {
+    begin(0);
+    sumsMillis = round.visibleAt() == 0 ? 0 : now - round.visibleAt();
   }
 
   private void begin(long plan) {
@@ -104,7 +115,7 @@ public final class DeadlineExtension implements RoundFeature, StateSection {
     if (signs.containsKey(clientId)) {
       byTime.remove(clientId);
     }
-    signs.put(clientId, now - round.visibleAt());
+    signs.put(clientId, now - round.visibleAt() - sumsMillis);
     byTime.add(clientId);
   }
 
@@ -112,12 +123,16 @@ public final class DeadlineExtension implements RoundFeature, StateSection {
   @Internal
   public void restart(OpenRound round, long now) {
     begin(round.plan().planId());
-    round.cohort().forEach(client -> signs.put(client, now - round.visibleAt()));
+    round.cohort().forEach(client -> signs.put(client, now - round.visibleAt() - sumsMillis));
     byTime.addAll(signs.keySet());
   }
 
   /** How long a round stays open after its plan became visible, as far as is known now. */
   public long durationMillis(OpenRound round) {
+    return sumsMillis + currentMillis(round);
+  }
+
+  private long currentMillis(OpenRound round) {
     long duration = round.plan().durationMillis();
     if (round.completed() < awaitedQuorum && !round.plan().evaluates()) {
       return Math.max(duration, PlanExtras.maxDeadlineMillis(round.plan()));
@@ -171,6 +186,7 @@ public final class DeadlineExtension implements RoundFeature, StateSection {
   public void write(DataOutput out) throws IOException {
     out.writeLong(planId);
     StoredValues.writeCounts(signs, out);
+    out.writeLong(sumsMillis);
   }
 
   @Override
@@ -178,5 +194,6 @@ public final class DeadlineExtension implements RoundFeature, StateSection {
     planId = in.readLong();
     signs.putAll(StoredValues.readCounts(in));
     byTime.addAll(signs.keySet());
+    sumsMillis = in.available() > 0 ? in.readLong() : 0;
   }
 }

@@ -225,6 +225,14 @@ public final class OpenRound implements RoundView {
     }
   }
 
+  /** Forgets the updates of a streamed sum. */
+  @Internal
+  public void awaitNextSum(ClientRegistry registry) {
+    submissions.clear();
+    completed = 0;
+    reckonWithAll(registry);
+  }
+
   /** Answers without which it fails: of an evaluation, which changes nothing, most will do. */
   public int quorum(int configured) {
     return plan.evaluates() ? Math.min(configured, cohort.size() / 2 + 1) : configured;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.round.update;
 
+import anabranch.protocol.Internal;
 import anabranch.protocol.message.MissingRecord;
 import anabranch.protocol.message.TensorList;
 import anabranch.protocol.message.Ticket;
@@ -87,6 +88,12 @@ public final class Submission {
   /** Of a masked update; else null. */
   public Ticket ticket() {
     return ticket;
+  }
+
+  /** Counts the site's streamed sums, which have no report of their own. */
+  @Internal
+  public void addStreamedBytes(long bytes) {
+    payloadBytes += bytes;
   }
 
   public void add(RecordHeader.Update update) {
