@@ -321,9 +321,8 @@ def test_wide_buffers_and_words_of_other_lengths_are_masked_again(sites_of):
 
 def write_sum(site, announcement):
     site.client._writer.admit(announcement, SUMS)
-    site.client._writer.write_sum(
-        announcement, SUMS, [exact_sums.Part(np.array([10**20 + site.table, -5], object), 80)], {}
-    )
+    parts = [exact_sums.Part(np.array([10**20 + site.table, -5], object), 80)]
+    site.client._writer.write_sum(announcement, SUMS, exact_sums.residues(parts), {})
 
 
 def test_an_exact_sum_is_masked_again(sites_of):

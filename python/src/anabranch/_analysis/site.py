@@ -18,9 +18,10 @@ from anabranch._base.presence import exists
 from anabranch._base.shareable import RefusalError, ShareableError
 from anabranch._base.vectors import Sliced
 from anabranch._site.sent_log import SentLog
-from anabranch._totals.exchange import IS_LAST, client_for, of_totals, settings_for
+from anabranch._totals.exchange import IS_LAST, NEEDS_ALL, client_for, of_totals, settings_for
 from anabranch._totals.sum_log import FILE as SUMS
-from anabranch._totals.sums_client import Sums, has_sums
+from anabranch._totals.sum_reader import Sums
+from anabranch._totals.sums_client import has_sums
 from anabranch._transport.console import Console
 from anabranch._wire.records import Fields
 from anabranch.errors import AnabranchError, SitOut
@@ -29,7 +30,6 @@ from anabranch.privacy.exact_sums import WHOLE_COHORT, Part
 from anabranch.privacy.floor import PrivacyFloor
 
 FILE = "analysis.json"
-NEEDS_ALL = "round.quorum", "cohort.min-available", "round.wait-for-quorum"
 
 
 def settings_of_analysis(given: Mapping[str, object]) -> dict[str, str]:
@@ -101,7 +101,10 @@ class AnalysisSite:
         if request is None:
             raise SitOut("the analysis is complete")
         SentLog(self._folder)("sums", round=plan["round"], about=request.about)
-        return request.parts, {IS_LAST: float(not is_roll_call and self._replay.outcome is not None)}
+        return request.parts, {IS_LAST: float(self.is_last(sums))}
+
+    def is_last(self, sums: Sums) -> bool:
+        return len(sums) >= self._first and self._replay.outcome is not None
 
     def _require_cohort(self, plan: Fields) -> None:
         """The difference of two sums over different sites would be that of the missing ones."""

@@ -24,7 +24,7 @@ from anabranch.codec import UpdateEncoder, _shared_low_rank, frozen
 from anabranch.codec.innovation import Novelty, is_asked
 from anabranch.codec.update import has_common_positions
 from anabranch.privacy import _pair_masks, _shortening, _stored_masks
-from anabranch.privacy.exact_sums import DIGITS_TENSOR, TENSOR, Part
+from anabranch.privacy.exact_sums import DIGITS_TENSOR, TENSOR, Runs
 from anabranch.privacy.floor import kind_of
 from anabranch.privacy.protector import Protector
 from anabranch.privacy.update import ProtectedUpdate
@@ -121,19 +121,32 @@ class UpdateWriter:
         self._keep(announcement, head, metrics, self._protected(announcement, head), [record], {},
                    evaluates=evaluates)
 
-    def write_sum(self, announcement: Fields, manifest: Fields, parts: list[Part], metrics: dict[str, float]
-                  ) -> None:
-        """Writes the site's integers for an exact sum."""
+    def write_sum(self, announcement: Fields, manifest: Fields, runs: Runs, metrics: dict[str, float],
+                  header: bytes = b"") -> None:
+        """Writes the site's integers for an exact sum that closes its round."""
+        head, protected, record = self._sum(announcement, manifest, runs, metrics, header,
+                                            self.pairs.seeds(announcement))
+        self._keep(announcement, head, head["metrics"], protected, [record], {})
+
+    def streamed_sum(self, announcement: Fields, manifest: Fields, runs: Runs, header: bytes) -> bytes:
+        """Returns the record for any other sum. It has no receipt, so it does not become pending."""
+        _, protected, record = self._sum(announcement, manifest, runs, {}, header,
+                                         self.pairs.seeds(announcement, header))
+        self.pairs.spend(announcement, header)
+        return protected.sealed(record)
+
+    def _sum(self, announcement: Fields, manifest: Fields, runs: Runs, metrics: dict[str, float],
+             header: bytes, seeds: _pair_masks.Seeds) -> tuple[Fields, ProtectedUpdate, bytes]:
         plan = announcement["plan"]
         encoder, metrics = UpdateEncoder(self._me, plan, manifest), self._protector.release(plan, 1, metrics)
         segment, = encoder.segments
-        head = self._head(plan, 1, metrics, values=sum(len(part.values) for part in parts))
+        head = self._head(plan, 1, metrics, values=len(runs[0]) - 1)
         self._note_cohort(announcement, manifest)
-        protected = self._protected(announcement, head)
+        protected = ProtectedUpdate(announcement, head, self._topics, self._signer, seeds)
         zeros = {segment["block"]: np.zeros(segment["length"], np.float32)}
-        coded = encoder.encode_one(segment, zeros, zeros, {})[0] | protected.of_sum(parts, segment)
-        record = self._topics.records.encode("ClientUpdate", dict(head, part=0, parts=1, segments=[coded]))
-        self._keep(announcement, head, metrics, protected, [record], {})
+        coded = encoder.encode_one(segment, zeros, zeros, {})[0] | protected.of_sum(runs, segment, header)
+        return head, protected, self._topics.records.encode(
+            "ClientUpdate", dict(head, part=0, parts=1, segments=[coded]))
 
     def write(self, announcement: Fields, plan: Fields, encoder: UpdateEncoder, trained: Trained,
               received: Mapping[int, Sliced], run: MethodRun | None, tensors: Collection[str] | None

@@ -54,6 +54,7 @@ class Uplink:
         self._sending: str | None = None  # file of the update whose records these are
         self._under_way: dict[int, Sent] = {}  # by part
         self._reporting: Sent | None = None
+        self._streaming: tuple[bytes, Sent] | None = None
         self._unanswered: list[Sent] = []
         self._heard = 0.0  # when the last answer came, or the wait for one began
         self._part_at = 0.0  # when the last part was acknowledged
@@ -125,7 +126,7 @@ class Uplink:
             self._producer.purge()
         self._producer = self._cluster.producer(**PIPELINED, **replacement_settings(self._replaced))
         self._under_way, self._unanswered, self._checking_in, self._reporting = {}, [], None, None
-        self._window = 1
+        self._window, self._streaming = 1, None
 
     def check_in(self, check_in: Fields) -> None:
         """Returns when the cluster has the check-in. After Away, calling again waits on."""
@@ -178,6 +179,20 @@ class Uplink:
             self._cluster.require_access()
             if time.monotonic() > end:
                 raise self._cluster.away()
+
+    def stream(self, record: bytes) -> None:
+        """Sends an update of one record without waiting. Call it again until the record has had its effect."""
+        with self._lock:
+            if not self._streaming or self._streaming[0] is not record:
+                self._streaming = record, self._hand_over("updates", record)
+            sent = self._streaming[1]
+            self._poll(0)
+            self._cluster.require_access()
+            if sent.error:
+                self._streaming = None
+                raise self._cluster.problem(sent.error, f"{self._federation}.updates")
+            if not sent.answered:
+                self._require_progress()
 
     def deliver(self, state: State) -> bool:
         """Sends what the cluster has not of the pending update; returns within a second.

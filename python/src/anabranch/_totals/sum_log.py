@@ -4,7 +4,6 @@
 from __future__ import annotations
 
 import hashlib
-import os
 import pathlib
 from collections.abc import Iterator
 from typing import NamedTuple
@@ -12,7 +11,7 @@ from typing import NamedTuple
 import numpy as np
 
 from anabranch._base import held_files
-from anabranch._base._durable import append, replacing, writing_to
+from anabranch._base._durable import replacing, write_at
 from anabranch._base.formats import require_format
 from anabranch._base.presence import exists
 from anabranch._base.vectors import Vector
@@ -65,14 +64,12 @@ class SumLog:
         self.entries[digest_of(record)] = _Entry(record[:DIGEST_BYTES], self._end, len(record))
         self._end += len(record) + DIGEST_BYTES
 
-    def add(self, record: bytes) -> None:
-        """The record is on the disk when this returns."""
+    def add(self, record: bytes, durable: bool = True) -> None:
+        """durable: whether this record and the earlier ones must be on the disk when it returns"""
         if not exists(self.file):
             with replacing(self.file) as stream:
                 stream.write(HEADER)
-        with writing_to(self.file.parent):
-            os.truncate(self.file, self._end)  # a crash may have left a part of a record
-        append(self.file, record + digest_of(record))
+        write_at(self.file, self._end, record + digest_of(record), durable=durable)
         self._note(record)
 
     def __getitem__(self, digest: bytes) -> Runs:

@@ -54,9 +54,11 @@ class PairMasks:
         self._site, self._federation, self._records = site, federation, records
         self._signer, self._confirmed = signer, confirmed
         self._blocked_plan = 0
-        self._new_key()
+        self._bound: tuple[Fields | None, bytes] = None, b""
+        self.renew()
 
-    def _new_key(self) -> None:
+    def renew(self) -> None:
+        """Replaces the key, so that a plan whose masks are partly used is reopened."""
         self._key, self._used = ExchangeKey(), set[bytes]()
         self._secrets: dict[tuple[str, bytes, bytes], bytes] = {}
         self._signature = self._signer.header(
@@ -73,8 +75,8 @@ class PairMasks:
         """Whether the site has to wait for a plan with a newer key, for which `offer` then asks."""
         if not is_asked(announcement["plan"]) or announcement.get("maskKeys") is None:
             return False
-        if masks.context(announcement, self._records) in self._used:
-            self._new_key()
+        if self._context(announcement) in self._used:
+            self.renew()
         if any((each["clientId"], each["maskKey"]) == (self._site, self._key.public)
                for each in announcement["maskKeys"]):
             return False
@@ -116,11 +118,14 @@ class PairMasks:
         except ValueError:
             raise SitOut(f"the mask key of {site} is not a valid public key") from None
 
-    def seeds(self, announcement: Fields) -> Seeds:
-        """Returns the seeds for a plan. Call `spend` before anything that they mask is stored or sent."""
+    def seeds(self, announcement: Fields, streamed: bytes = b"") -> Seeds:
+        """Returns the seeds for a plan. Call `spend` before anything that they mask is stored or sent.
+
+        streamed: the header of a sum that does not close its round, which has masks of its own
+        """
         if not is_asked(announcement["plan"]):
             return NO_SEEDS
-        context = masks.context(announcement, self._records)
+        context = self._context(announcement, streamed)
         if context in self._used:
             raise AnabranchError("this site has already masked an update for the plan")
         pairs = self._agree(announcement)
@@ -134,5 +139,10 @@ class PairMasks:
             each.append(seed if first == self._site else masks._Subtracted(seed))
         return Seeds(each, keys)
 
-    def spend(self, announcement: Fields) -> None:
-        self._used.add(masks.context(announcement, self._records))
+    def spend(self, announcement: Fields, streamed: bytes = b"") -> None:
+        self._used.add(self._context(announcement, streamed))
+
+    def _context(self, announcement: Fields, streamed: bytes = b"") -> bytes:
+        if self._bound[0] is not announcement:
+            self._bound = announcement, masks.context(announcement, self._records)
+        return hashlib.sha256(self._bound[1] + streamed).digest() if streamed else self._bound[1]

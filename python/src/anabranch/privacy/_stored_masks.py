@@ -58,8 +58,9 @@ def _with_masks(values: bytes, index: int, plan: Fields, manifest: Fields, seeds
                 plan_id: int) -> bytes:
     segment, low_rank = manifest["segments"][index], Terms.of(plan)
     if [tensor["name"] for tensor in manifest["blocks"][segment["block"]]["tensors"]] == [exact_sums.TENSOR]:
-        return exact_sums.payload([run.astype("<i8") for run in exact_sums.runs_of(values)], seeds, plan_id,
-                                  index)
+        start = exact_sums.HEADER_BYTES if exact_sums.is_streamed(manifest) else 0
+        return values[:start] + exact_sums.payload(
+            [run.astype("<i8") for run in exact_sums.runs_of(values[start:])], seeds, plan_id, index)
     if is_wide(plan, segment):
         bits, runs = WORD_BITS, MaskedBuffers(plan, manifest, segment)._words()
     else:

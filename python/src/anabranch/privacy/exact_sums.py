@@ -11,6 +11,7 @@ import numpy as np
 
 from anabranch._base.vectors import Array
 from anabranch._wire.features import PREFIX
+from anabranch._wire.records import Fields
 from anabranch.errors import AnabranchError
 from anabranch.privacy import masks
 
@@ -18,7 +19,10 @@ TENSOR = "anabranch.sums"
 DIGITS_TENSOR = "anabranch.totals"  # of a run whose totals do not fit exact sums
 FEATURE = "exact-sums"  # in a site's report
 WHOLE_COHORT = PREFIX + "whole-cohort"
+STREAMED_FEATURE = "streamed-sums"  # in a site's report
+STREAMED = PREFIX + STREAMED_FEATURE  # in the manifest's settings
 DIGEST_BYTES = 32
+HEADER_BYTES = 4 * (2 + DIGEST_BYTES)  # of a payload in a run with streamed sums
 WORD_BITS = 31
 MAX_RUNS = 24
 MAX_WORDS = 220_000 - MAX_RUNS  # of one sum, without the word that ends each run
@@ -74,6 +78,15 @@ def _combined(runs: Runs) -> Array:
         total = total + modulus * ((residue - total) % prime * pow(modulus, -1, prime) % prime)
         modulus *= prime
     return np.where(total > modulus // 2, total - modulus, total)
+
+
+def is_streamed(manifest: Fields) -> bool:
+    return STREAMED in manifest.get("settings", {})
+
+
+def header(number: int, closes: bool, previous: bytes) -> bytes:
+    """number: of the sums so far. closes: whether this one ends its round. previous: the last one's digest"""
+    return np.array([number, closes, *previous], "<i4").tobytes()
 
 
 def payload(runs: Runs, seeds: Sequence[bytes], plan_id: int, segment: int) -> bytes:

@@ -145,10 +145,10 @@ class ProtectedUpdate:
         words = masks.masked(words, seeds, bits, self._plan["planId"], segment["index"])
         return {"values": pack(words, bits)}
 
-    def of_sum(self, parts: list[exact_sums.Part], segment: Fields) -> Fields:
+    def of_sum(self, runs: exact_sums.Runs, segment: Fields, header: bytes = b"") -> Fields:
         """The fields of a segment with a site's integers for an exact sum."""
         seeds = self._seeds if self._kind == "masked" else ()
-        values = exact_sums.payload(exact_sums.residues(parts), seeds, self._plan["planId"], segment["index"])
+        values = header + exact_sums.payload(runs, seeds, self._plan["planId"], segment["index"])
         return {"valueCode": (HIDDEN, {}), "values": values}
 
     def _noised(self, x: Doubles) -> Doubles:
