@@ -136,4 +136,4 @@ def _outcome(asked: Analysis, sites: Mapping[str, RehearsedSite], rows: Mapping[
             raise RefusalError(f"{name}: {refusal.cause}", refusal.remedy) from None
 
     prepared = at_each(sites, prepare)
-    return run_sites(list(sites), settings_of_analysis(protection_settings(masked)), take_part)
+    return run_sites(list(sites), settings_of_analysis(protection_settings(masked)), take_part, streams=True)

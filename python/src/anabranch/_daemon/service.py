@@ -37,6 +37,7 @@ from anabranch.errors import AnabranchError, Away
 from anabranch.invitation import Invitation
 from anabranch.privacy._pair_masks import FEATURE as MASKS_FEATURE
 from anabranch.privacy.exact_sums import FEATURE as SUMS_FEATURE
+from anabranch.privacy.exact_sums import STREAMED_FEATURE
 
 POLL_SECONDS = 0.1
 CHECK_SECONDS = 1  # between two looks at the site's settings, decisions and installed packages
@@ -72,7 +73,7 @@ class _Loop:
         self._settings, self._folder, self._mailbox, self._supervisor = settings, folder, mailbox, supervisor
         self._backoff, self._provenance = Backoff(), provenance
         features = [LAYOUT_FEATURE, _shared_low_rank.NAME, _shared_low_rank.LAYOUT_FEATURE, SUMS_FEATURE,
-                    _shared_low_rank.GRID_NAME, MASKS_FEATURE, *ANALYSES_FEATURES]
+                    _shared_low_rank.GRID_NAME, MASKS_FEATURE, STREAMED_FEATURE, *ANALYSES_FEATURES]
         self._identity = {"key": own_key, "features": features,
                           "release": installed_version(),
                           "heartbeatSeconds": HEARTBEAT_SECONDS}

@@ -11,6 +11,7 @@ from anabranch._runs.manager import Manager
 from anabranch._runs.remote import Remote
 from anabranch.errors import AnabranchError
 from anabranch.privacy.exact_sums import FEATURE as SUMS
+from anabranch.privacy.exact_sums import STREAMED_FEATURE
 
 FIRST_REPORT_SECONDS = 10
 SERVER = "the server"
@@ -52,6 +53,11 @@ class Features(NamedTuple):
     def has_sums(self) -> bool:
         """Whether all are known to support exact sums."""
         return all(SUMS in (own or ()) for own in (self.sites | self.others).values())
+
+    @property
+    def can_stream(self) -> bool:
+        """Whether all are known to support streamed sums. No unmasking server does."""
+        return all(STREAMED_FEATURE in (own or ()) for own in (self.sites | self.others).values())
 
     def require_sums(self, what: str) -> None:
         if older := Features(self.sites | self.others, {}).without(SUMS):

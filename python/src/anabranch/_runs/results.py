@@ -62,6 +62,7 @@ def _of_totals(run: Run, task: str) -> Document:
         raise AnabranchError(f"run {run.id} was ended before its totals were complete: submit it again")
     if query:
         cohorts = [report["cohort"]["clientIds"] for report in reports]
+        cohorts += cohorts[-1:] * (len(totals) - len(cohorts))  # streamed sums share a round and its sites
         result = {**summarize(query, totals, cohorts), "sites": sorted(rounds[0])}
         if asked.get("layout") == 1:
             result["notes"].append(f"run {run.id} had a site or server of release 0.3, so {OLD_LAYOUT}")

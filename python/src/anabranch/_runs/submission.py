@@ -36,7 +36,7 @@ from anabranch._runs.upload import Upload
 from anabranch._runs.weights import load_weights
 from anabranch._totals import layout_sums, outcomes
 from anabranch._totals.digits import MAX_SITES
-from anabranch._totals.exchange import publish_totals, settings_for
+from anabranch._totals.exchange import can_stream, publish_totals, settings_for
 from anabranch._totals.query import LAYOUT_FEATURE, Query
 from anabranch._totals.statistics import layout_of
 from anabranch._totals.summary import OLD_LAYOUT
@@ -132,9 +132,11 @@ class Submission:
                           stacklevel=3)
             query = dataclasses.replace(query, layout=1)
         layout = layout_of(query)
-        with self._created("statistics", query.dataset, settings_for(layout, settings),
+        streams = features.can_stream and can_stream(layout, settings)
+        with self._created("statistics", query.dataset, settings_for(layout, settings, streams),
                            dataclasses.asdict(query)) as (run, where):
-            publish_totals(None if features.has_sums and layout_sums.fits(layout) else layout, where)
+            publish_totals(None if features.has_sums and layout_sums.fits(layout) else layout, where,
+                           streams=streams)
         return run.id
 
     def _features(self, task: str, settings: Mapping[str, str], waits: bool = True) -> Features:
@@ -151,7 +153,7 @@ class Submission:
                 kinds.start(analysis, Rows.empty(analysis), NO_LIMITS, analyze)
         with self._created("analysis", app.name if app else analysis.permission, own, analysis.run_input(),
                            app) as (run, where):
-            publish_totals(None, where)
+            publish_totals(None, where, streams=features.can_stream)
         return run.id
 
     def evaluation_of_fit(self, model: FittedModel, label: str, dataset: str, settings: Mapping[str, object]
@@ -165,14 +167,19 @@ class Submission:
         if model.analysis.version > 1 and (older := features.without(versions.FEATURE)):
             raise AnabranchError(f"release 0.4 runs at {', '.join(older)}, and codes the products of run "
                                  f"{label} differently: upgrade there, or choose other sites")
+        streams = features.can_stream and can_stream(outcomes.LAYOUT, settings)
+        own = settings_for(outcomes.LAYOUT, settings, streams)
         with self._created("evaluation", model.analysis.kind, own, given, origin=label) as (run, where):
-            publish_totals(None, where)
+            publish_totals(None, where, streams=streams)
         return run.id
 
     def evaluation(self, app: App, weights: Weights, settings: Mapping[str, object]) -> int:
         own = {key: value for key, value in app.settings.items() if key.startswith(EXTRA) or key == "seed"}
         own |= settings_for(outcomes.LAYOUT, settings)
-        in_digits = None if self._features("evaluation", own, waits=False).has_sums else outcomes.LAYOUT
+        features = self._features("evaluation", own, waits=False)
+        in_digits = None if features.has_sums else outcomes.LAYOUT
+        streams = features.can_stream and can_stream(outcomes.LAYOUT, settings)
+        own |= settings_for(outcomes.LAYOUT, settings, streams)
         created = self._created("evaluation", app.name, own, app.statistics, app, weights.label)
         with created as (run, where), _code(app, run) as code:
             model, options = code.make_model(), code.publish_options()
@@ -180,7 +187,7 @@ class Submission:
                 raise AnabranchError("this app keeps tensors at each site (local), so its shared weights "
                                      "alone are no model. Set evaluation.every in the training run instead")
             load_weights(model, weights.file, weights.label, (), whole=True)
-            publish_totals(in_digits, where, model, options.get("base", "kafka"))
+            publish_totals(in_digits, where, model, options.get("base", "kafka"), streams)
         return run.id
 
     @contextlib.contextmanager

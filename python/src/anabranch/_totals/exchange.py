@@ -20,7 +20,8 @@ from anabranch._site.state import State
 from anabranch._site.trainer import Trained
 from anabranch._totals import digits, layout_sums
 from anabranch._totals.digits import Layout, Totals
-from anabranch._totals.sums_client import Sums, SumsClient, has_sums
+from anabranch._totals.sum_reader import Sums
+from anabranch._totals.sums_client import SumsClient, has_sums
 from anabranch._transport.console import Console
 from anabranch._transport.topics import Topics
 from anabranch._wire.records import Fields
@@ -28,7 +29,7 @@ from anabranch.errors import AnabranchError, SitOut
 from anabranch.invitation import Invitation
 from anabranch.privacy import exact_sums
 from anabranch.privacy.floor import PrivacyFloor
-from anabranch.publish import _publish, _Recorder, _write_vectors, describe, first_version
+from anabranch.publish import _Recorder, _write_vectors, describe, first_version, write
 
 TENSOR = exact_sums.DIGITS_TENSOR
 IS_LAST = "anabranch.last-round"  # a metric that ends the run
@@ -36,20 +37,31 @@ IS_LAST = "anabranch.last-round"  # a metric that ends the run
 ALLOWED = ("protection.kind", "protection.scheme", "protection.opening-deadline", "round.deadline",
            "round.max-deadline", "round.quorum", "round.wait-for-quorum", "cohort.min-available",
            "kafka.keep-updates")
+NEEDS_ALL = "round.quorum", "cohort.min-available", "round.wait-for-quorum"
 
 
-def settings_for(layout: Layout | None, given: Mapping[str, object]) -> dict[str, str]:
-    """layout: None if only the sites know when the run ends"""
+def can_stream(layout: Layout | None, settings: Mapping[str, object]) -> bool:
+    """Whether every sum of a run without unmasking servers has the same sites.
+
+    layout: None for an analysis. Other runs can continue without a site, unless they have masks
+    """
+    return not settings.keys() & NEEDS_ALL and (
+        layout is None or settings.get("protection.kind") == "masked" and layout_sums.fits(layout))
+
+
+def settings_for(layout: Layout | None, given: Mapping[str, object], streams: bool = False) -> dict[str, str]:
+    """layout: None if only the sites know when the run ends. streams: whether its sums share one round"""
     for key in given:
         if key not in ALLOWED:
             raise AnabranchError(f"{key} cannot be set for exact totals. These can: {', '.join(ALLOWED)}")
     early_end = {"stop.metric": IS_LAST, "stop.target": "1"} if layout is None or layout.is_last else {}
     return {**{key: str(value).lower() for key, value in given.items()}, **digits.SETTINGS, **early_end,
-            "round.limit": str(len(layout or ())), "schedule.blocks": "sequential"}
+            "round.limit": str(1 if layout and streams else len(layout or ())),
+            "schedule.blocks": "sequential"}
 
 
 def publish_totals(in_digits: Layout | None, where: Invitation | _Recorder, module: Any = None,
-                   base: str = "kafka") -> None:
+                   base: str = "kafka", streams: bool = False) -> None:
     """Publishes empty totals.
 
     in_digits: the layout if the run cannot use exact sums
@@ -57,11 +69,13 @@ def publish_totals(in_digits: Layout | None, where: Invitation | _Recorder, modu
     """
     name, size = (TENSOR, in_digits.size) if in_digits else (exact_sums.TENSOR, exact_sums.DIGEST_BYTES)
     zeros = np.zeros(size, np.float32)
-    if module is None:
-        _publish(model_of({name: zeros}), where)
-        return
-    model = model_of(module)
+    model = model_of({name: zeros} if module is None else module)
     manifest = describe(model, base=base)
+    if streams:
+        manifest["settings"][exact_sums.STREAMED] = "1"
+    if module is None:
+        write(model, manifest, where)
+        return
     vectors, block = first_version(model, manifest, where.federation), len(manifest["blocks"])
     tensor = {"name": name, "shape": [size], "role": "PARAMETER", "offset": 0, "dtype": "F32", "aliases": []}
     manifest["blocks"].append({"index": block, "name": name, "tensors": [tensor]})
@@ -116,6 +130,10 @@ class TotalsTrainer:
         values = self._values(plan, earlier, received)
         parts = layout_sums.encode(self._layout, len(earlier), values, *self._place(plan))
         return parts, self.metrics(earlier)
+
+    def is_last(self, sums: Sums) -> bool:
+        earlier = layout_sums.decode(self._layout, (sums[index] for index in range(len(sums))))
+        return self._layout.is_complete([*earlier, {}])
 
     def _place(self, plan: Fields) -> tuple[int, int]:
         return plan["cohort"].index(self._site), len(plan["cohort"])

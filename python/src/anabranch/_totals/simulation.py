@@ -15,12 +15,13 @@ from anabranch._base.shareable import RefusalError
 from anabranch._server.jvm import Jvm
 from anabranch._totals import layout_sums
 from anabranch._totals.digits import Layout, Totals
-from anabranch._totals.exchange import contribute, publish_totals, settings_for
+from anabranch._totals.exchange import can_stream, contribute, publish_totals, settings_for
 from anabranch._totals.query import Query
 from anabranch._totals.statistics import layout_of
 from anabranch._transport.console import Console
 from anabranch.errors import AnabranchError
 from anabranch.invitation import Invitation
+from anabranch.privacy._schemes import BETWEEN_SITES, KEY
 from anabranch.privacy.floor import PrivacyFloor
 from anabranch.simulate import NAME
 
@@ -50,13 +51,19 @@ def sum_over(sites: Mapping[str, Any], query: Query, settings: Mapping[str, obje
                   ) -> list[Totals]:
         return contribute(where, folder, layout, sites[str(where.client)], floor, console)
 
-    return run_sites(list(sites), settings_for(layout, settings), take_part,
+    streams = can_stream(layout, settings) and not has_openers(settings)
+    return run_sites(list(sites), settings_for(layout, settings, streams), take_part, streams,
                      None if layout_sums.fits(layout) else layout)
+
+
+def has_openers(settings: Mapping[str, object]) -> bool:
+    """Those are a simulation's default for masks."""
+    return settings.get("protection.kind") == "masked" and settings.get(KEY) != BETWEEN_SITES
 
 
 def run_sites(names: Sequence[str], settings: Mapping[str, object],
               site: Callable[[Invitation, pathlib.Path, PrivacyFloor, Console], T],
-              in_digits: Layout | None = None) -> T:
+              streams: bool, in_digits: Layout | None = None) -> T:
     """Starts a job for totals and a thread for each site, and returns what one of them has returned."""
     ended = threading.Event()
     config = {"round.deadline": "30d", **settings, "federation": NAME, "cohort.size": len(names)}
@@ -72,7 +79,7 @@ def run_sites(names: Sequence[str], settings: Mapping[str, object],
             outcomes[name].set_exception(problem)
 
     with Jvm(config, sites=len(names), reuse=True) as jvm:
-        publish_totals(in_digits, Invitation(jvm.federation, [jvm.brokers]))
+        publish_totals(in_digits, Invitation(jvm.federation, [jvm.brokers]), streams=streams)
         jvm.submit()
         try:
             for name in names:

@@ -6,7 +6,7 @@ import contextlib
 import contextvars
 import pathlib
 import time
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, cast
 
 from anabranch._base._durable import without_syncing
@@ -26,7 +26,6 @@ if TYPE_CHECKING:
 
 IDLE_POLLS_PER_SECOND = 20  # of all sites together; announcements and receipts wake a site at once
 RECEIPT_SECONDS = 30  # for which a receipt may trail the announcement of the same transaction
-READ_AFTER_RESTART = "state.json", "run.json"  # a simulated site never restarts
 
 
 class Link(Topics):
@@ -116,6 +115,5 @@ class SimulatedState(State):
         super().__init__(folder, federation, client)
         self.close()
 
-    def _write(self, name: str, content: Iterable[bytes | memoryview], lasting: bool = True) -> None:
-        if name not in READ_AFTER_RESTART:
-            super()._write(name, content, lasting=False)
+    def _replace(self, name: str, document: Fields, durable: bool) -> None:
+        """These files are only read after a restart, and a simulated site has none."""

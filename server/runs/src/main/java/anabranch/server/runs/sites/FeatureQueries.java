@@ -4,6 +4,7 @@ package anabranch.server.runs.sites;
 import anabranch.protocol.Internal;
 import anabranch.protocol.lowrank.SharedLowRank;
 import anabranch.protocol.privacy.ExactSum;
+import anabranch.protocol.privacy.StreamedSum;
 import anabranch.server.runs.store.Problems;
 import java.io.IOException;
 import java.io.InterruptedIOException;
@@ -23,7 +24,12 @@ import java.util.function.Function;
 public final class FeatureQueries {
   /** The last two tell a submitter which analyses this release's Python package replays. */
   private static final List<String> OF_SERVER =
-      List.of(ExactSum.FEATURE, SharedLowRank.LAYOUT_FEATURE, "analyses-2", "analyses-3");
+      List.of(
+          ExactSum.FEATURE,
+          StreamedSum.FEATURE,
+          SharedLowRank.LAYOUT_FEATURE,
+          "analyses-2",
+          "analyses-3");
 
   /** One question. */
   public record Query(
