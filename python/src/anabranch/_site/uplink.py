@@ -181,7 +181,7 @@ class Uplink:
                 raise self._cluster.away()
 
     def stream(self, record: bytes) -> None:
-        """Sends an update of one record without waiting. Call it again until the record has had its effect."""
+        """Sends an update of one record without waiting. Call it again until it has had its effect."""
         with self._lock:
             if not self._streaming or self._streaming[0] is not record:
                 self._streaming = record, self._hand_over("updates", record)

@@ -50,6 +50,7 @@ class SumsClient(Client):
         self._sums = SumReader(self.topics, self.state.folder)
         self._last_answer = LastAnswer(self.state.folder)
         self._streamed: _Streamed | None = None
+        self._plan = 0, b""  # the id of the last one with streamed sums, and the digest that it began with
         self._versions: tuple[int, set[int]] = 0, set()  # those that were answered after so many sums
 
     def sums(self, announcement: Fields) -> Sums:
@@ -81,6 +82,10 @@ class SumsClient(Client):
         plan, end = announcement["plan"], time.monotonic() + STREAMING_SECONDS
         if WHOLE_COHORT not in plan["training"]["extra"] or (plan["protection"] or {}).get("openers"):
             raise SitOut("this run's sums need all of its sites, and no unmasking servers: submit it again")
+        start = announcement["blocks"][-1]["digest"]
+        if start == self._plan[1] and plan["planId"] != self._plan[0]:
+            self._sums.close()  # the round was reopened, perhaps because the brokers have lost sums
+        self._plan = plan["planId"], start
         while time.monotonic() < end:
             sums = self._sums.newest(announcement)
             # The job's other way of adding reports why it cannot open a sum.
