@@ -45,6 +45,8 @@ class StateJournal:
         """Restores what a power loss has taken, and deletes the journal."""
         if not exists(self._file):
             return
+        with writing_to(self._folder):
+            _sync(self._file)  # a killed process may have left its last entry unsynced
         entries = list(self._read())
         # Deleting the state is how a user starts afresh.
         for name, content in dict(entries).items() if exists(self._folder / DOCUMENTS[0]) else ():
