@@ -70,6 +70,8 @@ record DiagnosticTopics(
     both.add(rejected);
     committed.assign(both);
     seekToTail(committed, rejected);
+    // A partition without a position would wait behind the parked fetch of the others.
+    both.forEach(committed::position);
   }
 
   private static void seekToTail(KafkaConsumer<?, ?> consumer, TopicPartition partition) {
