@@ -101,7 +101,10 @@ class Machine:
         descriptor = os.open(self.disk, os.O_RDONLY)
         fcntl.ioctl(descriptor, SHUTDOWN, struct.pack("I", WITHOUT_FLUSH))
         os.close(descriptor)
-        subprocess.run(["umount", self.disk], check=True)
+        deadline = time.monotonic() + PATIENCE
+        while subprocess.run(["umount", self.disk], capture_output=True).returncode:
+            assert time.monotonic() < deadline, f"a process still uses {self.disk}"
+            time.sleep(0.1)  # a standing site's run ends a moment after the site
         self._mount()
 
     def close(self):

@@ -49,21 +49,21 @@ def serve_kafka(study):
     study.said("kafka", "not started")
 
 
-def start_kafka(study):
+def start_kafka(study, sites=SITES):
     """The broker of a `serve` without a job, with logins that an administrator has created."""
     serve_kafka(study)
     root = anabranch.Invitation.read(study.home("kafka") / "runs/other/operator.invite")
     admin = AdminClient({**root.kafka, "bootstrap.servers": root.brokers[0]})
     scram = ScramCredentialInfo(ScramMechanism.SCRAM_SHA_512, 4096)
     logins = [UserScramCredentialUpsertion(user, scram, f"secret-{user}".encode())
-              for user in ("operator", "job", "notary", "sa-9", *SITES)]
+              for user in ("operator", "job", "notary", "sa-9", *sites)]
     for done in admin.alter_user_scram_credentials(logins).values():
         done.result()
     (study.home("operator") / "admin.properties").write_text(f"sasl.jaas.config={jaas('operator')}")
     (study.home("operator") / "federation.yaml").write_text(json.dumps({
         "federation": "default", "auth": "signed", "checkpoint.dir": f"file:{study.home('checkpoints')}",
         "kafka": {"bootstrap-servers": f"localhost:{study.public}",
-                  "users": {"job": "User:job", "clients": [f"User:{each}" for each in ("notary", *SITES)]},
+                  "users": {"job": "User:job", "clients": [f"User:{each}" for each in ("notary", *sites)]},
                   "properties": {"security.protocol": "SASL_SSL", "sasl.mechanism": "SCRAM-SHA-512",
                                  "sasl.jaas.config": jaas("job"), "ssl.truststore.type": "PEM",
                                  "ssl.truststore.certificates": root.kafka["ssl.ca.pem"]}}}))
@@ -92,9 +92,9 @@ def start_flink(study, **more):
     study.until(slots)
 
 
-def start_manager(study, *more):
+def start_manager(study, *more, openers=("--openers=notary",)):
     study.start("operator", "run-manager", f"--flink=http://localhost:{study.web}", "--port=0",
-                "--admin-properties=admin.properties", "--openers=notary", "--job-key=job.key", *more)
+                "--admin-properties=admin.properties", *openers, "--job-key=job.key", *more)
     study.said("operator", "run submit")
 
 
