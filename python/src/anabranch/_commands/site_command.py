@@ -6,12 +6,10 @@ from __future__ import annotations
 import argparse
 import pathlib
 import re
-import signal
-import sys
 from collections.abc import Sequence
 
 from anabranch._apps.site_config import FILE, SiteConfig
-from anabranch._base import shell_words
+from anabranch._base import shell_words, stop_signals
 from anabranch._commands import site_runs
 from anabranch._commands.site_check import check
 from anabranch._commands.site_export import export
@@ -93,9 +91,7 @@ def site(program: str, arguments: Sequence[str]) -> None:
         check(config)
         return
     if given.action not in ACTIONS:
-        signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
-        if sys.platform == "win32":  # Ctrl-Break, which service wrappers send too
-            signal.signal(signal.SIGBREAK, lambda *_: sys.exit(0))
+        stop_signals.install()
         serve(pathlib.Path(given.action), config, given.key)
     folder = SiteFolder(config.state)
     option = "" if given.config == FILE else f" --config {shell_words.quote(given.config)}"

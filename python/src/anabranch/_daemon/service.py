@@ -13,7 +13,7 @@ from typing import NoReturn
 from anabranch._analysis.versions import FEATURES as ANALYSES_FEATURES
 from anabranch._apps import signatures
 from anabranch._apps.site_config import SiteConfig
-from anabranch._base import held_files
+from anabranch._base import held_files, stop_signals
 from anabranch._base.documents import Document
 from anabranch._base.file_lock import locked
 from anabranch._base.printable import printable
@@ -64,6 +64,7 @@ def serve(invite: pathlib.Path, config: SiteConfig, key: pathlib.Path | None) ->
         _say(f"{invitation.client} waits for runs of '{invitation.federation}'; its state is {folder.path}")
         own_key = signatures.signed(Signer(invitation.key), signatures.SITE_KEY, folder.public_key)
         provenance = stack.enter_context(contextlib.closing(ProvenanceWatch(folder, _say)))
+        stack.enter_context(stop_signals.restored())
         _Loop(ConfigWatch(config, _say), folder, mailbox, supervisor, own_key, status, provenance).run()
 
 
