@@ -7,6 +7,7 @@ import contextvars
 import math
 import os
 import statistics
+import warnings
 from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple
 
@@ -14,7 +15,7 @@ from anabranch._apps.folder import AppFolder
 from anabranch._apps.simulation import DEFAULTS, integer_setting, simulate_with
 from anabranch._base.documents import Document
 from anabranch._site.client import downloaded
-from anabranch.errors import AnabranchError
+from anabranch.errors import AnabranchError, AnabranchWarning
 from anabranch.join import Result
 
 COMPRESSING = ("encoding.", "downlink.", "protection.bits")  # the beginnings of keys
@@ -29,6 +30,7 @@ class Measured(NamedTuple):
     score: float
     uploaded: float
     downloaded: float
+    updates: int = 0  # that counted, at all sites
 
 
 class Pair(NamedTuple):
@@ -69,6 +71,10 @@ def compare_encoding(app: str | os.PathLike[str], sites: Sequence[str | os.PathL
         own = measure(encoded, seed)  # first, since its settings are the ones that may be refused
         pairs.append(Pair(seed, measure(dense | UNCOMPRESSED, seed), own))
         on_pair(pairs[-1])
+        if (counted := pairs[-1].dense.updates) != own.updates:
+            warnings.warn(f"with seed {seed}, {own.updates} updates counted with the encoding and {counted} "
+                          "without it, so the scores differ for that reason too: see the warnings above",
+                          AnabranchWarning, stacklevel=2)
     return pairs
 
 
@@ -86,4 +92,4 @@ def _measured(results: Mapping[str, Result], received: int) -> Measured:
                                  "be compared: check its test data, and that training does not diverge")
     sent = sum(each["bytes"] for result in results.values() for each in result.rounds)
     return Measured(scores[0].name, statistics.fmean(score.value for score in scores), sent / len(results),
-                    received)
+                    received, sum(result.counted for result in results.values()))

@@ -74,7 +74,7 @@ class BlockColumn(Sequence[str]):
         is_empty = lengths == 0
         if not (is_empty | (counts > 0) & (marks < 2) & (counts + marks + is_negative == lengths)).all():
             return None
-        whole = np.zeros(len(self), np.uint32 if width < 10 else np.int64)
+        whole: Array = np.zeros(len(self), np.uint32 if width < 10 else np.int64)
         factors = is_digit.view(np.uint8) * np.uint8(9) + np.uint8(1)
         for factor, digit in zip(factors, digits * is_digit.view(np.uint8), strict=True):
             whole *= factor
