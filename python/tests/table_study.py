@@ -19,8 +19,12 @@ def enroll(study, tables, *options):
     """options: of `invite`"""
     for site, rows in tables.items():
         study.invite(site, *options)
-        rows.to_csv(study.home(site) / "rows.csv", index=False)
-        study.start_site(site, permissions(rows.columns))
+        start_with_table(study, site, rows)
+
+
+def start_with_table(study, site, rows):
+    rows.to_csv(study.home(site) / "rows.csv", index=False)
+    study.start_site(site, permissions(rows.columns))
 
 
 def confirm_keys(study, sites):

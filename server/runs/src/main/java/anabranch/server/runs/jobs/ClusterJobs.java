@@ -148,6 +148,22 @@ public record ClusterJobs(
         : status;
   }
 
+  /** Flink ignores its own default for an uploaded jar, and takes 1. */
+  private Optional<Integer> defaultParallelism() {
+    try {
+      return flink
+          .get("/jobmanager/config")
+          .valueStream()
+          .filter(entry -> entry.path("key").asText().equals("parallelism.default"))
+          .map(entry -> entry.path("value").asInt(1))
+          .filter(value -> value > 0)
+          .findFirst();
+    } catch (IOException e) {
+      // A proxy may hide the cluster's settings. An outage also fails the upload.
+      return Optional.empty();
+    }
+  }
+
   private String submit(
       Owner run,
       Map<String, String> settings,
@@ -166,6 +182,7 @@ public record ClusterJobs(
     body.put(
         "jobId", unanswered.computeIfAbsent(run.uid(), uid -> new OwnJobs(flink, run).newId()));
     checkpoint.ifPresent(path -> body.put("savepointPath", path));
+    defaultParallelism().ifPresent(each -> body.put("parallelism", each));
     String uploaded;
     try (JobBundle bundle = JobBundle.of(jar, plugins)) {
       uploaded = flink.upload(bundle.path());
