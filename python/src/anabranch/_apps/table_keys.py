@@ -10,10 +10,11 @@ from collections.abc import Mapping
 from typing import Any
 
 from anabranch._apps.yaml_file import Entries
+from anabranch._totals.dates import ORDERS
 from anabranch.errors import AnabranchError
 
 MARKS = {".": ".", "point": ".", ",": ",", "comma": ","}
-KEYS = "encoding, decimal, missing, rename.COLUMN, columns.COLUMN.decimal and columns.COLUMN.missing"
+KEYS = "encoding, decimal, dates, missing, rename.COLUMN, columns.COLUMN.decimal and columns.COLUMN.missing"
 
 
 def read_tables(file: pathlib.Path, entries: Entries,
@@ -50,6 +51,10 @@ def _store(fields: dict[str, Any], key: str, value: str | list[str]) -> None:
         if not isinstance(value, str) or value.lower() not in MARKS:
             raise ValueError(f"is {value!r}, but must be point or comma")
         fields[key] = MARKS[value.lower()]
+    elif key == "dates":
+        if not isinstance(value, str) or value.lower() not in ORDERS:
+            raise ValueError(f"is {value!r}, but must be {' or '.join(ORDERS)}")
+        fields[key] = value.lower()
     elif key == "encoding":
         fields[key] = _encoding(value)
     elif key.startswith("rename."):

@@ -25,6 +25,7 @@ class TableFormat:
     """rename: the new name of a column, by its name in the file
 
     columns: `missing` and `decimal` of single columns
+    dates: whether the day or the month comes first in a date that ends with its year
     is_shared: whether the format is that of a folder, whose files may have different columns
     """
 
@@ -34,6 +35,7 @@ class TableFormat:
     rename: Mapping[str, str] = dataclasses.field(default_factory=dict)
     columns: Mapping[str, Mapping[str, Any]] = dataclasses.field(default_factory=dict)
     is_shared: bool = False
+    dates: str | None = None
 
 
 def declare(tables: Tables) -> None:

@@ -1,0 +1,71 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Turns the cells of a column into numbers of calendar days. A time of day is ignored."""
+
+from __future__ import annotations
+
+import datetime
+import math
+import re
+
+import numpy as np
+
+from anabranch._base.vectors import Array
+from anabranch._totals.cells import is_missing
+from anabranch._totals.decimal_marks import Sample
+from anabranch._totals.numeric_column import Reject
+from anabranch._totals.tables import Cells, Table, TableError
+
+ORDERS = DAY_FIRST, MONTH_FIRST = "day-first", "month-first"
+MONTHS = "jan feb mar apr may jun jul aug sep oct nov dec".split()
+YEARS = range(1850, 2300)  # beyond these, a date is a code such as 9999-12-31
+_TIME = r"(?:[T :]\s?\d\d?:\d\d(?::\d\d(?:[.,]\d+)?)?\s?(?:[AP]M)?\s?(?:Z|UTC|[-+]\d\d(?::?\d\d)?)?)?"
+_YEAR_FIRST, _COMPACT, _YEAR_LAST, _NAMED = (re.compile(each + _TIME, re.ASCII | re.IGNORECASE) for each in (
+    r"(\d{4})[-/.](\d\d?)[-/.](\d\d?)", r"(\d{4})(\d\d)(\d\d)(?:\.0)?", r"(\d\d?)([-/.]) ?(\d\d?)\2 ?(\d{4})",
+    rf"(\d\d?)[- ]?({'|'.join(MONTHS)})[- ]?(\d{{4}})"))
+
+
+def day_of(text: str, order: str | None = None) -> int:
+    """Raises a ValueError that says what to do."""
+    text = text.strip()
+    if found := _YEAR_FIRST.fullmatch(text) or _COMPACT.fullmatch(text):
+        year, month, day = found.groups()
+    elif found := _NAMED.fullmatch(text):
+        day, month, year = found[1], str(MONTHS.index(found[2].lower()) + 1), found[3]
+    elif found := _YEAR_LAST.fullmatch(text):
+        day, mark, month, year = found.groups()
+        if not order and mark != ".":
+            raise ValueError(f"has its day or its month first: state `dates: {DAY_FIRST}` or "
+                             f"`dates: {MONTH_FIRST}` for the table in site.yaml")
+        day, month = (month, day) if order == MONTH_FIRST else (day, month)
+    else:
+        raise ValueError("is not a date: save it as in 2024-12-31, with all four digits of the year")
+    try:
+        if int(year) not in YEARS:
+            raise ValueError(year)
+        return datetime.date(int(year), int(month), int(day)).toordinal()
+    except ValueError:
+        raise ValueError("is not a possible date: correct it, or state it as a missing code in site.yaml"
+                         ) from None
+
+
+class DateColumn:
+    """reject: receives each bad cell, which then counts as missing. Without it, a bad cell is an error"""
+
+    def __init__(self, table: Table, name: str, reject: Reject | None = None) -> None:
+        self._table, self._name, self._reject = table, name, reject
+
+    def read(self, cells: Cells, first_row: int) -> Array:
+        """Returns NaN for a missing value."""
+        texts = [cells[row] for row in range(len(cells))]
+        days: dict[str, float] = {}
+        for row, text in enumerate(texts, first_row):
+            if text not in days:
+                try:
+                    days[text] = math.nan if is_missing(text) or text == "NaT" else day_of(
+                        text, self._table.stated.dates)
+                except ValueError as fault:
+                    if not self._reject:
+                        raise TableError(f"the column {self._name!r} has a value that {fault}",
+                                         Sample(row, text).describe(self._table)) from None
+                    self._reject(row, text, str(fault))
+        return np.array([days.get(text, math.nan) for text in texts], float)
