@@ -14,11 +14,13 @@ MAX_NODES = 5_000  # after aliases are expanded
 Entries = dict[str, str | list[str]]
 
 
-def read_yaml(file: pathlib.Path, keep_empty: bool = False, named: str | None = None) -> Entries:
+def read_yaml(file: pathlib.Path, keep_empty: bool = False, named: str | None = None,
+              nested: dict[str, Any] | None = None) -> Entries:
     """Values stay text, because YAML would turn `no` into false and a hexadecimal key into a number.
 
     keep_empty: whether a key without a value gives an empty list, instead of being left out
     named: a section of named entries, in which `{}` is an empty value and no name may be repeated
+    nested: has top-level keys, and receives their values as dicts and lists, because names may contain dots
     """
     import yaml  # only runs need it
 
@@ -28,7 +30,7 @@ def read_yaml(file: pathlib.Path, keep_empty: bool = False, named: str | None = 
             raise AnabranchError(f"{file} is too large: the limit is {MAX_CHARACTERS:,} characters")
         root = yaml.compose(text, yaml.SafeLoader)
         is_empty = root is None or root.tag.endswith(":null")
-        entries = {} if is_empty else _Flattener(file, named).section(root, "")
+        entries = {} if is_empty else _Flattener(file, named, nested or {}).section(root, "")
         return {key: value for key, value in entries.items() if keep_empty or value != []}
     except OSError as problem:
         raise AnabranchError(f"{file} cannot be read: {problem.strerror}") from None
@@ -44,8 +46,8 @@ def read_yaml(file: pathlib.Path, keep_empty: bool = False, named: str | None = 
 
 
 class _Flattener:
-    def __init__(self, file: pathlib.Path, named: str | None) -> None:
-        self._file, self._nodes, self._named = file, 0, named
+    def __init__(self, file: pathlib.Path, named: str | None, nested: dict[str, Any]) -> None:
+        self._file, self._nodes, self._named, self._nested = file, 0, named, nested
 
     def section(self, node: Any, prefix: str) -> Entries:
         merged: Entries = {}
@@ -57,9 +59,12 @@ class _Flattener:
                     merged.update(self.section(other, prefix))
                 continue
             path = prefix + self._take(key, "scalar", "a key")
-            if path in paths and prefix == f"{self._named}.":
+            if path in paths and (prefix == f"{self._named}." or path in self._nested):
                 raise self._error(key, f"{path} is set twice: rename or remove one")
             paths.add(path)
+            if path in self._nested:
+                self._nested[path] = self._tree(value)
+                continue
             entries = self._entries(value, path)
             if twice := entries.keys() & own.keys():
                 raise self._error(key, f"{min(twice)} is set twice: remove one")
@@ -75,6 +80,25 @@ class _Flattener:
         if node.id == "sequence":
             return {path: [self._take(item, "scalar", "a list of single values") for item in node.value]}
         return {path: [] if node.tag.endswith(":null") else node.value}
+
+    def _tree(self, node: Any) -> Any:
+        content = self._take(node, node.id, "")
+        if node.id == "sequence":
+            return [self._take(item, "scalar", "a list of single values") for item in content]
+        if node.id != "mapping":
+            return None if node.tag.endswith(":null") else content
+        merged: dict[str, Any] = {}
+        own: dict[str, Any] = {}
+        for key, value in content:
+            if key.tag.endswith(":merge"):
+                for other in reversed(value.value if value.id == "sequence" else [value]):
+                    self._take(other, "mapping", "entries of the form 'key: value'")
+                    merged.update(self._tree(other))
+            elif (name := self._take(key, "scalar", "a key")) in own:
+                raise self._error(key, f"{name} is set twice: combine the two")
+            else:
+                own[name] = self._tree(value)
+        return merged | own
 
     def _take(self, node: Any, kind: str, expected: str) -> Any:
         self._nodes += 1
