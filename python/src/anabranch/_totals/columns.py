@@ -46,6 +46,8 @@ def count_indices(indices: Array, categories: Sequence[str]) -> Array:
 
 def open_table(source: Any, names: Sequence[str]) -> Table:
     """names: the columns by which the header of a CSV file is recognized"""
+    if isinstance(source, Table):
+        return source
     if not isinstance(source, (str, os.PathLike)):
         return FrameTable(source)
     path = pathlib.Path(source)

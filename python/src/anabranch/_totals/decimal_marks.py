@@ -100,7 +100,7 @@ class DecimalMarks:
     def _columns_with(self, mark: str) -> tuple[list[str], list[str]]:
         """Returns the numeric columns that surely have this decimal mark, and those that may have it."""
         if mark not in self._evidence:
-            self._evidence[mark] = _search(self._table, mark)
+            self._evidence[mark] = _search(self._table.whole, mark)
         return self._evidence[mark]
 
 

@@ -105,6 +105,11 @@ class Table(abc.ABC):
     def filled_rows(self) -> list[bool]:
         """For each row that a user sees, whether `chunks` yields it."""
 
+    @property
+    def whole(self) -> Table:
+        """The table with all rows and columns, if this is a part of it."""
+        return self
+
     def locate(self, row: int) -> str:
         """Tells a user where to find the data row with this index. It may read the table again."""
         return f"data row {row + 1}"

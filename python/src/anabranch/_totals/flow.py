@@ -1,0 +1,52 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The rows that each criterion of `where` excludes, as in the flow chart of a study."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import numpy as np
+
+from anabranch._base.documents import Document
+from anabranch._totals.preparation import Preparation
+from anabranch._totals.small_cells import is_small
+
+
+def length(preparation: Preparation) -> int:
+    """Of what a site sends."""
+    return len(preparation.criteria) + 1 + sum(len(each.values) for each in preparation.criteria)
+
+
+def shared(excluded: Sequence[int], listed: Sequence[int], least: int, is_exact: bool = False) -> list[int]:
+    """Returns the site's counts, whether it has moved any, and which listed values it has in enough rows.
+
+    Unless `is_exact`, a small count joins the largest. The site has checked that their total is not small.
+    """
+    counts = np.array(excluded, np.int64)
+    moved = is_small(counts, 1 if is_exact else least)
+    moved[largest := int(counts.argmax())] = False
+    counts[largest] += counts[moved].sum()
+    counts[moved] = 0
+    return [*counts.tolist(), int(moved.any()), *(int(rows >= least) for rows in listed)]
+
+
+def report(preparation: Preparation, totals: Sequence[int], used: int, incomplete: int | None
+           ) -> tuple[list[Document], list[str]]:
+    """Returns the rows of the table, and the notes. totals: of `shared`"""
+    criteria, notes = preparation.criteria, []
+    excluded, (moved, *seen) = totals[:len(criteria)], totals[len(criteria):]
+    steps = [*zip(map(str, criteria), excluded, strict=True),
+             *([] if incomplete is None else [("no value is missing", incomplete)])]
+    left = used + sum(count for _, count in steps)
+    rows: list[Document] = [{"criterion": "all rows", "excluded": None, "remaining": left}]
+    for text, count in steps:
+        rows.append({"criterion": text, "excluded": count, "remaining": (left := left - count)})
+    if moved:
+        notes.append(f"{moved} of the sites excluded only a few rows by some criterion, and counted them "
+            "under "
+                     "another one. The total of the excluded rows is exact")
+    listed = [f"{value!r} in {each.column!r}" for each in criteria for value in each.values]
+    if rare := [text for text, sites in zip(listed, seen, strict=True) if not sites]:
+        notes.append(f"no site has more than a few rows with {', '.join(rare[:8])}"
+                     f"{' and other listed values' * (len(rare) > 8)}: check the spelling in where")
+    return rows, notes

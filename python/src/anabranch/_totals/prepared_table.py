@@ -1,0 +1,177 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A table's selected rows with their derived columns. It is read like any other table."""
+
+from __future__ import annotations
+
+import functools
+import itertools
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import Any
+
+import numpy as np
+
+from anabranch._base.vectors import Array
+from anabranch._totals.cells import ABSENT, is_missing
+from anabranch._totals.columns import Scan, open_table
+from anabranch._totals.dates import DateColumn
+from anabranch._totals.decimal_marks import Sample
+from anabranch._totals.derivations import DATE, NUMBER, PRESENCE, Source
+from anabranch._totals.preparation import Preparation
+from anabranch._totals.scored_table import ScoredTable
+from anabranch._totals.table_format import TableFormat
+from anabranch._totals.tables import Cells, Printed, Stored, Table, TableError, caseless
+
+CELLS = "cells"  # the form of a column that is passed on as it is
+OUTSIDE = "the row does not meet the criterion"
+
+
+def read_sources(table: Table, sources: Iterable[Source], scored: ScoredTable | None = None
+                 ) -> Iterator[dict[Source, Any]]:
+    """Yields each chunk of rows. A column can be read in several forms."""
+    forms: dict[str, list[Source]] = {}
+    for source in dict.fromkeys(sources):
+        forms.setdefault(source.name, []).append(source)
+    scan = Scan(table, list(forms), scored)
+
+    def reader(source: Source) -> Callable[[Cells, int], Any]:
+        if source.form == DATE:
+            reject = functools.partial(scored.reject, source.name) if scored else None
+            return DateColumn(table, source.name, reject).read
+        if isinstance(source.form, tuple):
+            return _listed(scan, source.name, source.form)
+        return {PRESENCE: _presence, CELLS: lambda cells, _: cells}.get(source.form) or scan.reader(
+            source.name, None)
+
+    def together(own: Sequence[Source]) -> Callable[[Cells, int], Any]:
+        readers = {source: reader(source) for source in own}
+        return lambda cells, first_row: {source: read(cells, first_row) for source, read in readers.items()}
+
+    for chunk in scan.read(list(map(together, forms.values()))):
+        yield {source: values for each in chunk for source, values in dict(each).items()}
+
+
+def _presence(cells: Cells, first_row: int) -> Array:
+    if isinstance(cells, Stored):
+        return np.where(cells.missing, np.nan, 0.0)
+    absent = set(filter(is_missing, set(cells)))
+    return np.where(np.fromiter(map(absent.__contains__, cells), bool, len(cells)), np.nan, 0.0)
+
+
+def _listed(scan: Scan, name: str, values: Sequence[str]) -> Callable[[Cells, int], Array]:
+    read_indices, similar = scan.reader(name, values), {caseless(each): each for each in values}
+
+    def read(cells: Cells, first_row: int) -> Array:
+        indices = read_indices(cells, first_row)
+        others = [] if isinstance(cells, Stored) else np.flatnonzero(indices == len(values)).tolist()
+        for cell, row in {cells[row]: row for row in reversed(others)}.items():
+            if caseless(cell) in similar:  # its rows would silently count as others
+                raise TableError(f"the column {name!r} has {similar[caseless(cell)]!r} in another spelling: "
+                                 "list each spelling, or correct the table",
+                                 Sample(first_row + row, cell).describe(scan.table))
+        return np.where(indices == ABSENT, np.nan, indices)
+
+    return read
+
+
+class PreparedTable(Table):
+    """Has only the named columns. Its counts are complete once it has been read.
+
+    scored: for a table that is scored. It receives the rows to leave out, and all rows are kept
+    excluded: the rows that each criterion has excluded, of those that meet the earlier ones
+    listed: for each value in the lists of the criteria, the rows that have it
+    """
+
+    def __init__(self, source: Any, preparation: Preparation, names: Sequence[str],
+                 scored: ScoredTable | None = None) -> None:
+        # Only a table that is scored can have the column "@site".
+        sources = [name for name in preparation.closure([*names, *preparation.selecting])
+                   if name not in preparation.derived]
+        self._base = base = open_table(source, sources)
+        super().__init__(names, TableFormat())
+        self._preparation, self._names, self._scored = preparation, list(names), scored
+        self._places = dict(zip(sources, base.places(sources), strict=True))
+        self.separator, self.encoding = base.separator, base.encoding
+        self.excluded: list[int] = []
+        self.listed: list[int] = []
+        self._selected: list[tuple[int, Array]] = []  # the rows of each chunk, and a bit for each
+
+    @property
+    def whole(self) -> Table:
+        return self._base
+
+    def places(self, names: Sequence[str]) -> list[int]:
+        return list(map(self._names.index, names))
+
+    def decimal_of(self, place: int) -> str | None:
+        own = self._places.get(self._names[place])
+        return None if own is None else self._base.decimal_of(own)
+
+    def filled_rows(self) -> list[bool]:
+        return self._base.filled_rows()
+
+    def locate(self, row: int) -> str:
+        kept = np.concatenate([np.unpackbits(bits, count=rows) for rows, bits in self._selected])
+        return self._base.locate(int(np.flatnonzero(kept)[row]))
+
+    def chunks(self, places: Sequence[int]) -> Iterator[list[Cells]]:
+        preparation, names = self._preparation, [self._names[place] for place in places]
+        wanted = [Source(name, NUMBER if name in preparation.derived else CELLS) for name in names]
+        criteria, first_row = preparation.criteria, 0
+        self.excluded, self._selected = [0] * len(criteria), []
+        listed = [np.zeros(len(each.values), np.int64) for each in criteria]
+        leaves = preparation.leaves([*wanted, *(each.source for each in criteria)])
+        for read in read_sources(self._base, leaves, self._scored):
+            values, kept = preparation.evaluator(read), np.ones(len(next(iter(read.values()))), bool)
+            for index, meets in enumerate(preparation.meets(values)):
+                self.excluded[index] += int((kept & ~meets).sum())
+                self._reject(kept & ~meets, first_row, f"{OUTSIDE} {criteria[index]}")
+                kept &= meets
+                if size := len(listed[index]):
+                    own = values(criteria[index].source)
+                    listed[index] += np.bincount(own[own < size].astype(np.intp), minlength=size)
+            self._require_defined([*names, *preparation.selecting], values, kept, first_row)
+            first_row += len(kept)
+            kept |= self._scored is not None
+            self._selected.append((len(kept), np.packbits(kept)))
+            if kept.any():
+                yield [self._cells(each.name, values(each), kept) for each in wanted]
+        self.listed = [int(count) for count in itertools.chain(*listed)]
+        # A row of totals that has been selected must be found among the selected rows.
+        self.last_row = self._base.last_row if first_row and kept[-1:].any() else ()
+
+    def _reject(self, rows: Array, first_row: int, reason: str) -> None:
+        for row in np.flatnonzero(rows).tolist() if self._scored else ():
+            if self._scored and first_row + row not in self._scored.rejected:
+                self._scored.rejected[first_row + row][""] = reason
+
+    def _require_defined(self, names: Sequence[str], values: Callable[[Source], Array], kept: Array,
+                         first_row: int) -> None:
+        derived = self._preparation.derived
+        for name in filter(derived.__contains__, self._preparation.closure(names)):
+            rows = kept & np.isinf(values(Source(name, NUMBER)))
+            for each in derived[name].inputs:  # the cause is in the first function without a value
+                rows &= ~np.isinf(values(each))
+            cause = f"the derived column {name!r} has no value where {derived[name].fault}"
+            self._reject(rows, first_row, cause)
+            if rows.any() and not self._scored:
+                raise TableError(f"{cause}: change derive, or exclude such rows with where",
+                                 f"see {self._base.locate(first_row + int(np.argmax(rows)))}")
+
+    def _cells(self, name: str, values: Any, kept: Array) -> Cells:
+        if derivation := self._preparation.derived.get(name):
+            own = values[kept]
+            if not (labels := derivation.labels):
+                return Stored(np.nan_to_num(own, posinf=0), ~np.isfinite(own))
+            indices = np.nan_to_num(own, nan=len(labels), posinf=len(labels)).astype(np.intp)
+            return Printed(np.array([*labels, ""], object)[indices].tolist())
+        if kept.all():
+            cells: Cells = values
+            return cells
+        if isinstance(values, Stored):
+            return Stored(values.values[kept], values.missing[kept])
+        return (Printed if isinstance(values, Printed) else list)(itertools.compress(values, kept.tolist()))
+
+
+def prepared(source: Any, preparation: Preparation, names: Sequence[str], scored: ScoredTable | None = None
+             ) -> Table:
+    return PreparedTable(source, preparation, names, scored) if preparation else open_table(source, names)
