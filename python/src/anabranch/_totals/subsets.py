@@ -1,0 +1,113 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A site's rule against subsets that single out a few rows. See docs/cohorts.md."""
+
+from __future__ import annotations
+
+import functools
+import operator
+import os
+import pathlib
+from collections.abc import Sequence
+from typing import Any
+
+import numpy as np
+
+from anabranch._base import documents
+from anabranch._base.documents import Document
+from anabranch._base.file_lock import holding
+from anabranch._base.presence import exists
+from anabranch._base.shareable import RefusalError
+from anabranch._base.vectors import Array
+from anabranch._totals.columns import open_table
+from anabranch._totals.derivations import PRESENCE, Source
+from anabranch._totals.preparation import NONE, Preparation
+from anabranch._totals.prepared_table import read_sources
+from anabranch._totals.small_cells import is_small
+from anabranch._totals.tables import TableError
+from anabranch.errors import AnabranchError
+
+FILE = "subsets.json"
+DEFAULT_LIMIT = 5
+AT_ONCE = 10  # earlier subsets in one pass over the table
+_OTHER_CRITERIA = "change the criteria, or run without this site"
+
+
+class SubsetRule:
+    """The site stores the criteria that it has answered, and applies them to today's table. It stores no row.
+
+    required: the columns without which a row is dropped
+    limit: the site's own, if it has set one
+    memory: the site's file of answered subsets; None in a simulation
+    """
+
+    def __init__(self, source: Any, preparation: Preparation, required: Sequence[str], limit: int | None,
+                 dataset: str = "", memory: pathlib.Path | None = None) -> None:
+        self._source, self._memory, self._dataset = source, memory, dataset
+        self._subset, self._required = preparation.for_columns(()), preparation.sources(required)
+        self.least = limit or DEFAULT_LIMIT
+        self._checked: list[Document] = []
+        self._is_remembered = not (memory and preparation.criteria)
+
+    def check(self) -> None:
+        if self._subset.criteria and self.least > 1:
+            self._require_distance(self._stored())
+
+    def remember(self) -> None:
+        """Call this before anything about the subset is sent. Another run may have answered since `check`."""
+        if self._is_remembered or not self._memory:
+            return
+        with holding(self._memory.with_suffix(".lock")):
+            stored = self._stored()
+            own = {"dataset": self._dataset, "path": os.path.realpath(self._source), **self._subset.fields()}
+            if self.least > 1 and stored != self._checked:
+                self._require_distance(stored)
+            if own not in stored:
+                documents.write(self._memory, {"subsets": [*stored, own]})
+        self._is_remembered = True
+
+    def _stored(self) -> list[Document]:
+        if not (self._memory and exists(self._memory)):
+            return []
+        stored = documents.read(self._memory).get("subsets")
+        if not (isinstance(stored, list)
+                and all(isinstance(each, dict) and "where" in each for each in stored)):
+            raise AnabranchError(f"{self._memory} is damaged: restore it from a backup")
+        return stored
+
+    def _require_distance(self, stored: list[Document]) -> None:
+        earlier = [Preparation.of(each.get("derive"), each["where"]) for each in stored
+                   if each.get("dataset") == self._dataset
+                   or each.get("path") == os.path.realpath(self._source)]
+        size, left_out = self._differences([NONE])
+        differences = [found for start in range(0, len(earlier), AT_ONCE)
+                       for found in self._if_readable(earlier[start:start + AT_ONCE])]
+        if is_small(size, self.least).any() or is_small(left_out, self.least).any():
+            raise RefusalError(f"the subset has, or leaves out, fewer than {self.least} of this site's rows",
+                               _OTHER_CRITERIA)
+        if is_small(np.array(differences), self.least).any():
+            raise RefusalError(f"the subset differs by fewer than {self.least} of this site's rows from one "
+                "that "
+                               "the site has answered before", f"use the earlier criteria, {_OTHER_CRITERIA}")
+        self._checked = stored
+
+    def _if_readable(self, earlier: Sequence[Preparation]) -> list[Array]:
+        """Criteria that no longer fit the table were answered for another one."""
+        try:
+            return list(self._differences(earlier)[1:])
+        except TableError:
+            return [found for each in earlier if earlier[1:] for found in self._if_readable([each])]
+
+    def _differences(self, others: Sequence[Preparation]) -> Array:
+        """Counts the subset and its difference from each other one, in all rows and in complete ones."""
+        presence = [Source(name, PRESENCE) for name in self._required]
+        subsets = [self._subset, *others]
+        leaves = [leaf for each in subsets for leaf in each.leaves(own.source for own in each.criteria)]
+        table = open_table(self._source, self._subset.sources([*self._subset.selecting]) + self._required)
+        total = np.zeros((len(subsets), 2), np.int64)
+        for read in read_sources(table, [*leaves, *presence]):
+            every = np.ones(len(read[leaves[0]]), bool)
+            own, *rest = (functools.reduce(operator.and_, each.meets(each.evaluator(read)), every)
+                          for each in subsets)
+            complete = functools.reduce(operator.and_, (~np.isnan(read[each]) for each in presence), every)
+            total += [[rows.sum(), (rows & complete).sum()] for rows in (own, *(own ^ each for each in rest))]
+        return total
