@@ -33,11 +33,13 @@ class QuantileSearch:
     """What the totals so far show about the quantiles of one column.
 
     is_whole: whether the column has only whole numbers, and few enough different ones to count each
+    floats: the most in an interval that is not divided further
     """
 
-    def __init__(self, count: int, is_whole: bool) -> None:
-        self._count, self._is_whole, self._rounds = count, is_whole, 1
-        ranks = {rank for percent in PERCENTILES for rank in self._ranks(percent)[:2]} if count else set()
+    def __init__(self, count: int, is_whole: bool, percentiles: Sequence[int] = PERCENTILES,
+                 floats: int = _PRECISE) -> None:
+        self._count, self._is_whole, self._rounds, self._floats = count, is_whole, 1, floats
+        ranks = {rank for percent in percentiles for rank in self._ranks(percent)[:2]} if count else set()
         self._intervals = dict.fromkeys(ranks, (float(FIRST_CUTS[0]), float(FIRST_CUTS[-1])))
 
     def _ranks(self, percent: int) -> tuple[int, int, float]:
@@ -79,7 +81,7 @@ class QuantileSearch:
         floats = _ordinal(high) - _ordinal(low)
         if self._is_whole:
             return min(floats, math.ceil(high) - math.ceil(low)) <= 1
-        return floats <= (_PRECISE if rounds >= _WIDE_ROUNDS else 1)
+        return floats <= (self._floats if rounds >= _WIDE_ROUNDS else 1)
 
     def quantile(self, percent: int) -> float | None:
         if not self._count:

@@ -9,11 +9,15 @@ import numpy as np
 
 from anabranch._base.shareable import RefusalError
 from anabranch._base.vectors import Array
+from anabranch._totals import flow
 from anabranch._totals.digits import Totals
+from anabranch._totals.prepared_query import preparation_of
+from anabranch._totals.prepared_table import PreparedTable
 from anabranch._totals.query import Column, Query
 from anabranch._totals.small_cells import GroupedRanks, is_small, rounded_ranks, without_small_categories
 from anabranch._totals.statistics_rounds import Progress, fields_of
 from anabranch._totals.statistics_rounds import layout_of as layout_of
+from anabranch._totals.subsets import SubsetRule
 from anabranch._totals.table_scan import CategoryCounts, Moments, Ranks, scan
 from anabranch._totals.tables import TableError
 
@@ -25,6 +29,25 @@ NEEDS_LAYOUT = "needs release 0.4 at the server and at every site of the run"
 _UPGRADE = "upgrade those that have an older one, or leave this site out"
 
 
+def left_out(rows: int, count: int, cell: int) -> Array:
+    """The number of missing values follows from the rows. If it is small, evenly spaced values join them."""
+    more = cell - (rows - count) if is_small(rows - count, cell) else 0
+    return np.asarray((2 * np.arange(more) + 1) * count // max(2 * more, 1))
+
+
+def shows_few(own: Moments, least: int, cell: int) -> bool:
+    if is_small(own.count, least):
+        return True
+    # The moments of an indicator, or of a nearly constant column, are counts in another form.
+    return own.is_discrete and bool(is_small(own.counts, cell).any() and (
+        len(own.counts) <= SOLVABLE_VALUES or own.count - own.counts.max() < cell))
+
+
+def needs_rounding(own: Moments, cell: int) -> bool:
+    """With exact counts of all common values, the sums would give away those of a few rare ones."""
+    return bool(0 < is_small(own.counts, cell).sum() < MANY_RARE_VALUES)
+
+
 class SiteStatistics:
     """Reads the table once here, so that a wrong one fails before other sites wait for this one.
 
@@ -32,9 +55,15 @@ class SiteStatistics:
     nothing else, so a restarted site gives answers that fit its earlier ones.
     """
 
-    def __init__(self, source: Any, query: Query, min_rows: int = 1, min_cell: int = 1) -> None:
+    def __init__(self, source: Any, query: Query, min_rows: int = 1, min_cell: int = 1,
+                 subsets: SubsetRule | None = None) -> None:
         if query.layout == 1 and min_cell > 1:
             raise RefusalError(f"privacy.min_cell {NEEDS_LAYOUT}", _UPGRADE)
+        preparation = preparation_of(query)
+        self._subsets = subsets or SubsetRule(source, preparation, (), min_cell)
+        self._subsets.check()
+        if preparation:
+            source = PreparedTable(source, preparation, [each.name for each in query.columns])
         self._source, self._query, self._cell = source, query, min_cell
         self._least = max(min_rows, min_cell, FEWEST_VALUES)
         self._categories = {each.name: CategoryCounts(each.categories)
@@ -42,6 +71,8 @@ class SiteStatistics:
         self._moments = {each.name: Moments(self._cuts(each, []))
                          for each in query.columns if each.categories is None}
         self._rows = scan(source, {**self._moments, **self._categories})
+        self._flow = ({"flow": flow.shared(source.excluded, source.listed, self._subsets.least)}
+                      if preparation.criteria else {})
         self._hide_few_missing_values()
         self._ranks: dict[str, Ranks] = dict(self._moments)
         self._withheld = [each.name for each in query.columns if self._is_withheld(each.name)]
@@ -59,12 +90,10 @@ class SiteStatistics:
         return np.concatenate([[], *(cuts for each in asked for cuts in each.values())])
 
     def _hide_few_missing_values(self) -> None:
-        """Their number follows from the rows, so evenly spaced other values are left out with them."""
         again = {}
         for name, own in self._moments.items():
-            if is_small(missing := self._rows - own.count, self._cell) and own.count >= self._least:
-                more = self._cell - missing
-                again[name] = Moments(own.cuts, (2 * np.arange(more) + 1) * own.count // (2 * more))
+            if len(places := left_out(self._rows, own.count, self._cell)) and own.count >= self._least:
+                again[name] = Moments(own.cuts, places)
         self._scan_again(again, {name: self._rows - self._cell for name in again})
         self._moments |= again
 
@@ -78,12 +107,7 @@ class SiteStatistics:
             return True
         if name in self._categories:
             return bool(self._categories[name].counts.any() and self._kept(name).sum() < self._least)
-        own = self._moments[name]
-        if is_small(own.count, self._least):
-            return True
-        # The moments of an indicator, or of a nearly constant column, are counts in another form.
-        return own.is_discrete and bool(is_small(own.counts, self._cell).any() and (
-            len(own.counts) <= SOLVABLE_VALUES or own.count - own.counts.max() < self._cell))
+        return shows_few(self._moments[name], self._least, self._cell)
 
     def _kept(self, name: str) -> Array:
         return without_small_categories(self._categories[name].counts, self._rows, self._cell)
@@ -95,7 +119,10 @@ class SiteStatistics:
                  if not self._ranks[each.name].knows(cuts := self._cuts(each, earlier))}
         self._scan_again(again, {name: self._moments[name].count for name in again})
         self._ranks |= again
-        totals = {} if earlier else {"rows": [self._rows if self._rows >= self._least else 0]}
+        self._subsets.remember()
+        first = {"rows": [self._rows], **self._flow}
+        is_shared = self._rows >= self._least or not self._rows
+        totals = {} if earlier else {name: [each * is_shared for each in own] for name, own in first.items()}
         for column in self._query.columns:
             if fields := fields_of(column, len(earlier), self._query.layout):
                 own = self._values(column, earlier)
@@ -119,8 +146,7 @@ class SiteStatistics:
     def _numeric(self, column: Column, earlier: list[Totals]) -> Totals:
         own = self._moments[column.name]
         ranks, is_grouped = GroupedRanks(own.count, self._cell), False
-        # With exact counts of all common values, the sums would give away those of a few rare ones.
-        is_rounded = 0 < is_small(own.counts, self._cell).sum() < MANY_RARE_VALUES
+        is_rounded = needs_rounding(own, self._cell)
         for asked in Progress(column, earlier, self._query.layout).asked:
             answers: dict[str, Array] = {}
             for part, cuts in asked.items():

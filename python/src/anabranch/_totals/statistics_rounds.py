@@ -14,7 +14,9 @@ from fractions import Fraction
 import numpy as np
 
 from anabranch._base.vectors import Array
+from anabranch._totals import flow
 from anabranch._totals.digits import COUNT_BITS, FLAG, Field, Layout, Totals
+from anabranch._totals.prepared_query import preparation_of
 from anabranch._totals.quantiles import CUTS, FIRST_CUTS, QuantileSearch
 from anabranch._totals.query import Column, Query
 from anabranch._totals.table_scan import UNIT_BITS
@@ -25,6 +27,8 @@ DEVIATIONS = 4  # that automatic bins cover on each side of the mean, at least
 
 def layout_of(query: Query) -> Layout:
     rounds: list[dict[str, Field]] = [{"rows": Field(1)}, *({} for _ in CUTS[1:])]
+    if (preparation := preparation_of(query)).criteria:
+        rounds[0]["flow"] = Field(flow.length(preparation))
     for column in query.columns:
         for step, fields in enumerate(rounds):
             own = fields_of(column, step, query.layout)

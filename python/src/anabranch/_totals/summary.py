@@ -11,8 +11,10 @@ from typing import Any
 
 from anabranch._base.documents import Document
 from anabranch._base.optional import optional
+from anabranch._totals import flow
 from anabranch._totals.digits import Totals
 from anabranch._totals.limit_notes import Limits, notes_of
+from anabranch._totals.prepared_query import preparation_of
 from anabranch._totals.quantiles import PERCENTILES
 from anabranch._totals.query import Column, Query
 from anabranch._totals.statistics_rounds import Progress, edges_of, moments
@@ -42,7 +44,9 @@ def summarize(query: Query, rounds: Sequence[Totals], cohorts: Sequence[Sequence
                 search = Progress(column, rounds, query.layout).search
                 found.update({f"{percent}%": search.quantile(percent) for percent in PERCENTILES})
         notes += notes_of(limits)
-    return {"rows": rows, "notes": notes,
+    steps, more = flow.report(preparation_of(query), totals["flow"], rows, None) if "flow" in totals else ([],
+                                                                                                           [])
+    return {"rows": rows, "notes": notes + more, **({"flow": steps} if steps else {}),
             "columns": [{"column": each["column"], "count": each["count"], "missing": rows - each["count"],
                          **each} for each in columns]}
 
@@ -93,5 +97,6 @@ def as_frame(result: Document) -> Any:
     """A pandas DataFrame with a row for each column."""
     frame = optional("pandas", "tables").DataFrame(result["columns"]).set_index("column")
     frame = frame.astype({name: float for name in NUMBERS if name in frame})
-    frame.attrs.update(rows=result["rows"], sites=result["sites"])
+    frame.attrs.update(rows=result["rows"], sites=result["sites"],
+                       **{key: result[key] for key in ["flow"] if key in result})
     return frame
