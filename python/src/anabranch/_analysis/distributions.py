@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The normal, t and chi-squared distributions, because sites and commands work without SciPy."""
+"""The normal, t, F and chi-squared distributions, because sites and commands work without SciPy."""
 
 from __future__ import annotations
 
@@ -25,6 +25,19 @@ def two_sided(statistic: float, df: int | None = None) -> float:
     if rest > 1.5 / (a + 2.5):
         return front / (a * _beta_fraction(a, 0.5, x))
     return 1 - 2 * front / _beta_fraction(0.5, a, rest)
+
+
+def f_tail(statistic: float, first: float, second: float) -> float:
+    """The p-value of an F statistic with these degrees of freedom."""
+    if not 0 < statistic < math.inf:
+        return float(statistic <= 0)
+    a, b, whole = second / 2, first / 2, second + first * statistic
+    x, rest = second / whole, first * statistic / whole
+    front = math.exp(math.lgamma(a + b) - math.lgamma(a) - math.lgamma(b)
+                     - a * math.log1p(first * statistic / second) + b * math.log(rest))
+    if rest > (b + 1) / (a + b + 2):
+        return front / (a * _beta_fraction(a, b, x))
+    return 1 - front / (b * _beta_fraction(b, a, rest))
 
 
 def _beta_fraction(a: float, b: float, x: float) -> float:

@@ -1,0 +1,86 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Draws the forest plot of a regression as SVG, without a plotting library."""
+
+from __future__ import annotations
+
+import html
+import itertools
+import math
+from collections.abc import Iterator
+
+from anabranch._base.documents import Document
+from anabranch._base.printable import printable
+from anabranch._totals.preparation import SITE
+
+ROW, CHARACTER, AXIS, NUMBERS, LONGEST_NAME = 22, 7, 320, 200, 60
+COLOR = "#1f5f8b"
+
+
+def p_text(pvalue: float | None) -> str:
+    return "" if pvalue is None else "<0.001" if pvalue < 0.001 else f"{pvalue:.3f}"
+
+
+def _lines(document: Document) -> Iterator[tuple[str, Document | None]]:
+    """Each has a label and an estimate. A heading has none."""
+    yield from ((row["term"], row) for row in document["table"]
+                if row["term"] != "Intercept" and not ("site_effects" in document and SITE in row["term"]))
+    tests = {row["effect"]: p_text(row["pvalue"]) for row in document.get("heterogeneity", ())}
+    for effect, rows in itertools.groupby(document.get("site_effects", ()), lambda row: str(row["effect"])):
+        p = tests[max((each for each in tests if effect.startswith(each)), key=len)]
+        yield effect + (f" (heterogeneity: p {p if p.startswith('<') else '= ' + p})" if p else ""), None
+        yield from ((row["site"], row) for row in rows)
+
+
+def _ticks(low: float, high: float, is_ratio: bool) -> list[float]:
+    """low, high: on the scale of the coefficients"""
+    if is_ratio and high - low > 1.5:
+        powers = range(math.floor(low / math.log(10)), math.ceil(high / math.log(10)) + 1)
+        found = [math.log(factor) + power * math.log(10) for power in powers[::1 + len(powers) // 8]
+                 for factor in ((1, 2, 5) if high - low < 6 else (1,))]
+    else:
+        first, last = (math.exp(low), math.exp(high)) if is_ratio else (low, high)
+        power = 10.0 ** math.floor(math.log10((last - first) / 6))
+        step = next(power * each for each in (1, 2, 5, 10) if (last - first) / (power * each) <= 6)
+        found = [index * step for index in range(math.ceil(first / step), math.floor(last / step) + 1)]
+        found = list(map(math.log, found)) if is_ratio else found
+    return [each for each in found if low <= each <= high]
+
+
+def svg(document: Document) -> str:
+    ratio, limit = document["ratio"], 700 if document["ratio"] else math.inf
+    lines = [(printable(name)[:LONGEST_NAME], row and [row[key] for key in ("coef", "[0.025", "0.975]")])
+             for name, row in _lines(document)]
+    drawn = [own for _, own in lines if own and all(each is not None and abs(each) < limit for each in own)]
+    low, high = min([0, *(own[1] for own in drawn)]), max([0, *(own[2] for own in drawn)])
+    low, high = low - (margin := (high - low) / 20 or 1), high + margin
+    low, high = max(low, -limit), min(high, limit)
+    left = 30 + CHARACTER * max([10, *(len(name) for name, own in lines if own)])
+    width, bottom = left + AXIS + NUMBERS, ROW * (len(lines) + 2)
+
+    def x(value: float) -> str:
+        return f"{left + AXIS * (value - low) / (high - low):.1f}"
+
+    def shown(value: float) -> str:
+        return f"{math.exp(value) if ratio else value:.3g}"
+
+    def text(at: object, y: float, content: str, more: str = "") -> str:
+        return f'<text x="{at}" y="{y + 4}"{more}>{html.escape(content)}</text>'
+
+    bold, middle = ' font-weight="bold"', ' text-anchor="middle"'
+    parts = [f'<rect width="{width}" height="{bottom + 50}" fill="white"/>',
+             text(10, ROW - 6, printable(document["title"]), bold),
+             f'<path d="M{x(0)} {ROW * 1.5}V{bottom}M{left} {bottom}h{AXIS}" stroke="#888"/>']
+    for y, (name, own) in zip(itertools.count(2 * ROW, ROW), lines):
+        parts.append(text(20 if own else 10, y, name, "" if own else bold))
+        if own and own in drawn:
+            parts += [f'<path d="M{x(own[1])} {y}H{x(own[2])}" stroke="{COLOR}" stroke-width="2"/>',
+                      f'<circle cx="{x(own[0])}" cy="{y}" r="4" fill="{COLOR}"/>',
+                      text(left + AXIS + 15, y, "{} ({} to {})".format(*map(shown, own)))]
+    for tick in _ticks(low, high, bool(ratio)):
+        parts += [f'<path d="M{x(tick)} {bottom}v5" stroke="#888"/>',
+                  text(x(tick), bottom + 15, shown(tick), middle)]
+    parts.append(text(left + AXIS / 2, bottom + 35, f"{ratio or 'coefficient'} with its 95% interval",
+                      middle))
+    return (f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{bottom + 50}" '
+            f'viewBox="0 0 {width} {bottom + 50}" font-family="sans-serif" font-size="12">\n'
+            + "\n".join(parts) + "\n</svg>\n")
