@@ -1,0 +1,150 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Table 1 as a paper prints it, with its tests and standardized differences."""
+
+from __future__ import annotations
+
+import itertools
+import math
+from collections.abc import Iterator, Sequence
+
+import numpy as np
+
+from anabranch._analysis.definition import DEFAULT_MIN_CELL, Analysis
+from anabranch._analysis.distributions import chi2_tail, f_tail
+from anabranch._analysis.forest_plot import p_text
+from anabranch._analysis.limits import listed
+from anabranch._analysis.table_one import groups_of
+from anabranch._base.documents import Document
+from anabranch._base.vectors import Array
+
+ALL = "all"
+FEWEST_EXPECTED = 5
+
+
+def report(analysis: Analysis, fit: Document) -> Document:
+    groups = groups_of(analysis) if analysis["group"] else []
+    titles = [*(f"{analysis['group']} = {each}" for each in groups), ALL]
+    sizes = [*fit["sizes"][:len(groups)], fit["nobs"]]
+    table: list[Document] = [{"variable": "rows", **dict(zip(titles, map(str, sizes), strict=True))}]
+    values, sparse = {}, []
+    for name, column in fit["columns"].items():
+        if "counts" in column:
+            counts = np.array(column["counts"])
+            tests, is_sparse = _of_counts(counts)
+            sparse += [name] * is_sparse
+            by_group = [*counts.tolist()[:len(groups)], counts.sum(axis=0).tolist()]
+            numbers = [{"counts": own} for own in by_group]
+            lines = [(f"{name}, n (%)", [""] * len(titles)), *(
+                (f"{name}: {category}", [_share(own[index], sum(own)) for own in by_group])
+                for index, category in enumerate(analysis.categories[name]))]
+            known = list(map(sum, by_group))
+        else:
+            tests = _of_moments([each for each in column["moments"][:-1] if each[0] > 1])
+            numbers = [dict(zip(("count", "mean", "std", "25%", "50%", "75%"), [*moments, *quartiles],
+                                strict=True))
+                       for moments, quartiles in zip(column["moments"], column["quartiles"], strict=True)
+                       ][-len(titles):]
+            lines = list(_numeric_lines(name, numbers))
+            known = [*column["present"][:len(groups)], sum(column["present"])]
+        missing = [size - count for size, count in zip(sizes, known, strict=True)]
+        lines += [(f"{name}, missing", list(map(_share, missing, sizes)))] * any(missing)
+        shown = {"SMD": "" if tests["smd"] is None else f"{tests['smd']:.3f}", "p": p_text(tests["pvalue"])}
+        table += [{"variable": label, **dict(zip(titles, cells, strict=True)),
+                   **(shown if groups and not at else {})}
+                  for at, (label, cells) in enumerate(lines)]
+        *own, overall = ({"missing": absent, **each} for absent, each in zip(missing, numbers, strict=True))
+        values[name] = {**tests, "groups": dict(zip(groups, own, strict=True)), ALL: overall}
+    blank = dict.fromkeys(["variable", *titles, *["SMD", "p"] * bool(groups)], "")
+    facts = [["rows", fit["nobs"]], *([["rows without a group", fit["dropped"][0]],
+                                       ["tests", "Pearson's chi-squared, and Welch's test of means"]]
+                                      * bool(groups))]
+    return {"title": "Table 1" + f" by {analysis['group']}" * bool(groups), "facts": facts, "values": values,
+            "table": [blank | row for row in table], "notes": list(_notes(fit, sparse))}
+
+
+def _share(count: int, whole: int) -> str:
+    return f"{count} ({100 * count / whole:.1f})" if whole else "0"
+
+
+def _numeric_lines(name: str, numbers: Sequence[Document]) -> Iterator[tuple[str, list[str]]]:
+    """All cells of a column have the same decimals, which show two or three digits of its spread."""
+    overall = numbers[-1]
+    spread = min(filter(None, [overall["std"], overall["count"] and overall["75%"] - overall["25%"]]),
+                 default=abs(overall["mean"] or 0) or 1)
+    digits = max(0, 1 - math.floor(math.log10(spread)), int(spread < 100))
+
+    def text(*keys: str) -> Iterator[list[str]]:
+        for own in numbers:
+            yield [f"{own[key]:.{digits}f}" if digits < 9 and abs(own[key]) < 1e12 else f"{own[key]:.3g}"
+                   for key in keys] if all(own[key] is not None for key in keys) else []
+
+    yield f"{name}, mean (SD)", ["{} ({})".format(*own) if own else "" for own in text("mean", "std")]
+    yield f"{name}, median [Q1, Q3]", ["{} [{}, {}]".format(*own) if own else ""
+                                       for own in text("50%", "25%", "75%")]
+
+
+def _of_counts(counts: Array) -> tuple[Document, bool]:
+    """Also returns whether an expected count is too small for the test."""
+    counts = counts[counts.any(axis=1)][:, counts.any(axis=0)].astype(float)
+    if min(counts.shape) < 2:
+        return {"smd": None, "statistic": None, "pvalue": None}, False
+    expected = np.outer(counts.sum(axis=1), counts.sum(axis=0)) / counts.sum()
+    statistic = float((np.square(counts - expected) / expected).sum())
+    shares = counts / counts.sum(axis=1, keepdims=True)
+    return {"smd": _mean([_distance(*pair) for pair in itertools.combinations(shares, 2)]),
+            "statistic": statistic,
+            "pvalue": chi2_tail(statistic, (len(counts) - 1) * (len(counts.T) - 1))
+            }, bool(expected.min() < FEWEST_EXPECTED)
+
+
+def _distance(one: Array, other: Array) -> float:
+    """Yang and Dalton's standardized difference of two distributions over categories."""
+    if not (one * other).any():
+        return math.inf
+    covariance = sum(np.diag(each) - np.outer(each, each) for each in (one, other)) / 2
+    return math.sqrt(max(0, (one - other) @ np.linalg.pinv(covariance, 1e-13) @ (one - other)))
+
+
+def _of_moments(moments: Sequence[Sequence[float]]) -> Document:
+    """With two groups, Welch's F is the square of his t."""
+    distances = [abs(one[1] - other[1]) / spread if (spread := math.hypot(one[2], other[2]) / math.sqrt(2))
+                 else math.inf for one, other in itertools.combinations(moments, 2)]
+    found: Document = {"smd": _mean(distances), "statistic": None, "pvalue": None}
+    sizes, means, deviations = np.array(moments, float).reshape(-1, 3).T
+    errors, groups = np.square(deviations) / sizes, len(moments)
+    if groups == 2 and errors.any():
+        statistic = (means[0] - means[1]) ** 2 / errors.sum()
+        df = 1 / (np.square(errors / errors.sum()) / (sizes - 1)).sum()
+    elif groups > 2 and errors.all():
+        shares = 1 / errors / (1 / errors).sum()
+        noise = (np.square(1 - shares) / (sizes - 1)).sum() / (groups**2 - 1)
+        statistic = (np.square(means - shares @ means) / errors).sum() / (groups - 1) / (
+            1 + 2 * (groups - 2) * noise)
+        df = 1 / (3 * noise)
+    else:
+        return found
+    return found | {"statistic": float(statistic), "pvalue": f_tail(float(statistic), groups - 1, float(df))}
+
+
+def _mean(distances: Sequence[float]) -> float | None:
+    return math.fsum(distances) / len(distances) if distances and math.inf not in distances else None
+
+
+def _notes(fit: Document, sparse: Sequence[str]) -> Iterator[str]:
+    def having(key: str) -> str:
+        return listed([name for name, column in fit["columns"].items() if column.get(key)])
+
+    if fit["left_out"]:
+        yield f"{fit['left_out']} of the sites left out a group with only a few rows, to keep their limits"
+    if names := having("reduced"):
+        yield (f"sites withheld some values of {names} to keep their limits. The table describes the other "
+               "values, and its counts of missing values may be too high")
+    if names := having("grouped"):
+        yield (f"sites grouped values of {names} to keep their limits, so each such site can move a quartile "
+            "by "
+               "fewer rows than its limit for each group")
+    if names := listed([name for name, column in fit["columns"].items() if "moments" in column and any(
+            0 < count < DEFAULT_MIN_CELL for count in column["present"])]):
+        yield f"a group has fewer than {DEFAULT_MIN_CELL} values of {names}, so the table leaves them out"
+    if sparse:
+        yield f"an expected count of {listed(sparse)} is below {FEWEST_EXPECTED}, so its p-value is inexact"
