@@ -60,8 +60,10 @@ def sums_of(sites, given, limits=None, analyze=None):
     """Returns the outcome, on which the sites and a replay without data must agree, and the sums."""
     analysis, sums = defined(given), []
     by_site = limits if isinstance(limits, dict) else dict.fromkeys(sites, limits or Limits())
-    steps = [kinds.start(analysis, kinds.rows_of(each, analysis), by_site[name], analyze)
-             for name, each in sites.items()]
+    rows = {name: kinds.rows_of(each, analysis) for name, each in sites.items()}
+    analysis = analysis.at_sites([name for name in sites if len(rows[name])])
+    steps = [kinds.start(analysis, each.at_site(analysis, name), by_site[name], analyze)
+             for name, each in rows.items()]
     while steps[0].request:
         sums.append(added([each.request for each in steps]))
         for each in steps:

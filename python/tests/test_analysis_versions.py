@@ -33,7 +33,7 @@ TREES = {"kind": "boosting", "objective": "binary:logistic", "outcome": "died", 
     (TREES, "can put rare values of a column into one bin")])
 def test_an_older_site_is_named_and_gets_the_input_that_it_knows(analysis, fault):
     asked = Analysis.of(analysis)
-    assert versions.agreed(asked, []).run_input() == asked.fields() | {"version": 3}
+    assert versions.agreed(asked, []).run_input() == asked.fields() | {"version": 4}
     with pytest.warns(AnabranchWarning, match=f"release 0.4 runs at north, so .* which {fault}"):
         assert versions.agreed(asked, ["north"]).run_input() == asked.fields()
 
@@ -53,7 +53,7 @@ def test_a_site_without_version_3_is_named_and_gets_version_2():
 
 
 def test_a_newer_version_is_refused():
-    with pytest.raises(AnabranchError, match="has version 4, and this release knows versions up to 3"):
+    with pytest.raises(AnabranchError, match="has version 5, and this release knows versions up to 4"):
         Analysis.read(GLM | {"version": 4})
 
 

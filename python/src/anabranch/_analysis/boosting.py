@@ -8,7 +8,7 @@ import math
 import numpy as np
 
 from anabranch._analysis.bins import binned, feature_names, features, find_edges
-from anabranch._analysis.definition import BINARY, MAX_COLUMNS, MULTICLASS, REGRESSION, Analysis
+from anabranch._analysis.definition import BINARY, MULTICLASS, REGRESSION, Analysis
 from anabranch._analysis.design import scales
 from anabranch._analysis.disclosure import Check, column_of
 from anabranch._analysis.limits import Limits
@@ -18,6 +18,7 @@ from anabranch._analysis.rows import Memory, Rows
 from anabranch._analysis.tree import Splitter, Tree
 from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
+from anabranch._totals.keys import MAX_COLUMNS
 from anabranch.errors import AnabranchError
 
 METRICS = {BINARY: "logloss", MULTICLASS: "mlogloss", REGRESSION: "rmse"}

@@ -4,10 +4,12 @@
 from __future__ import annotations
 
 import dataclasses
+import functools
 from collections.abc import Callable
 
 import numpy as np
 
+from anabranch._analysis import strata
 from anabranch._analysis.definition import SHARED_COX, Analysis
 from anabranch._analysis.design import Design, regressors
 from anabranch._analysis.disclosure import column_of
@@ -15,10 +17,11 @@ from anabranch._analysis.grouped_baseline import change_if_ungrouped, grouped
 from anabranch._analysis.kaplan_meier import follow_up, on_grid
 from anabranch._analysis.limits import Limits
 from anabranch._analysis.merged_likelihood import MergedLikelihood
-from anabranch._analysis.newton import Evaluation, newton, product, symmetric, upper
-from anabranch._analysis.program import WIDE_BITS, FitError, Program, add_reals, counts
+from anabranch._analysis.newton import Evaluation, newton, product
+from anabranch._analysis.partial_likelihood import PartialLikelihood
+from anabranch._analysis.program import FitError, Program, add_reals, counts
 from anabranch._analysis.relations import View
-from anabranch._analysis.rounding import Baseline, score_change
+from anabranch._analysis.rounding import score_change
 from anabranch._analysis.rows import Memory, Rows
 from anabranch._analysis.shared_times import shared_times
 from anabranch._base.documents import Document
@@ -26,7 +29,6 @@ from anabranch._base.vectors import Array
 from anabranch.errors import AnabranchError
 
 MAX_RISK_VALUES = 200_000  # times × coefficients of a shared baseline
-EVENTS_AT_ONCE = 1 << 18
 
 
 def memory(analysis: Analysis) -> Memory:
@@ -35,7 +37,10 @@ def memory(analysis: Analysis) -> Memory:
     if shared > MAX_RISK_VALUES:
         raise AnabranchError(f"the times multiplied by the coefficients exceed {MAX_RISK_VALUES:,}: choose "
                              "fewer times")
-    return Memory(8 * (2 * len(analysis.columns) + 6 * size + 20), 200 * size**2 + 600 * shared)
+    width = size + strata.count_of(analysis)  # in the check of the design
+    copies = 6 + sum(more for key,
+                     more in (("strata", 1), ("entry", 2), ("errors", 5)) if key in analysis.options)
+    return Memory(8 * (2 * len(analysis.columns) + copies * size + 20), 200 * width**2 + 600 * shared)
 
 
 def is_grouped(analysis: Analysis, rows: Rows, limits: Limits) -> bool:
@@ -47,19 +52,30 @@ def is_grouped(analysis: Analysis, rows: Rows, limits: Limits) -> bool:
 
 
 def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]:
-    design, (times, events) = Design(analysis, rows, limits), follow_up(analysis, rows)
+    cluster = analysis.options.get("cluster")
+    sizes = np.unique(rows[cluster] if cluster else [], return_counts=True)[1]
+    design, (times, events) = Design(analysis, rows, limits, sizes), follow_up(analysis, rows)
     if analysis["baseline"] == "shared":
         return (yield from _shared(analysis, design, times, events, limits))
-    grid = np.unique(times) if len(times) else np.zeros(1)
-    # A row that leaves before the site's first event is in no risk set.
-    at_risk = np.flatnonzero(times >= times[events > 0].min(initial=np.inf))
-    views = [_whole(analysis, design, times, events), View(design.terms, [], at_risk, within_sites=True)]
-    (total,), = yield from design.count({analysis["event"]: events}, [counts([events.sum()])], views, views)
+    own, whole = strata.Strata(analysis, rows, times, events), _whole(analysis, design, times, events)
+    if entry := analysis.options.get("entry"):
+        whole = whole._replace(responses=[*whole.responses, column_of(entry, rows[entry])])
+    views = [whole, View([*design.terms, *own.indicators()], [], own.at_risk(), within_sites=True)]
+    (total, *clusters), = yield from design.count(
+        {analysis["event"]: events}, [counts([events.sum(), *[len(sizes)] * bool(cluster)])], views, views)
+    if clusters:
+        if clusters[0] < 2:
+            raise FitError(f"clustered errors need two clusters in {cluster}")
+        design.check.require_clusters(int(clusters[0]))
     yield from _standardize(analysis, design, total)
-    likelihood = _PartialLikelihood(design, *on_grid(times, events, grid), len(grid), None)
-    fit, _ = yield from _fit(design, likelihood.evaluate, int(total),
-                             "constant within each site that has events")
-    return fit
+    own.begin(design)
+    where = "stratum" if "strata" in analysis.options else "site"
+    fit, beta, covariance = yield from _fit(design, own.evaluate, int(total),
+                                            f"constant within each {where} that has events")
+    if analysis.version < 4:
+        return fit
+    tests, covariance = yield from own.diagnostics(beta, covariance, int(total))
+    return fit | tests | {"covariance": _unscaled(design, covariance), "clusters": int(sum(clusters)) or None}
 
 
 def _whole(analysis: Analysis, design: Design, times: Array, events: Array) -> View:
@@ -77,8 +93,10 @@ def _shared(analysis: Analysis, design: Design, times: Array, events: Array, lim
     ties, slots = shared.merged(shared.events), np.searchsorted(shared.ends, cells)
     yield from _standardize(analysis, design, total := int(ties.sum()))
     likelihood = (MergedLikelihood(design, cells, events, shared) if shared.keeps_order
-                  else _PartialLikelihood(design, slots, events, len(ties), ties))
-    fit, covariance = yield from _fit(design, likelihood.evaluate, total, "constant")
+                  else PartialLikelihood(design.matrix(slice(None)), slots, events, len(ties), ties))
+    evaluate = (likelihood.evaluate if isinstance(likelihood, MergedLikelihood) else
+                functools.partial(likelihood.evaluate, state=[design.means, design.deviations, ties]))
+    fit, _, covariance = yield from _fit(design, evaluate, total, "constant")
     fit["times"] = grid[shared.ends].tolist()
     if analysis.version == 1:
         return fit
@@ -105,71 +123,15 @@ def _standardize(analysis: Analysis, design: Design, events: int) -> Program[Non
 
 
 def _fit(design: Design, evaluate: Callable[[Array], Program[Evaluation]], events: int, constant: str
-         ) -> Program[tuple[Document, Array]]:
-    """Also returns the covariance of the standardized coefficients."""
+         ) -> Program[tuple[Document, Array, Array]]:
+    """Also returns the standardized coefficients and their covariance."""
     beta, covariance, last = yield from newton(evaluate, np.zeros(len(design.names)), design.names, constant,
                                                events)
     return {"names": design.names, "params": (beta / design.deviations).tolist(),
-            "covariance": (covariance / np.multiply.outer(design.deviations, design.deviations)).tolist(),
+            "covariance": _unscaled(design, covariance),
             "nobs": design.rows, "dropped": design.dropped, "events": events, "llf": -last.loss,
-            "times": None}, covariance
+            "times": None}, beta, covariance
 
 
-class _PartialLikelihood:
-    """pooled: the events of all sites at each time, if those are shared"""
-
-    def __init__(self, design: Design, slots: Array, events: Array, times: int, pooled: Array | None) -> None:
-        self._x, self._slots, self._events, self._times = design.matrix(slice(None)), slots, events, times
-        self._state = [design.means, design.deviations, pooled]
-        own = np.bincount(slots, events, times)
-        self._is_shared, self._ties = pooled is not None, own.astype(np.int64) if pooled is None else pooled
-        # A time's logarithms and products are not exact, so sites add them in shares instead of each
-        # computing them for the shared state.
-        self._share = own / np.maximum(self._ties, 1)
-
-    def evaluate(self, beta: Array) -> Program[Evaluation]:
-        x, slots, events = self._x[:, 1:], self._slots, self._events
-        with np.errstate(all="ignore"):
-            eta = x @ beta
-            eta -= 0 if self._is_shared else eta.max(initial=-np.inf)
-            risk = np.exp(eta)
-            leaving, tied = self._by_time(risk), self._by_time(risk * events)
-        if self._is_shared:
-            leaving, tied = yield from add_reals("risk sums by time", [leaving, tied], beta, WIDE_BITS)
-        with np.errstate(all="ignore"):
-            at_risk = np.cumsum(leaving[::-1], axis=0, out=leaving[::-1])[::-1]
-            logs, hazard, tied_hazard, plain, mixed, squared = self._efron(at_risk[:, 0], tied[:, 0])
-            expected = risk * (np.cumsum(hazard)[slots] - events * tied_hazard[slots])
-            at_risk, tied = at_risk[:, 1:], tied[:, 1:]
-            cross = (at_risk.T * (self._share * mixed)) @ tied
-            information = ((x.T * expected) @ x - (at_risk.T * (self._share * plain)) @ at_risk
-                           + cross + cross.T - (tied.T * (self._share * squared)) @ tied)
-            own = [self._share @ logs - events @ eta, (events - expected) @ x, upper(information)]
-            if self._is_shared:
-                means = (at_risk.T * plain - tied.T * mixed) / np.where(hazard > 0, hazard, 1)
-                self._last = Baseline(x, risk, hazard, tied_hazard, means.T)
-        loss, score, upper_half = yield from add_reals("likelihood, score and information", own,
-                                                       [beta, self._state])
-        return Evaluation(float(loss), score, symmetric(upper_half))
-
-    def baseline(self) -> Baseline:
-        return self._last
-
-    def _by_time(self, weights: Array) -> Array:
-        sums = np.zeros((self._times, self._x.shape[1]))
-        for index, column in enumerate(self._x.T):
-            sums[:, index] = np.bincount(self._slots, column * weights, self._times)
-        return sums
-
-    def _efron(self, at_risk: Array, tied: Array) -> Array:
-        """For each time, sums over its events. The k-th of d has lost the fraction k/d of the tied risk."""
-        sums, ends = np.zeros((6, self._times)), np.cumsum(self._ties)
-        for start in range(0, int(ends[-1]), EVENTS_AT_ONCE):
-            event = np.arange(start, min(start + EVENTS_AT_ONCE, ends[-1]))
-            time = np.searchsorted(ends, event, "right")
-            lost = 1 - (ends[time] - event) / self._ties[time]
-            inverse = 1 / (at_risk[time] - lost * tied[time])
-            for total, terms in zip(sums, (-np.log(inverse), inverse, lost * inverse, inverse**2,
-                                           lost * inverse**2, (lost * inverse)**2), strict=True):
-                total += np.bincount(time, terms, self._times)
-        return sums
+def _unscaled(design: Design, covariance: Array) -> list[list[float]]:
+    return list((covariance / np.multiply.outer(design.deviations, design.deviations)).tolist())

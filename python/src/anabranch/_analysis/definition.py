@@ -4,29 +4,32 @@
 from __future__ import annotations
 
 import dataclasses
-import difflib
 import itertools
 import math
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from fractions import Fraction
 from typing import Any
 
 from anabranch._base.documents import Document
+from anabranch._base.shareable import ShareableError
+from anabranch._totals.keys import MAX_COLUMNS, REQUIRED, Keys, as_float, as_name, as_names, number_in, one_of
+from anabranch._totals.preparation import NONE, SITE, Preparation, require_among
 from anabranch._totals.query import MAX_BINS, category_names
 from anabranch._totals.tables import caseless, normalized
 from anabranch.errors import AnabranchError
 
-GLM, COX, KAPLAN_MEIER, BOOSTING, APP = KINDS = "glm", "cox", "kaplan-meier", "boosting", "app"
+GLM, COX, KAPLAN_MEIER, BOOSTING, TABLE_ONE, APP = KINDS = (
+    "glm", "cox", "kaplan-meier", "boosting", "table1", "app")
 SHARED_COX, EVALUATION = "cox-shared", "evaluation"
-PERMISSIONS = GLM, COX, SHARED_COX, KAPLAN_MEIER, BOOSTING, EVALUATION  # the kinds that a site opts in to
+PERMISSIONS = GLM, COX, SHARED_COX, KAPLAN_MEIER, BOOSTING, TABLE_ONE, EVALUATION  # that a site opts in to
 FAMILIES = "binomial", "poisson", "gaussian", "gamma"
 BINARY, MULTICLASS, REGRESSION = OBJECTIVES = "binary:logistic", "multi:softprob", "reg:squarederror"
 DEFAULT_MIN_CELL, DEFAULT_DEPTH, DEFAULT_BINS = 5, 4, 64
-MAX_COLUMNS, MAX_TIMES, MAX_CLASSES = 1_000, 20_000, 100
+MAX_TIMES, MAX_CLASSES = 20_000, 100
 ALIASES = {"features": "terms", "n_estimators": "num_boost_round", "learning_rate": "eta",
            "reg_lambda": "lambda", "reg_alpha": "alpha", "min_split_loss": "gamma"}
-REQUIRED = object()
-VERSION = 3  # of the algorithms; see "Versions of analyses" in docs/protocol.md
+NEWEST_KEYS = "weights", "strata", "entry"  # that need version 4
+VERSION = 4  # of the algorithms; see "Versions of analyses" in docs/protocol.md
 
 
 @dataclasses.dataclass(frozen=True)
@@ -38,6 +41,7 @@ class Analysis:
     categories: dict[str, list[str]]
     options: dict[str, Any]
     version: int = VERSION
+    preparation: Preparation = NONE
 
     def __getitem__(self, key: str) -> Any:
         return self.options[key]
@@ -47,16 +51,57 @@ class Analysis:
         """Takes a user's dict, whose numbers may be text, or what `fields` has returned."""
         if not isinstance(given, Mapping):
             raise AnabranchError('an analysis is a dict such as {"kind": "glm", ...}, or a YAML file')
-        keys = _Keys(given)
-        kind = keys.take("kind", _one_of(KINDS))
-        analysis = Analysis(kind, keys.take("dataset", _name, "train"),
+        keys = _keys(given)
+        kind = keys.take("kind", one_of(KINDS))
+        analysis = Analysis(kind, keys.take("dataset", as_name, "train"),
                             keys.take("categories", _categories, {}), _OPTIONS[kind](keys))
+        preparation = Preparation.of(keys.take("derive", lambda each: each, None),
+                                     keys.take("where", lambda each: each, None))
         keys.require_all_used(kind)
+        analysis = analysis._with(preparation)
         analysis._require_consistent()
         return analysis
 
+    def _with(self, preparation: Preparation) -> Analysis:
+        used, columns = preparation.for_columns(self.columns), self.columns
+        for source in [*(each.source for each in used.criteria),
+                       *(source for each in used.derived.values() for source in each.inputs)]:
+            if source.name in self.categories and isinstance(source.form, tuple):
+                require_among(source.form, self.categories[source.name], f"a list for {source.name!r}")
+        others = {*preparation.derived, *used.closure([*columns, *used.selecting])} - set(columns)
+        listed = {name: values for name, values in self.categories.items() if name not in others}
+        return dataclasses.replace(self, categories=listed | used.categories(listed, columns),
+                                   preparation=used)
+
+    def at_sites(self, sites: Sequence[str]) -> Analysis:
+        """Gives "@site" its categories. sites: those with complete rows"""
+        if not self.is_by_site:
+            return self
+        listed = self.categories.get(SITE) or sorted(sites)
+        if others := sorted(set(sites) - set(listed)):
+            raise ShareableError(f"the categories of {SITE} lack {', '.join(others)}: list all sites, or "
+                "none")
+        if len(sites) < 2:
+            raise ShareableError(f"{SITE} needs two sites with complete rows: add sites, or remove it")
+        return dataclasses.replace(self, categories=self.categories | {SITE: [
+            each for each in listed if each in sites]})
+
+    @property
+    def is_by_site(self) -> bool:
+        """Whether the sums show each site's own totals."""
+        return SITE in self.columns
+
+    @property
+    def newest_parts(self) -> list[str]:
+        """Those that only version 4 knows."""
+        keys = [*NEWEST_KEYS, *["errors"] * (self.kind == COX)]
+        return [*self.preparation.fields(), *[SITE] * self.is_by_site,
+                *filter(self.options.__contains__, keys),
+                *[TABLE_ONE] * (self.kind == TABLE_ONE)]
+
     def fields(self) -> Document:
-        return {"kind": self.kind, "dataset": self.dataset, "categories": self.categories, **self.options}
+        return {"kind": self.kind, "dataset": self.dataset, "categories": self.categories, **self.options,
+                **self.preparation.fields()}
 
     def run_input(self) -> Document:
         """Release 0.4 knows only version 1, and refuses an input with the key "version"."""
@@ -69,7 +114,10 @@ class Analysis:
         if (version := fields.pop("version", 1)) not in range(1, VERSION + 1):
             raise AnabranchError(f"the analysis has version {str(version)[:20]}, and this release knows "
                                  f"versions up to {VERSION}: upgrade it")
-        return dataclasses.replace(Analysis.of(fields), version=version)
+        analysis = dataclasses.replace(Analysis.of(fields), version=version)
+        if version < 4 and analysis.newest_parts:
+            raise AnabranchError(f"version {version} of the analyses has no {analysis.newest_parts[0]}")
+        return analysis
 
     @property
     def terms(self) -> list[tuple[str, ...]]:
@@ -82,9 +130,14 @@ class Analysis:
 
     @property
     def columns(self) -> list[str]:
-        others = (self.options.get(key) for key in ("offset", "group", "cluster"))
+        others = (self.options.get(key) for key in ("offset", "group", "cluster", "weights", "entry"))
         return list(dict.fromkeys([*self.responses, *itertools.chain(*self.terms), *filter(None, others),
-                                   *self.options.get("columns", ())]))
+                                   *self.options.get("strata", ()), *self.options.get("columns", ())]))
+
+    @property
+    def sources(self) -> list[str]:
+        """The table's columns that it reads."""
+        return self.preparation.sources([*self.columns, *self.preparation.selecting])
 
     @property
     def permission(self) -> str:
@@ -111,17 +164,38 @@ class Analysis:
                 raise AnabranchError(f"the column {name!r} is both explained and used to explain")
         for term in self.terms:
             if self.kind == BOOSTING and term[1:] or any(
-                    term.count(name) > 1 for name in term if name in self.categories):
+                    term.count(name) > 1 for name in term
+                    if name in (*self.categories, SITE) or self.preparation.knots(name)):
                 raise AnabranchError(f"{':'.join(term)} cannot be a term: list its columns separately")
-        for key in "time", "offset":
+        for key in "time", "offset", "weights", "entry":
             if self.options.get(key) in self.categories:
                 raise AnabranchError(f"{key} must be a numeric column: remove {self[key]!r} from categories")
-        if (group := self.options.get("group")) and len(self.categories.get(group, ())) < 2:
-            raise AnabranchError(f"list at least two groups of {group!r} under categories")
+        for group in filter(None, [self.options.get("group"), *self.options.get("strata", ())]):
+            if group != SITE and len(self.categories.get(group, ())) < 2:
+                raise AnabranchError(f"list at least two groups of {group!r} under categories")
         if (cluster := self.options.get("cluster")) and (
-                cluster in (*used, *self.responses, self["offset"], *self.categories)):
+                cluster in (*used, *self.responses, *self.categories,
+                            *map(self.options.get, ("offset", "weights", "entry")))):
             raise AnabranchError(f"the cluster column {cluster!r} cannot have a second use")
         self._require_labels()
+        self._require_places(used)
+
+    def _require_places(self, terms: set[str]) -> None:
+        """Some columns fit only some keys."""
+        others = {*self.responses, *map(self.options.get, ("offset", "cluster", "weights", "entry"))}
+        for name in filter(self.preparation.knots, self.columns):
+            if name in others or name not in terms or self.kind == BOOSTING:
+                raise AnabranchError(f"the spline {name!r} can only be among the terms of glm or cox")
+        if SITE in others or SITE in self.options.get("columns", ()) and self.kind == APP:
+            raise AnabranchError(f"{SITE} can only be a term, a stratum or a group")
+        if self.options.get("group") in self.options.get("columns", ()):
+            raise AnabranchError(f"{self['group']!r} is the group, so remove it from columns")
+        if self.options.get("entry") in self.responses:
+            raise AnabranchError(f"entry needs a column of its own, and {self['entry']!r} has another use")
+        if self.options.get("baseline") == "stratified" and (SITE,) in self.terms:
+            raise AnabranchError("the model is stratified by site, which already adjusts for it: remove the "
+                "term "
+                                 f"{SITE}, or use it only in products such as treated:{SITE}")
 
     def _require_labels(self) -> None:
         label = self.options.get("outcome") or self.options.get("event")
@@ -132,76 +206,18 @@ class Analysis:
                                  else f"{label!r} must be a numeric column: remove it from categories")
 
 
-class _Keys:
-    def __init__(self, given: Mapping[Any, Any]) -> None:
-        self.given = {ALIASES.get(key, str(key)): value for key, value in given.items()}
-        self._known: list[str] = []
-        for alias, key in ALIASES.items():
-            if alias in given and key in given:
-                raise AnabranchError(f"the analysis has both {alias} and {key}: remove one")
-
-    def take(self, key: str, convert: Callable[[Any], Any], default: Any = REQUIRED) -> Any:
-        self._known.append(key)
-        value = self.given.get(key)
-        if value is None and default is REQUIRED:
-            raise AnabranchError(f"the analysis needs the key {key}; see docs/analyses.md")
-        try:
-            return default if value is None else convert(value)
-        except ValueError as expected:
-            raise AnabranchError(f"{key} is {str(value)[:80]!r}, but must be {expected}") from None
-
-    def require_all_used(self, kind: str) -> None:
-        for key in self.given.keys() - set(self._known):
-            similar = difflib.get_close_matches(key, self._known, 1)
-            raise AnabranchError(f"{kind} has no key {key!r}{f' (it has {similar[0]})' if similar else ''}. "
-                                 f"Its keys are {', '.join(self._known)}")
-
-
-def _name(value: Any) -> str:
-    if not (isinstance(value, str) and value.strip()):
-        raise ValueError("a name")
-    return value.strip()
-
-
-def _names(value: Any) -> list[str]:
-    if isinstance(value, (set, Mapping)) or not isinstance(value, Iterable):
-        raise ValueError("a list of names")
-    names = list(map(_name, [value] if isinstance(value, str) else value))
-    if not 0 < len(set(names)) == len(names) <= MAX_COLUMNS:
-        raise ValueError(f"a list of 1 to {MAX_COLUMNS:,} different names")
-    return names
-
-
-def _one_of(words: tuple[str, ...]) -> Callable[[Any], str]:
-    def convert(value: Any) -> str:
-        if str(value).strip().lower() not in words:
-            raise ValueError(f"one of {', '.join(words)}")
-        return str(value).strip().lower()
-
-    return convert
-
-
-def _float(value: Any) -> float:
-    try:
-        return float(value)
-    except (TypeError, ValueError, OverflowError):
-        return math.nan
-
-
-def _number(low: float, high: float, whole: bool = False) -> Callable[[Any], float]:
-    def convert(value: Any) -> float:
-        if not low <= (number := _float(value)) <= high or whole and number % 1:
-            raise ValueError(f"a {'whole ' * whole}number from {low:g} to {high:g}")
-        return int(number) if whole else number
-
-    return convert
+def _keys(given: Mapping[Any, Any]) -> Keys:
+    for alias, key in ALIASES.items():
+        if alias in given and key in given:
+            raise AnabranchError(f"the analysis has both {alias} and {key}: remove one")
+    return Keys({ALIASES.get(key, key): value for key, value in given.items()}, "the analysis")
 
 
 def _categories(value: Any) -> dict[str, list[str]]:
     if not isinstance(value, Mapping) or any(
             isinstance(each, (set, str)) or not isinstance(each, Iterable) for each in value.values()):
         raise ValueError('a list for each column, as in {"sex": ["F", "M"]}')
-    listed = {_name(name): values for name, values in category_names(value).items()}
+    listed = {as_name(name): values for name, values in category_names(value).items()}
     for name, values in listed.items():
         if not (all(values) and 1 < len(set(map(normalized, values))) == len(values) <= MAX_BINS):
             raise ValueError(f"a list of 2 to {MAX_BINS:,} different values for {name!r}")
@@ -211,13 +227,13 @@ def _categories(value: Any) -> dict[str, list[str]]:
 def _times(value: Any) -> list[float]:
     times: list[float] = []
     if isinstance(value, Mapping):
-        every, until = _float(value.get("every")), _float(value.get("until"))
+        every, until = as_float(value.get("every")), as_float(value.get("until"))
         if len(value) == 2 and 0 < every <= until < every * MAX_TIMES < math.inf:
             # Exact fractions make a time such as 0.3 equal to the value that a file's 0.3 is read as.
             step = Fraction(str(every))
             times = [float(step * index) for index in range(math.ceil(Fraction(str(until)) / step))] + [until]
     elif isinstance(value, Iterable) and not isinstance(value, str):
-        times = list(map(_float, itertools.islice(value, MAX_TIMES + 1)))
+        times = list(map(as_float, itertools.islice(value, MAX_TIMES + 1)))
     if not (0 < len(times) <= MAX_TIMES and 0 <= times[0] and times[-1] < math.inf
             and all(earlier < later for earlier, later in itertools.pairwise(times))):
         raise ValueError(f"up to {MAX_TIMES:,} ascending times from 0, as a list or as in "
@@ -225,58 +241,79 @@ def _times(value: Any) -> list[float]:
     return times
 
 
-def _glm(keys: _Keys) -> Document:
-    cluster = keys.take("cluster", _name, None)
-    errors = keys.take("errors", _one_of(("classical", "robust", "clustered")),
+def _stated(**options: Any) -> Document:
+    """Leaves out the keys without a value, which older releases do not know."""
+    return {key: value for key, value in options.items() if value}
+
+
+def _errors(keys: Keys) -> tuple[str, str | None]:
+    cluster = keys.take("cluster", as_name, None)
+    errors = keys.take("errors", one_of(("classical", "robust", "clustered")),
                        "clustered" if cluster else "classical")
     if (errors == "clustered") != bool(cluster):
         raise AnabranchError("errors: clustered and the key cluster, which names a column, go together")
-    return {"family": keys.take("family", _one_of(FAMILIES)), "outcome": keys.take("outcome", _name),
-            "terms": keys.take("terms", _names), "offset": keys.take("offset", _name, None),
-            "errors": errors, "cluster": cluster}
+    return errors, cluster
 
 
-def _cox(keys: _Keys) -> Document:
-    options = {"time": keys.take("time", _name), "event": keys.take("event", _name),
-               "terms": keys.take("terms", _names),
-               "baseline": keys.take("baseline", _one_of(("stratified", "shared")), "stratified")}
+def _glm(keys: Keys) -> Document:
+    errors, cluster = _errors(keys)
+    return {"family": keys.take("family", one_of(FAMILIES)), "outcome": keys.take("outcome", as_name),
+            "terms": keys.take("terms", as_names), "offset": keys.take("offset", as_name, None),
+            "errors": errors, "cluster": cluster, **_stated(weights=keys.take("weights", as_name, None))}
+
+
+def _cox(keys: Keys) -> Document:
+    options = {"time": keys.take("time", as_name), "event": keys.take("event", as_name),
+               "terms": keys.take("terms", as_names),
+               "baseline": keys.take("baseline", one_of(("stratified", "shared")), "stratified")}
     if options["baseline"] == "shared":
         options |= {"times": keys.take("times", _times),
-                    "min_events": keys.take("min_events", _number(1, 1e6, True), DEFAULT_MIN_CELL)}
-    return options
+                    "min_events": keys.take("min_events", number_in(1, 1e6, True), DEFAULT_MIN_CELL)}
+    (errors, cluster), strata = _errors(keys), keys.take("strata", as_names, [])
+    more = _stated(strata=strata, entry=keys.take("entry", as_name, None),
+                   errors=errors != "classical" and errors, cluster=cluster)
+    if more and options["baseline"] == "shared":
+        raise AnabranchError(f"{min(more)} needs baseline: stratified")
+    # Every stratum lies within one site, so "@site" adds nothing.
+    return options | _stated(**more | {"strata": [name for name in strata if name != SITE]})
 
 
-def _kaplan_meier(keys: _Keys) -> Document:
-    return {"time": keys.take("time", _name), "event": keys.take("event", _name),
-            "group": keys.take("group", _name, None), "times": keys.take("times", _times)}
+def _kaplan_meier(keys: Keys) -> Document:
+    return {"time": keys.take("time", as_name), "event": keys.take("event", as_name),
+            "group": keys.take("group", as_name, None), "times": keys.take("times", _times)}
 
 
-def _boosting(keys: _Keys) -> Document:
-    outcome = keys.take("outcome", _name)
+def _boosting(keys: Keys) -> Document:
+    outcome = keys.take("outcome", as_name)
     labels = len(_categories(keys.given.get("categories") or {}).get(outcome, ()))
-    objective = keys.take("objective", _one_of(OBJECTIVES),
+    objective = keys.take("objective", one_of(OBJECTIVES),
                           MULTICLASS if labels > 2 else BINARY if labels else REQUIRED)
     options = {
-        "outcome": outcome, "terms": keys.take("terms", _names), "objective": objective,
-        "num_boost_round": keys.take("num_boost_round", _number(1, 10_000, True), 100),
-        "max_depth": keys.take("max_depth", _number(1, 10, True), DEFAULT_DEPTH),
-        "max_bin": keys.take("max_bin", _number(2, 256, True), DEFAULT_BINS),
-        "eta": keys.take("eta", _number(1e-6, 1), 0.3),
-        **{key: keys.take(key, _number(0, 1e30), default)
+        "outcome": outcome, "terms": keys.take("terms", as_names), "objective": objective,
+        "num_boost_round": keys.take("num_boost_round", number_in(1, 10_000, True), 100),
+        "max_depth": keys.take("max_depth", number_in(1, 10, True), DEFAULT_DEPTH),
+        "max_bin": keys.take("max_bin", number_in(2, 256, True), DEFAULT_BINS),
+        "eta": keys.take("eta", number_in(1e-6, 1), 0.3),
+        **{key: keys.take(key, number_in(0, 1e30), default)
            for key, default in (("min_child_weight", 1.0), ("lambda", 1.0), ("alpha", 0.0), ("gamma", 0.0))},
-        "early_stopping_rounds": keys.take("early_stopping_rounds", _number(1, 10_000, True), None)}
-    options["validation_fraction"] = keys.take("validation_fraction", _number(0.01, 0.5),
+        "early_stopping_rounds": keys.take("early_stopping_rounds", number_in(1, 10_000, True), None)}
+    options["validation_fraction"] = keys.take("validation_fraction", number_in(0.01, 0.5),
                                                0.2 if options["early_stopping_rounds"] else None)
     if objective == MULTICLASS:
-        classes = _number(2, MAX_CLASSES, True)
+        classes = number_in(2, MAX_CLASSES, True)
         options["num_class"] = keys.take("num_class", classes, labels or REQUIRED)
         if labels > MAX_CLASSES:
             raise AnabranchError(f"{outcome!r} can have at most {MAX_CLASSES} classes")
     return options
 
 
-def _app(keys: _Keys) -> Document:
-    return {"columns": keys.take("columns", _names)}
+def _app(keys: Keys) -> Document:
+    return {"columns": keys.take("columns", as_names)}
 
 
-_OPTIONS = {GLM: _glm, COX: _cox, KAPLAN_MEIER: _kaplan_meier, BOOSTING: _boosting, APP: _app}
+def _table_one(keys: Keys) -> Document:
+    return {"columns": keys.take("columns", as_names), "group": keys.take("group", as_name, None)}
+
+
+_OPTIONS = {GLM: _glm, COX: _cox, KAPLAN_MEIER: _kaplan_meier, BOOSTING: _boosting, TABLE_ONE: _table_one,
+            APP: _app}

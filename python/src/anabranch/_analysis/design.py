@@ -11,16 +11,18 @@ from typing import NamedTuple
 
 import numpy as np
 
-from anabranch._analysis.coding import codings, require_few
+from anabranch._analysis.coding import Term, codings, require_few
 from anabranch._analysis.definition import Analysis
-from anabranch._analysis.disclosure import Check, require_moderate
+from anabranch._analysis.disclosure import Check, column_of, require_moderate
 from anabranch._analysis.isolation import Column
 from anabranch._analysis.limits import Limits
 from anabranch._analysis.program import FitError, Program, Request, counts
 from anabranch._analysis.relations import View
-from anabranch._analysis.rows import Rows
+from anabranch._analysis.rows import Rows, inputs_of
 from anabranch._base.vectors import Array
+from anabranch._totals.derivations import spline_basis
 from anabranch._totals.layout_sums import SITE_BITS
+from anabranch._totals.preparation import SITE
 from anabranch._totals.statistics_rounds import VALUE_BITS
 from anabranch._totals.table_scan import UNIT_BITS, Moments
 from anabranch.privacy.exact_sums import Part
@@ -30,36 +32,56 @@ ROW_BITS = 40
 
 
 class Regressor(NamedTuple):
-    """factors: each a column, with the index of a category or None"""
+    """factors: each a column, with the index of a category or of a spline's basis, or None
+
+    knots: of the splines among them
+    """
 
     name: str
     factors: tuple[tuple[str, int | None], ...]
+    knots: Mapping[str, Sequence[float]] = {}
 
     def values(self, rows: Rows, part: slice | Array = slice(None)) -> Array:
         product = np.ones(len(rows[self.factors[0][0]][part]))
         for column, category in self.factors:
-            product *= rows[column][part] if category is None else rows[column][part] == category
+            own = rows[column][part]
+            product *= (own if category is None else own == category if column not in self.knots
+                        else spline_basis(own, self.knots[column], category))
         return product
 
 
 def regressors(analysis: Analysis) -> list[Regressor]:
+    return [each for _, each in with_terms(analysis)]
+
+
+def with_terms(analysis: Analysis) -> list[tuple[Term, Regressor]]:
     found = []
     for term, references in codings(analysis):
+        knots = {name: own for name in term if (own := analysis.preparation.knots(name))}
         choices = [list(_factors(analysis, column, references[column])) for column in term
                    if column in references]
         for backwards in itertools.product(*reversed(choices)):  # the first factor varies fastest
             names, factors = zip(*reversed(backwards), strict=True)
-            found.append(Regressor(":".join(names), factors))
+            found.append((term, Regressor(":".join(names), factors, knots)))
             require_few(len(found))
     return found
 
 
 def _factors(analysis: Analysis, column: str, has_reference: bool
              ) -> Iterator[tuple[str, tuple[str, int | None]]]:
-    if column not in analysis.categories:
+    if knots := analysis.preparation.knots(column):
+        yield from ((f"{column}[{index}]", (column, index)) for index in range(len(knots) - 1))
+    elif column not in analysis.categories:
         yield column, (column, None)
     for index, category in list(enumerate(analysis.categories.get(column, ())))[has_reference:]:
         yield f"{column}[{'T.' * has_reference}{category}]", (column, index)
+
+
+def _pieces(column: str, values: Array, knots: Sequence[float]) -> Iterator[tuple[str, Array]]:
+    """Indicators of the shortest ranges outside which a natural spline with these knots can be 0."""
+    for low, high in [*((-math.inf, each) for each in knots[2:]), *zip(knots, knots[4:], strict=False),
+                      *((each, math.inf) for each in knots[:-2])]:
+        yield f"{column} between {low:g} and {high:g}", ((values > low) & (values < high)).astype(float)
 
 
 class Scale(NamedTuple):
@@ -109,7 +131,9 @@ class Design:
 
     def require_own(self, responses: Mapping[str, Array]) -> list[list[int]]:
         """Checks the site's own rows. Returns for each column the rows that differ from 0 and from 1."""
-        self._limits.require_rows(len(self.names) + 1, own=len(self._rows))
+        own = {tuple(factor for factor in each.factors if factor[0] != SITE) for each in self._regressors}
+        self._limits.require_rows(len(own | {()}) if self._analysis.is_by_site else len(self.names) + 1,
+                                  own=len(self._rows))
         cells = []
         for name, values in itertools.chain(self._columns(), responses.items(), self._references()):
             self._limits.require_varied(name, values)
@@ -124,6 +148,9 @@ class Design:
         """
         rows, limits, cells = self._rows, self._limits, self.require_own(responses)
         self.check.require_own(*own)
+        # The pooled check finds only exact relations, and a logarithm or a ratio would hide one.
+        inputs = [column_of(name, rows[name]) for name in inputs_of(self._analysis)]
+        pooled = [view._replace(terms=[*inputs, *view.terms]) for view in pooled]
         sizes, others, *totals = yield Request("numbers of rows", [
             counts([len(rows), *limits.dropped(rows.dropped)]), counts(cells), *more,
             *self.check.parts(*pooled)])
@@ -157,6 +184,9 @@ class Design:
                     factors = tuple(zip(term, cell, strict=True))
                     name = ":".join(f"{column}[{categories[column][index]}]" for column, index in factors)
                     yield name, Regressor(name, factors).values(self._described)
+        for column in self._analysis.columns:
+            yield from _pieces(column, self._described.columns.get(column, np.zeros(0)),
+                               self._analysis.preparation.knots(column))
 
     def chunks(self) -> Iterator[slice]:
         step = CHUNK_VALUES // (len(self.names) + 1)

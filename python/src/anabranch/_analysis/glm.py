@@ -11,7 +11,7 @@ from typing import NamedTuple
 import numpy as np
 
 from anabranch._analysis.definition import Analysis
-from anabranch._analysis.design import Design, regressors
+from anabranch._analysis.design import Design, regressors, scales
 from anabranch._analysis.disclosure import column_of
 from anabranch._analysis.limits import Limits
 from anabranch._analysis.newton import Evaluation, Singular, inverse, newton, product, symmetric, upper
@@ -61,7 +61,8 @@ FAMILIES: dict[str, Callable[[Array, Array], Fit]] = {
 
 
 def memory(analysis: Analysis) -> Memory:
-    return Memory(8 * (2 * len(analysis.columns) + 8), 300 * len(regressors(analysis)) ** 2)
+    return Memory(8 * (2 * len(analysis.columns) + 8 + 2 * ("weights" in analysis.options)),
+                  300 * len(regressors(analysis)) ** 2)
 
 
 def outcome_of(analysis: Analysis, rows: Rows) -> Array:
@@ -88,6 +89,11 @@ class _Glm:
         if analysis["offset"] and self._family != "gaussian":
             rows.require(analysis["offset"], np.abs(self._offset) <= MAX_OFFSET,
                          "a logarithm to serve as the offset, such as that of the exposure")
+        self._weights: Array | None = None  # with the pooled mean 1, so that tolerances suit any scale
+        self._mean_weight = self._mean = 1.0
+        if weights := analysis.options.get("weights"):
+            rows.require(weights, rows[weights] > 0, "positive to serve as the weights")
+            self._weights = rows[weights]
         self._clusters = rows[analysis["cluster"]] if analysis["cluster"] else None
         self._sizes = np.unique([] if self._clusters is None else self._clusters, return_counts=True)[1]
         self._design = Design(analysis, rows, limits, self._sizes)
@@ -101,6 +107,9 @@ class _Glm:
             raise FitError(f"clustered errors need two clusters in {self._analysis['cluster']}")
         design.check.require_clusters(clusters)
         start = yield from self._start()
+        if self._weights is not None:
+            (self._mean_weight, _), = yield from scales(iter([("the weights", self._weights)]), design.rows)
+            self._weights = self._weights / self._mean_weight
         center, unit = self._outcome_scale
         names, constant = ["Intercept", *design.names], self._constant()
         beta, bread, last = yield from newton(lambda at: self._evaluate(at, constant), start, names)
@@ -108,7 +117,8 @@ class _Glm:
         residual_df = design.rows - len(names)
         dispersion = float(pearson) / residual_df if self._has_dispersion else 1.0
         if self._analysis["errors"] == "classical":
-            covariance = (inverse(symmetric(matrices[0])) if matrices else bread) * dispersion
+            covariance = (inverse(symmetric(matrices[0])) if matrices else bread) * (
+                dispersion if self._has_dispersion else 1 / self._mean_weight)
         else:
             covariance = product(product(bread, symmetric(matrices[0])), bread)
             if clusters:
@@ -117,16 +127,19 @@ class _Glm:
         unscale[0, 1:] = -design.means / design.deviations * unit
         params = product(unscale, beta)
         params[0] += center
+        weight = self._mean_weight
         return {"names": names, "params": params.tolist(), "nobs": design.rows, "dropped": design.dropped,
                 "covariance": product(product(unscale, covariance), unscale.T).tolist(),
-                "deviance": 2 * last.loss * unit * unit, "pearson_chi2": float(pearson) * unit * unit,
-                "scale": dispersion * unit * unit, "constant": float(constants),
-                "clusters": int(clusters) or None}
+                "deviance": 2 * last.loss * unit * unit * weight,
+                "pearson_chi2": float(pearson) * unit * unit * weight,
+                "scale": dispersion * unit * unit * (weight if self._has_dispersion else 1),
+                "constant": float(constants), "clusters": int(clusters) or None,
+                **({"mean": self._mean} if self._analysis.version > 3 else {})}
 
     def _count(self) -> Program[int]:
         """Checks the design. Returns the clusters of all sites."""
-        outcome, offset = self._analysis["outcome"], self._analysis["offset"]
-        views = [View([*self._design.terms, *([column_of(offset, self._offset)] if offset else [])],
+        outcome, others = self._analysis["outcome"], map(self._analysis.options.get, ("offset", "weights"))
+        views = [View([*self._design.terms, *(column_of(name, self._rows[name]) for name in others if name)],
                       [column_of(outcome, self._y)], np.arange(len(self._rows)))]
         (clusters,), = yield from self._design.count({outcome: self._y}, [counts([len(self._sizes)])], views,
                                                      views)
@@ -138,12 +151,13 @@ class _Glm:
         if self._family == "gaussian":
             (center, unit), = yield from self._design.standardize({name: self._y - self._offset})
             self._y, self._offset = (self._y - self._offset - center) / unit, np.zeros(len(self._y))
-            self._outcome_scale = center, unit
+            self._outcome_scale, self._mean = (center, unit), center
             return start
         (mean, _), (exposure, _) = yield from self._design.standardize(
             {name: self._y, "the offset": np.exp(self._offset)})
         if not 0 < mean < (1 if self._family == "binomial" else math.inf):
             raise FitError(f"{name} is {mean:g} in all complete rows, so there is nothing to fit")
+        self._mean = mean
         odds = mean / (1 - mean) if self._family == "binomial" else mean
         # Unlike that of floats, this logarithm is correctly rounded.
         start[0] = float(decimal.Decimal(odds / exposure).ln(decimal.Context(20)))
@@ -167,11 +181,14 @@ class _Glm:
 
     def _constant(self) -> float:
         """The sum over the outcome that the log-likelihood needs beside the deviance."""
+        weights = self._rows[name] if (name := self._analysis.options.get("weights")) else None
         if self._family == "gamma":
             return float(np.log(self._y).sum())
         if self._family != "poisson":
-            return 0.0
-        values, times = np.unique(self._y[self._y > 0], return_counts=True)
+            return float(
+                np.log(weights).sum()) / 2 if self._family == "gaussian" and weights is not None else 0.0
+        values, places = np.unique(self._y[self._y > 0], return_inverse=True)
+        times = np.bincount(places, None if weights is None else weights[self._y > 0])
         return math.fsum(count * (y * math.log(y) - y - math.lgamma(y + 1))
                          for y, count in zip(values, times, strict=True))
 
@@ -184,13 +201,16 @@ class _Glm:
             for part in self._design.chunks():
                 x = self._design.matrix(part)
                 fit = FAMILIES[self._family](self._y[part], x @ beta + self._offset[part])
+                weights = 1.0 if self._weights is None else self._weights[part]
+                fit = Fit(*(each * weights for each in fit))
                 deviance, pearson = deviance + fit.deviance.sum(), pearson + fit.pearson.sum()
                 score += fit.score @ x
                 information += (x.T * fit.curvature) @ x
                 if errors != "classical":
                     x, unfinished = self._by_cluster(x * fit.score[:, None], part, unfinished)
-                if errors != "classical" or self._family == "gamma":  # its expected information
                     meat += x.T @ x
+                elif self._family == "gamma":  # its expected information
+                    meat += x.T @ x if self._weights is None else (x.T * weights) @ x
         matrices = [upper(meat)] if errors != "classical" or self._family == "gamma" else []
         total, score, upper_half, *more = yield from add_reals(
             "deviance, score and information",

@@ -92,7 +92,8 @@ def _with_grouping(analysis: Analysis, cells: Array, is_rounded: bool, dropped: 
                                "site (privacy.min_cell)", _merging(analysis) + "leave this site out")
     own = cells.sum(axis=(0, 2))
     if not limits.is_masked:
-        _require_groups(analysis, own, _least_rows(limits), "at this site", _OWN_REMEDY)
+        _require_groups(analysis, own, _least_rows(limits), "at this site",
+                        "leave this site out" if limits.is_by_site else _OWN_REMEDY)
     sizes, (grouping_sites,) = yield Request("the rows of each group", [counts(own), counts([has_grouped])])
     if limits.is_masked:
         _require_groups(analysis, sizes, _least_rows(limits), "at all sites together",

@@ -3,43 +3,67 @@
 
 from __future__ import annotations
 
+import dataclasses
 from collections.abc import Iterable
 from typing import Any
 
-from anabranch._analysis import boosting, cox, glm, kaplan_meier, own_analysis
-from anabranch._analysis.definition import APP, BOOSTING, COX, GLM, KAPLAN_MEIER, Analysis
+from anabranch._analysis import boosting, cox, glm, kaplan_meier, own_analysis, selection, table_one
+from anabranch._analysis.definition import APP, BOOSTING, COX, GLM, KAPLAN_MEIER, TABLE_ONE, Analysis
 from anabranch._analysis.limits import NO_LIMITS, Limits
 from anabranch._analysis.own_analysis import Analyze
 from anabranch._analysis.program import Replay
-from anabranch._analysis.rows import Memory, Rows, read_rows
+from anabranch._analysis.rows import Memory, Rows, inputs_of, read_rows
 from anabranch._base.documents import Document
 from anabranch._base.shareable import ShareableError
+from anabranch._totals.preparation import SITE
+from anabranch._totals.tables import chunk_rows
 from anabranch.errors import AnabranchError
 from anabranch.privacy.exact_sums import Runs
 
+DERIVED_BYTES = 40  # for each value, while its chunk is read
 _MEMORY = {GLM: glm.memory, COX: cox.memory, KAPLAN_MEIER: kaplan_meier.memory, BOOSTING: boosting.memory,
-           APP: own_analysis.memory}
+           TABLE_ONE: table_one.memory, APP: own_analysis.memory}
 _PROGRAMS = {GLM: glm.program, COX: cox.program, KAPLAN_MEIER: kaplan_meier.program,
-             BOOSTING: boosting.program}
+             BOOSTING: boosting.program, TABLE_ONE: table_one.program}
 
 
 def memory_of(analysis: Analysis) -> Memory:
     """Raises AnabranchError if the analysis exceeds a limit on its size."""
-    return _MEMORY[analysis.kind](analysis)
+    own = _MEMORY[analysis.kind](with_any_sites(analysis))
+    chunk = DERIVED_BYTES * chunk_rows(len(analysis.sources)) * len(analysis.preparation.derived)
+    return Memory(own.per_row + 16 * len(inputs_of(analysis)), own.fixed + chunk)
+
+
+def with_any_sites(analysis: Analysis) -> Analysis:
+    """Stands for an analysis until its sites are known."""
+    return analysis.at_sites(analysis.categories.get(SITE, ["this site", "another site"]))
+
+
+def limits_for(analysis: Analysis, limits: Limits) -> Limits:
+    return dataclasses.replace(limits, is_masked=False, is_by_site=True) if analysis.is_by_site else limits
+
+
+def required_of(analysis: Analysis) -> list[str]:
+    """Trees need only the outcome, and Table 1 its group. Other analyses drop every incomplete row."""
+    if analysis.kind == TABLE_ONE:
+        return list(filter(None, [analysis["group"]]))
+    return analysis.responses if analysis.kind == BOOSTING else analysis.columns
 
 
 def rows_of(source: Any, analysis: Analysis, max_memory: int | None = None) -> Rows:
-    """Trees need only the outcome. Other analyses drop every incomplete row."""
-    required = analysis.responses if analysis.kind == BOOSTING else analysis.columns
-    return read_rows(source, analysis, analysis.columns, required, memory_of(analysis), max_memory)
+    return read_rows(source, analysis, [*analysis.columns, *inputs_of(analysis)], required_of(analysis),
+                     memory_of(analysis), max_memory)
 
 
 def start(analysis: Analysis, rows: Rows, limits: Limits, analyze: Analyze | None = None) -> Replay:
     """Checks the rows, and computes the first numbers to send."""
     if (analysis.kind == APP) != bool(analyze):
         raise ShareableError("an analysis has an app if its kind is app, and only then")
-    return Replay(own_analysis.program(analysis, rows, analyze) if analyze
-                  else _PROGRAMS[analysis.kind](analysis, rows, limits))
+    limits = limits_for(analysis, limits)
+    selection.require_no_outliers(analysis, rows, limits)
+    program = (own_analysis.program(analysis, rows, analyze) if analyze
+               else _PROGRAMS[analysis.kind](analysis, rows, limits))
+    return Replay(selection.with_flow(program, rows, limits) if analysis.preparation.criteria else program)
 
 
 def replay(analysis: Analysis, sums: Iterable[Runs], analyze: Analyze | None = None) -> Document:

@@ -24,12 +24,14 @@ class Limits:
 
     min_pooled: the site's own limit for the rows of all sites (privacy.min_pooled_cell)
     checks_design: False for the rules of versions 1 and 2, which judge each column alone
+    is_by_site: whether "@site" shows the site's own numbers, which masks would otherwise hide
     """
 
     min_cell: int | None = None
     is_masked: bool = True
     min_pooled: int | None = None
     checks_design: bool = True
+    is_by_site: bool = False
 
     @property
     def pooled(self) -> int:
@@ -46,12 +48,22 @@ class Limits:
         """The key of site.yaml that decides `pooled`."""
         return "privacy.min_cell" if self.min_cell == self.pooled else "privacy.min_pooled_cell"
 
+    @property
+    def exposure(self) -> str:
+        """Why the server sees the site's own numbers."""
+        return "with @site" if self.is_by_site else "without protection.kind=masked"
+
+    @property
+    def hiding(self) -> str:
+        """The remedy for that."""
+        return "remove @site" if self.is_by_site else "set protection.kind=masked"
+
     def own_refusal(self, cause: str, remedy: str = CHANGE_TERMS) -> RefusalError:
         if self.min_cell:
             return RefusalError(f"{cause}, which the site does not permit (privacy.min_cell)",
                                 f"{remedy}, or run without this site")
-        return RefusalError(f"{cause}, which the site does not permit without protection.kind=masked",
-                            f"set protection.kind=masked, or {remedy}")
+        return RefusalError(f"{cause}, which the site does not permit {self.exposure}",
+                            f"{self.hiding}, or {remedy}")
 
     def pooled_refusal(self, subject: str, remedy: str = CHANGE_TERMS) -> RefusalError:
         return RefusalError(f"fewer than {self.pooled} rows of all sites are set apart by {subject}, so the "
@@ -81,8 +93,7 @@ class Limits:
         least = ROWS_PER_COEFFICIENT * coefficients
         if self.pooled > 1 and own and own < least and not self.is_masked:
             raise RefusalError(f"this site has fewer than {least} complete rows, which {coefficients} "
-                               "coefficients need without protection.kind=masked",
-                               "set protection.kind=masked, or use fewer terms")
+                               f"coefficients need {self.exposure}", f"{self.hiding}, or use fewer terms")
         if self.pooled > 1 and pooled is not None and pooled < max(least, self.pooled):
             raise RefusalError(f"all sites together have {pooled} complete rows, and the analysis needs "
                                f"{max(least, self.pooled)}", "use fewer terms, or more sites")

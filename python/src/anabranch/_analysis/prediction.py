@@ -16,7 +16,9 @@ from anabranch._analysis.definition import BINARY, BOOSTING, GLM, MULTICLASS, An
 from anabranch._analysis.design import regressors
 from anabranch._analysis.rows import Memory, Rows, read_new_rows, read_rows
 from anabranch._base.documents import Document
+from anabranch._base.shareable import ShareableError
 from anabranch._base.vectors import Array
+from anabranch._totals.preparation import SITE
 from anabranch._totals.scored_table import Predictions
 from anabranch.errors import AnabranchError
 
@@ -35,7 +37,11 @@ class FittedModel:
         """Keeps only what predictions need."""
         if analysis.kind == GLM:
             plain = {**analysis.options, "cluster": None, "errors": "classical"}
-            return FittedModel(dataclasses.replace(analysis, options=plain), {"params": fit["params"]})
+            plain.pop("weights", None)
+            model = dataclasses.replace(analysis, options=plain)
+            return FittedModel(dataclasses.replace(model,
+                                                   preparation=model.preparation.for_columns(model.columns)),
+                               {"params": fit["params"]})
         if analysis.kind != BOOSTING:
             raise AnabranchError(f"only glm and boosting predict an outcome, and {analysis.kind} does not")
         trees = [{key: tree[key] for key in _NODE_KEYS} for tree in fit["trees"]]
@@ -59,7 +65,11 @@ class FittedModel:
     def predict(self, source: Any, missing: Sequence[int] = ()) -> Predictions:
         """Gives NaN for a row that cannot be scored. missing: in training, by feature of the trees"""
         names = [name for name in self.analysis.columns if name != self.analysis["outcome"]]
-        rows, table = read_new_rows(source, self.analysis, names)
+        preparation = self.analysis.preparation
+        unknown = set(preparation.sources([self.analysis["outcome"]])) - set(preparation.sources(names))
+        known = dataclasses.replace(preparation, criteria=[  # new rows need no outcome
+            each for each in preparation.criteria if not unknown & set(preparation.sources([each.column]))])
+        rows, table = read_new_rows(source, dataclasses.replace(self.analysis, preparation=known), names)
         values = self.predictions(self.margins(rows))
         values[table.rejected_rows()] = np.nan
         is_unscored = np.isnan(values if values.ndim == 1 else values[:, 0])
@@ -74,13 +84,15 @@ class FittedModel:
                               f"trees take them for high or low ones: {listed}"])
         return found
 
-    def rows(self, source: Any, max_memory: int | None = None) -> Rows:
+    def rows(self, source: Any, max_memory: int | None = None, site: str = "") -> Rows:
         """The rows of an evaluation, without those that lack the outcome or cannot be scored."""
         analysis, names = self.analysis, self.analysis.columns
         required = names if analysis.kind == GLM else analysis.responses
         count = len(feature_names(analysis)) if analysis.kind == BOOSTING else 0
         memory = Memory(8 * len(names) + 4 * count + 32 * analysis.options.get("num_class", 1) + 200)
-        return read_rows(source, analysis, names, required, memory, max_memory)
+        if analysis.is_by_site and site not in analysis.categories[SITE]:
+            raise ShareableError(f"the model has {SITE}, and no effect for this site: leave this site out")
+        return read_rows(source, analysis, names, required, memory, max_memory).at_site(analysis, site)
 
     def outcome(self, rows: Rows) -> Array:
         return (glm.outcome_of if self.analysis.kind == GLM else boosting.labels_of)(self.analysis, rows)

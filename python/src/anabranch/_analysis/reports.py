@@ -9,28 +9,42 @@ from typing import Any
 
 import numpy as np
 
-from anabranch._analysis import curves, roll_call, versions
+from anabranch._analysis import curves, roll_call, site_effects, table_one_report, versions
 from anabranch._analysis.bins import feature_names
 from anabranch._analysis.boosting import METRICS
-from anabranch._analysis.definition import APP, BOOSTING, COX, GLM, KAPLAN_MEIER, Analysis
-from anabranch._analysis.distributions import critical_value, two_sided
+from anabranch._analysis.definition import APP, BOOSTING, COX, GLM, KAPLAN_MEIER, TABLE_ONE, Analysis
+from anabranch._analysis.distributions import chi2_tail, critical_value, two_sided
 from anabranch._base.documents import Document
+from anabranch._totals import flow
+from anabranch._totals.preparation import SITE
 from anabranch.errors import AnabranchError
 
 RATIOS = {"binomial": "odds ratio", "poisson": "rate ratio", "gamma": "ratio of means"}
+# The further tables that a result can have, by their keys.
+SECTIONS = {"site_effects": "Effects by site", "heterogeneity": "Tests of heterogeneity between the sites",
+            "proportional_hazards": "Tests of proportional hazards", "flow": "Flow of rows"}
 LARGE_SHIFT = 0.25  # in standard errors; the true shift can be twice its estimate
 
 
 def report(analysis: Analysis, outcome: Document, sites: Sequence[str]) -> Document:
     """Its "table" is the whole result. If it has an "overview", that is printed instead."""
     empty = outcome.get("empty", [])
+    analysis = analysis.at_sites(sorted(set(sites) - set(empty)))
     known: Document = {"analysis": analysis.fields(), "version": analysis.version,
                        "sites": sorted(set(sites) - set(empty)), "empty_sites": empty, "notes": []}
     if "error" in outcome:
         return known | {"error": outcome["error"]}
     fit, known["notes"] = outcome["result"], versions.notes(analysis)
     if empty:
-        known["notes"].append(roll_call.note(empty))
+        known["notes"].append(roll_call.note(empty, bool(analysis.preparation.criteria)))
+    if "flow" in fit and "nobs" in fit:
+        known["flow"], more = flow.report(analysis.preparation, fit["flow"], fit["nobs"], fit["dropped"][0])
+        known["notes"] += more
+    elif "flow" in fit:  # the rows that an app gets are not counted
+        known["flow"], more = flow.report(analysis.preparation, fit["flow"], 0, None)
+        known["flow"] = [{"criterion": row["criterion"], "excluded": row["excluded"]}
+                         for row in known["flow"][1:]]
+        known["notes"] += more
     if raised := fit.get("dropped", [0, 0])[1]:
         known["notes"].append(f"{raised} of the sites dropped only a few incomplete rows and reported their "
                               "privacy.min_cell instead, so the number of dropped rows is too high")
@@ -40,7 +54,24 @@ def report(analysis: Analysis, outcome: Document, sites: Sequence[str]) -> Docum
                               "keep privacy.min_cell. The estimated shift from the exact times includes that")
     own = (_kaplan_meier(analysis, fit, grouped) if analysis.kind == KAPLAN_MEIER
            else _REPORTS[analysis.kind](analysis, fit))
+    if analysis.kind in (GLM, COX):
+        own |= _by_site(analysis, fit, own, len(known["sites"]))
     return known | {"fit": fit} | own | {"notes": known["notes"] + own.get("notes", [])}
+
+
+def _by_site(analysis: Analysis, fit: Document, own: Document, sites: int) -> Document:
+    found: Document = {}
+    if analysis.is_by_site:
+        effects, tests = site_effects.of(analysis, fit, own["df"])
+        table = _coefficients(effects, own["ratio"], own["df"])
+        rows = [dict(zip(("effect", "site"), row.pop("term"), strict=True)) | row
+                for row in table.get("overview", table["table"])]
+        found = {"site_effects": rows, "heterogeneity": tests} if rows else {}
+    is_adjusted = analysis.options.get("baseline") == "stratified" or any(
+        SITE in term and set(term) <= analysis.categories.keys() for term in analysis.terms)
+    if sites > 1 and not is_adjusted:
+        found["facts"] = [*own["facts"], ["adjusted for the site", f'no: add "{SITE}" to the terms']]
+    return found
 
 
 def analysis_of(document: Document) -> Analysis:
@@ -94,13 +125,20 @@ def _rows(fit: Document) -> list[list[Any]]:
     return [["rows", fit["nobs"]], ["incomplete rows dropped", fit["dropped"][0]]]
 
 
+def _errors(analysis: Analysis, fit: Document) -> str:
+    clusters = f" ({fit['clusters']:,} clusters of {analysis['cluster']})" if fit.get("clusters") else ""
+    return str(analysis["errors"]) + clusters
+
+
 def _glm(analysis: Analysis, fit: Document) -> Document:
-    llf, errors = _log_likelihood(analysis["family"], fit), analysis["errors"]
+    weights, errors = analysis.options.get("weights"), _errors(analysis, fit)
+    llf = None if weights and analysis["family"] == "gamma" else _log_likelihood(analysis["family"], fit)
     aic = None if llf is None else 2 * (len(fit["names"]) - llf)
-    errors += f" ({fit['clusters']:,} clusters of {analysis['cluster']})" if fit["clusters"] else ""
     df = None if analysis["family"] != "gaussian" else (
         fit["clusters"] - 1 if fit["clusters"] else fit["nobs"] - len(fit["names"]))
     tests = [["tests and intervals", f"t with {df:,} degrees of freedom"]] if df else []
+    tests += [["weights", weights + "; sampling weights need errors: robust" * (errors == "classical")]
+              ] if weights else []
     return {**_coefficients(fit, RATIOS.get(analysis["family"]), df), "llf": llf, "aic": aic,
             "title": f"{analysis['family'].capitalize()} regression of {analysis['outcome']}",
             "facts": [*_rows(fit), ["standard errors", errors], *tests, ["deviance", fit["deviance"]],
@@ -114,16 +152,29 @@ def _log_likelihood(family: str, fit: Document) -> float | None:
     if not deviance > 0 < fit["scale"]:
         return None
     if family == "gaussian":
-        return float(-rows / 2 * (math.log(2 * math.pi * deviance / rows) + 1))
+        return float(-rows / 2 * (math.log(2 * math.pi * deviance / rows) + 1) + fit["constant"])
     shape = 1 / fit["scale"]
     return float(rows * (shape * math.log(shape) - math.lgamma(shape)) - shape * (deviance / 2 + rows)
                  - fit["constant"])
 
 
 def _cox(analysis: Analysis, fit: Document) -> Document:
-    baseline = f"shared, on {len(fit['times'])} merged times" if fit["times"] else "stratified by site"
+    strata = " and ".join(["site", *analysis.options.get("strata", ())])
+    baseline = f"shared, on {len(fit['times'])} merged times" if fit["times"] else f"stratified by {strata}"
     facts, notes = _merged_times(analysis, fit) if "shifts" in fit else ([], [])
-    return {**_coefficients(fit, "hazard ratio"), "llf": fit["llf"],
+    facts += [["entry", analysis["entry"]]] if "entry" in analysis.options else []
+    facts += [["standard errors", _errors(analysis, fit)]] if "errors" in analysis.options else []
+    tests: Document = {}
+    if (pairs := fit.get("pairs", [0, 0, 0]))[2]:
+        tests["concordance"] = (pairs[0] + pairs[1] / 2) / pairs[2]
+        facts.append([f"concordance within {'strata' if 'strata' in analysis.options else 'sites'}",
+                      tests["concordance"]])
+    if "hazards" in fit:
+        sizes = {**dict.fromkeys(fit["names"], 1), "all terms": len(fit["names"])}
+        tests["proportional_hazards"] = [
+            {"term": name, "statistic": statistic, "df": df, "pvalue": chi2_tail(statistic, df)}
+            for (name, df), statistic in zip(sizes.items(), fit["hazards"], strict=False)]
+    return {**_coefficients(fit, "hazard ratio"), **tests, "llf": fit["llf"],
             "aic": 2 * (len(fit["names"]) - fit["llf"]),
             "title": f"Cox regression of {analysis['event']} by {analysis['time']}",
             "facts": [*_rows(fit), ["events", fit["events"]], ["baseline", baseline],
@@ -178,4 +229,4 @@ def _app(analysis: Analysis, fit: Document) -> Document:
             "table": [{"name": name, "value": str(each)} for name, each in value.items()]}
 
 
-_REPORTS = {GLM: _glm, COX: _cox, BOOSTING: _boosting, APP: _app}
+_REPORTS = {GLM: _glm, COX: _cox, BOOSTING: _boosting, TABLE_ONE: table_one_report.report, APP: _app}

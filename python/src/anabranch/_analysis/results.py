@@ -11,12 +11,13 @@ from typing import Any
 
 import numpy as np
 
+from anabranch._analysis import forest_plot, model_tests
 from anabranch._analysis.bins import feature_names
 from anabranch._analysis.curves import median
-from anabranch._analysis.definition import APP, BOOSTING, KAPLAN_MEIER, MULTICLASS, Analysis
+from anabranch._analysis.definition import APP, BOOSTING, KAPLAN_MEIER, MULTICLASS, TABLE_ONE, Analysis
 from anabranch._analysis.distributions import critical_value
 from anabranch._analysis.prediction import FittedModel
-from anabranch._analysis.reports import analysis_of, require_result, with_current_notes
+from anabranch._analysis.reports import SECTIONS, analysis_of, require_result, with_current_notes
 from anabranch._base.documents import Document
 from anabranch._base.optional import optional
 from anabranch._base.printable import printable
@@ -41,7 +42,8 @@ class AnalysisResult:
     Attributes:
         analysis: The analysis as a dict, with its defaults.
         sites: The names of the sites whose rows it rests on.
-        value: What the generator of an app has returned. It is None for a built-in analysis.
+        value: What the generator of an app has returned, or the unrounded numbers of Table 1 by column. It is
+            None for any other analysis.
         nobs: The number of rows that were used. It is None for an app.
         dropped: The number of incomplete rows that were left out. It is None for an app.
         notes: The warnings about the result, as a list of texts.
@@ -51,15 +53,24 @@ class AnalysisResult:
         self._document, self._fit = document, document["fit"]
         self.analysis: dict[str, Any] = document["analysis"]
         self.sites: list[str] = document["sites"]
-        self.value: Any = self._fit.get("value")
+        self.value: Any = document.get("values") or self._fit.get("value")
         self.nobs: int | None = self._fit.get("nobs")
         self.dropped: int | None = self._fit.get("dropped", [None])[0]
         self.notes: list[str] = document["notes"]
 
     @property
     def table(self) -> Any:
-        """The coefficients, the curves or the features' importances, as a pandas DataFrame."""
+        """The coefficients, the curves, the features' importances or Table 1, as a pandas DataFrame."""
         return optional("pandas", "tables").DataFrame(self._document["table"])
+
+    @property
+    def flow(self) -> Any:
+        """With `where`, a pandas DataFrame of the rows that each criterion excludes; otherwise None."""
+        return self._section("flow")
+
+    def _section(self, name: str) -> Any:
+        return optional("pandas",
+                        "tables").DataFrame(self._document[name]) if name in self._document else None
 
     def summary(self) -> str:
         """Returns the result as a table to print."""
@@ -67,6 +78,8 @@ class AnalysisResult:
         return _Text("\n".join([
             printable(document["title"]), *aligned([["sites", ", ".join(self.sites)], *document["facts"]]),
             "", *aligned(lines_of(document.get("overview") or document["table"])),
+            *(line for name, title in SECTIONS.items() if name in document
+              for line in ("", title, *aligned(lines_of(document[name])))),
             *(f"\nWarning: {printable(note)}" for note in self.notes)]))
 
     def __repr__(self) -> str:
@@ -111,6 +124,7 @@ class RegressionResult(AnalysisResult):
         pearson_chi2: The sum of its squared Pearson residuals, or None.
         scale: Its dispersion, or None.
         times: The merged times of a shared baseline, or None.
+        concordance: Harrell's index of a stratified Cox model, from the pairs within its strata, or None.
     """
 
     def __init__(self, document: Document) -> None:
@@ -121,6 +135,7 @@ class RegressionResult(AnalysisResult):
         self.pearson_chi2: float | None = self._fit.get("pearson_chi2")
         self.scale: float | None = self._fit.get("scale")
         self.times: list[float] | None = self._fit.get("times")
+        self.concordance: float | None = document.get("concordance")
         self._df: int | None = document.get("df")
 
     def _column(self, title: str) -> Any:
@@ -145,6 +160,44 @@ class RegressionResult(AnalysisResult):
         """Returns the covariance matrix of the coefficients, as a pandas DataFrame."""
         names = self._fit["names"]
         return optional("pandas", "tables").DataFrame(self._fit["covariance"], names, names)
+
+    @property
+    def site_effects(self) -> Any:
+        """With "@site", a pandas DataFrame with each site's effects; otherwise None."""
+        return self._section("site_effects")
+
+    @property
+    def heterogeneity(self) -> Any:
+        """With "@site", a pandas DataFrame that tests whether each effect is the same at all sites."""
+        return self._section("heterogeneity")
+
+    @property
+    def proportional_hazards(self) -> Any:
+        """For a stratified Cox model, a pandas DataFrame that tests each coefficient for a trend in time."""
+        return self._section("proportional_hazards")
+
+    def wald_test_terms(self) -> Any:
+        """Tests whether all coefficients of a term are 0. Returns a pandas DataFrame by term.
+
+        The statistic is chi-squared, or F for the Gaussian family.
+        """
+        return optional("pandas", "tables").DataFrame(model_tests.of_terms(self._document)).set_index("term")
+
+    def compare_lr_test(self, restricted: RegressionResult) -> tuple[float, float, int]:
+        """Returns the statistic, the p-value and the degrees of freedom of a likelihood-ratio test.
+
+        Args:
+            restricted: The result of the same analysis on the same rows, with fewer terms.
+        """
+        return model_tests.likelihood_ratio(self._document, restricted._document)
+
+    def save_forest_plot(self, path: str | os.PathLike[str]) -> None:
+        """Writes a forest plot of the coefficients, and of the effects by site, as an SVG file.
+
+        Args:
+            path: The file to create or replace.
+        """
+        pathlib.Path(path).write_text(forest_plot.svg(self._document), "utf-8")
 
 
 class SurvivalResult(AnalysisResult):
@@ -225,7 +278,8 @@ class BoostingResult(AnalysisResult):
 
 def result_from(document: Document) -> AnalysisResult:
     """Raises the analysis' error if it has no result."""
-    classes = {KAPLAN_MEIER: SurvivalResult, BOOSTING: BoostingResult, APP: AnalysisResult}
+    classes = {KAPLAN_MEIER: SurvivalResult, BOOSTING: BoostingResult, TABLE_ONE: AnalysisResult,
+               APP: AnalysisResult}
     return classes.get(require_result(document)["analysis"]["kind"], RegressionResult)(
         with_current_notes(document))
 

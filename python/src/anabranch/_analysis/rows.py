@@ -11,12 +11,15 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from anabranch._analysis.definition import Analysis
+from anabranch._analysis.definition import COX, GLM, Analysis
 from anabranch._base.shareable import ShareableError
 from anabranch._base.vectors import Array
 from anabranch._totals.cells import ABSENT, is_missing
 from anabranch._totals.columns import Reader, Scan, open_table
 from anabranch._totals.decimal_marks import Sample
+from anabranch._totals.derivations import NUMBER
+from anabranch._totals.preparation import SITE
+from anabranch._totals.prepared_table import PreparedTable, prepared
 from anabranch._totals.scored_table import ScoredTable
 from anabranch._totals.tables import Cells, Stored, TableError, normalized
 
@@ -36,10 +39,15 @@ class Memory(NamedTuple):
 
 @dataclasses.dataclass(frozen=True)
 class Rows:
-    """columns: floats, which for a categorical column are indices. A cluster column has integers"""
+    """columns: floats, which for a categorical column are indices. A cluster column has integers
+
+    excluded, listed: as in `PreparedTable`
+    """
 
     columns: dict[str, Array]
     dropped: int = 0
+    excluded: Sequence[int] = ()
+    listed: Sequence[int] = ()
 
     def __len__(self) -> int:
         return len(next(iter(self.columns.values())))
@@ -49,10 +57,19 @@ class Rows:
 
     @staticmethod
     def empty(analysis: Analysis) -> Rows:
-        return Rows({name: np.zeros(0) for name in analysis.columns})
+        criteria = analysis.preparation.criteria
+        return Rows({name: np.zeros(0) for name in [*analysis.columns, *inputs_of(analysis)]}, 0,
+                    [0] * len(criteria), [0] * sum(len(each.values) for each in criteria))
+
+    def at_site(self, analysis: Analysis, site: str) -> Rows:
+        """Adds the column "@site" if the analysis has it."""
+        if not analysis.is_by_site:
+            return self
+        index = analysis.categories[SITE].index(site) if len(self) else 0
+        return dataclasses.replace(self, columns=self.columns | {SITE: np.full(len(self), float(index))})
 
     def digest(self) -> str:
-        content = hashlib.sha256(str(self.dropped).encode())
+        content = hashlib.sha256("".join([str(self.dropped), *map(" {}".format, self.excluded)]).encode())
         for values in self.columns.values():
             content.update(values.data)
         return content.hexdigest()
@@ -68,17 +85,29 @@ class Rows:
         return self[name]
 
 
+def inputs_of(analysis: Analysis) -> list[str]:
+    """The numbers that a regression's columns are computed from. They count in the check of its design."""
+    derived, found, pending = analysis.preparation.derived, [], list(analysis.columns)
+    while pending and analysis.kind in (GLM, COX):
+        if (own := derived.get(pending.pop(0))) and not own.labels:
+            new = [each.name for each in own.inputs if each.form == NUMBER and each.name not in found]
+            found += new
+            pending += new
+    return [name for name in found if name not in analysis.columns]
+
+
 def read_rows(source: Any, analysis: Analysis, names: Sequence[str], required: Collection[str],
               memory: Memory, max_memory: int | None = None) -> Rows:
     """Drops the rows that lack a value in a required column."""
+    names, cluster = [name for name in names if name != SITE], analysis.options.get("cluster")
     with _advising("is missing", analysis.advice):
-        scan, cluster = Scan(open_table(source, names), names), analysis.options.get("cluster")
+        scan = Scan(table := prepared(source, analysis.preparation, names), names)
     readers = [_identifiers if name == cluster else _categories(scan, name, analysis.categories[name])
                if name in analysis.categories else _numbers(scan, name) for name in names]
     parts: dict[str, list[Array]] = {name: [np.zeros(0, np.int64 if name == cluster else float)]
                                      for name in names}
     rows = dropped = 0
-    _require_room(memory, rows, max_memory)
+    require_room(memory, rows, max_memory)
     for chunk in scan.read(readers):
         is_complete = np.ones(len(chunk[0]), bool)
         for name, values in zip(names, chunk, strict=True):
@@ -86,16 +115,18 @@ def read_rows(source: Any, analysis: Analysis, names: Sequence[str], required: C
                 is_complete &= values != NO_ID if name == cluster else ~np.isnan(values)
         kept = int(is_complete.sum())
         rows, dropped = rows + kept, dropped + len(is_complete) - kept
-        _require_room(memory, rows, max_memory)
+        require_room(memory, rows, max_memory)
         for name, values in zip(names, chunk, strict=True):
             parts[name].append(values[is_complete])
-    return Rows({name: np.concatenate(parts.pop(name)) for name in names}, dropped)
+    flow = (table.excluded, table.listed) if isinstance(table, PreparedTable) else ()
+    return Rows({name: np.concatenate(parts.pop(name)) for name in names}, dropped, *flow)
 
 
 def read_new_rows(source: Any, analysis: Analysis, names: Sequence[str]) -> tuple[Rows, ScoredTable]:
     """Keeps every row, also an empty one. A bad cell is NaN, and the table tells which cells are bad."""
-    scored = ScoredTable(open_table(source, names))
-    scan = Scan(scored.table, names, scored)
+    preparation = analysis.preparation
+    scored = ScoredTable(open_table(source, preparation.sources([*names, *preparation.selecting])))
+    scan = Scan(prepared(scored.table, preparation, names, scored), names, scored)
     chunks = list(scan.read([_categories(scan, name, analysis.categories[name]) if name in analysis.categories
                              else scan.reader(name, None) for name in names]))
     columns = {}
@@ -106,7 +137,7 @@ def read_new_rows(source: Any, analysis: Analysis, names: Sequence[str]) -> tupl
     return Rows(columns), scored
 
 
-def _require_room(memory: Memory, rows: int, max_memory: int | None) -> None:
+def require_room(memory: Memory, rows: int, max_memory: int | None) -> None:
     if max_memory and memory.total(rows) > max_memory:
         raise ShareableError(
             "the analysis needs more memory for this site's table than max_memory allows: use fewer columns, "

@@ -20,8 +20,9 @@ from anabranch.invitation import Invitation
 from anabranch.privacy.floor import PrivacyFloor
 
 
-def scored(model: FittedModel, source: Any, max_memory: int | None = None) -> tuple[Outcomes, Score]:
-    rows = model.rows(source, max_memory)
+def scored(model: FittedModel, source: Any, max_memory: int | None = None, site: str = ""
+           ) -> tuple[Outcomes, Score]:
+    rows = model.rows(source, max_memory, site)
     if not len(rows):
         raise TableError("the table has no complete row")
     truth, margins = model.outcome(rows), model.margins(rows)

@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import functools
 import pathlib
 from collections.abc import Callable, Mapping
 
@@ -11,7 +10,8 @@ from anabranch._analysis import cox, kaplan_meier, kinds, roll_call
 from anabranch._analysis.definition import Analysis
 from anabranch._analysis.limits import Limits
 from anabranch._analysis.own_analysis import Analyze
-from anabranch._analysis.rows import Rows
+from anabranch._analysis.program import Replay
+from anabranch._analysis.rows import Rows, require_room
 from anabranch._base import documents
 from anabranch._base.documents import Document
 from anabranch._base.presence import exists
@@ -19,6 +19,8 @@ from anabranch._base.shareable import RefusalError, ShareableError
 from anabranch._base.vectors import Sliced
 from anabranch._site.sent_log import SentLog
 from anabranch._totals.exchange import IS_LAST, NEEDS_ALL, client_for, of_totals, settings_for
+from anabranch._totals.preparation import SITE
+from anabranch._totals.subsets import SubsetRule
 from anabranch._totals.sum_log import FILE as SUMS
 from anabranch._totals.sum_reader import Sums
 from anabranch._totals.sums_client import has_sums
@@ -49,10 +51,14 @@ class AnalysisSite:
     """The constructor checks the table, so that a wrong one fails before other sites wait for this one.
 
     after_step: raises an error if the step has broken a limit
+    subsets: checks `where`, and remembers it before the first sum about it
     """
 
     def __init__(self, analysis: Analysis, rows: Rows, limits: Limits, min_rows: int = 1,
-                 analyze: Analyze | None = None, after_step: Callable[[], None] = lambda: None) -> None:
+                 analyze: Analyze | None = None, after_step: Callable[[], None] = lambda: None,
+                 subsets: SubsetRule | None = None, max_memory: int | None = None) -> None:
+        if subsets:
+            subsets.check()
         if len(rows):
             _require_rows(len(rows), min_rows, "the complete part of the table")
         elif analysis.version == 1:
@@ -63,9 +69,19 @@ class AnalysisSite:
         self._has_rows, self._first = bool(len(rows)), roll_call.sums_of(analysis)
         self._empty: list[str] = []
         self._grouped: list[str] = []
-        self.is_grouped = any(kind.is_grouped(analysis, rows, limits) for kind in (kaplan_meier, cox))
-        self._start = functools.partial(kinds.start, analysis, rows, limits, analyze)
+        self._given, self._subsets = (analysis, rows, limits, analyze), subsets
+        # Its own checks do not depend on which of the sites it is.
+        self._analysis = kinds.with_any_sites(analysis)
+        self._name = self._analysis.categories.get(SITE, [""])[0]
+        own = kinds.limits_for(analysis, limits)
+        self.is_grouped = any(kind.is_grouped(self._analysis, rows.at_site(self._analysis, self._name), own)
+                              for kind in (kaplan_meier, cox))
         self._table, self._replay, self._after_step = rows.digest(), self._start(), after_step
+        self._knows_sites, self._max_memory = not analysis.is_by_site, max_memory
+
+    def _start(self) -> Replay:
+        _, rows, limits, analyze = self._given
+        return kinds.start(self._analysis, rows.at_site(self._analysis, self._name), limits, analyze)
 
     def take_part(self, invitation: Invitation, folder: pathlib.Path, floor: PrivacyFloor, console: Console
                   ) -> Document:
@@ -100,6 +116,8 @@ class AnalysisSite:
                    else self._replay.request)
         if request is None:
             raise SitOut("the analysis is complete")
+        if self._subsets and not is_roll_call:
+            self._subsets.remember()
         SentLog(self._folder)("sums", round=plan["round"], about=request.about)
         return request.parts, {IS_LAST: float(self.is_last(sums))}
 
@@ -122,6 +140,10 @@ class AnalysisSite:
             self._empty = roll_call.empty_sites(sums[0], self.cohort)
             self._grouped = roll_call.grouped_sites(sums[0], self.cohort)
             roll_call.require_enough(self._empty, self.cohort, self._is_masked)
+            if not self._knows_sites:
+                self._analysis = self._given[0].at_sites(sorted(set(self.cohort) - set(self._empty)))
+                require_room(kinds.memory_of(self._analysis), len(self._given[1]), self._max_memory)
+                self._replay, self._knows_sites = self._start(), True
         count = max(len(sums) - self._first, 0)
         if count < self._replay.sums:  # the server was restored from a backup
             self._replay = self._start()

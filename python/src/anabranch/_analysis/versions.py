@@ -9,21 +9,30 @@ from collections.abc import Sequence
 
 from anabranch._analysis.definition import BOOSTING, SHARED_COX, Analysis
 from anabranch._analysis.design import regressors
+from anabranch._totals import preparation
 from anabranch.errors import AnabranchError, AnabranchWarning
 
-FEATURES = FEATURE, FEATURE_3 = "analyses-2", "analyses-3"  # in a site's report
+FEATURES = FEATURE, FEATURE_3, FEATURE_4 = "analyses-2", "analyses-3", preparation.FEATURE  # as sites report
 _MERGED = "can merge many events into one time, which biases the hazard ratios"
 _BINNED = "can put rare values of a column into one bin, so that the trees cannot tell them apart"
 _CODED = "codes these products differently from statsmodels"
 
 
-def agreed(analysis: Analysis, older: Sequence[str], without_third: Sequence[str] = ()) -> Analysis:
+def require_newest(parts: Sequence[str], without_fourth: Sequence[str]) -> None:
+    if parts and without_fourth:
+        raise AnabranchError(f"an older release runs at {', '.join(without_fourth)}, and does not know "
+                             f"{', '.join(parts)}: upgrade there, or choose other sites")
+
+
+def agreed(analysis: Analysis, older: Sequence[str], without_third: Sequence[str] = (),
+           without_fourth: Sequence[str] = ()) -> Analysis:
     """Returns the analysis in the newest version that all parties know.
 
-    older: those with release 0.4. without_third: those that lack version 3
+    older: those with release 0.4. without_third, without_fourth: those that lack version 3 or 4
     """
+    require_newest(analysis.newest_parts, list(dict.fromkeys([*older, *without_third, *without_fourth])))
     if not older and not without_third:
-        return analysis
+        return dataclasses.replace(analysis, version=3) if without_fourth else analysis
     if not older:
         warnings.warn(f"an older release runs at {', '.join(without_third)}, so the analysis uses version 2 "
                       "of the algorithms, which checks fewer disclosure rules on the rows of all sites, and "
@@ -39,6 +48,8 @@ def agreed(analysis: Analysis, older: Sequence[str], without_third: Sequence[str
 
 def oldest_for_predictions(analysis: Analysis) -> Analysis:
     """Lets older sites score every model that they would code alike."""
+    if analysis.newest_parts:
+        return analysis
     first = dataclasses.replace(analysis, version=1)
     return dataclasses.replace(first, version=min(analysis.version, 2)) if _fault(first) == _CODED else first
 

@@ -29,6 +29,7 @@ from anabranch._apps.yaml_file import read_yaml
 from anabranch._base.documents import Document
 from anabranch._base.shareable import RefusalError, ShareableError
 from anabranch._totals.simulation import run_sites
+from anabranch._totals.subsets import SubsetRule
 from anabranch._transport.console import Console
 from anabranch.errors import AnabranchError, AnabranchWarning
 from anabranch.invitation import Invitation
@@ -40,9 +41,11 @@ Given = Mapping[str, Any] | str | os.PathLike[str]
 def read_analysis(given: Given, has_app: bool) -> Analysis:
     if not isinstance(given, (str, os.PathLike)):
         return _checked(given, has_app)
-    fields: Document = {}
-    for key, value in read_yaml(pathlib.Path(given).expanduser()).items():
+    fields: Document = dict.fromkeys(["derive", "where"])
+    for key, value in read_yaml(pathlib.Path(given).expanduser(), nested=fields).items():
         section, _, name = key.partition(".")
+        if section in ("derive", "where"):
+            raise AnabranchError(f"{given}: indent each column on a line of its own below {section}")
         fields[section] = {**fields[section], name: value} if name and isinstance(
             fields.get(section), dict) else {name: value} if name else value
     try:
@@ -92,7 +95,7 @@ def simulate_analysis(tables: Mapping[str, Any] | Iterable[Any], analysis: Given
         researcher: Who would submit the run. By default, it may fit anybody's permission in a site.yaml.
 
     Returns:
-        A `RegressionResult`, `SurvivalResult` or `BoostingResult`, or an `AnalysisResult` for an app.
+        A `RegressionResult`, `SurvivalResult` or `BoostingResult`, or else an `AnalysisResult`.
     """
     asked, folder = read_analysis(analysis, app is not None), None if app is None else AppFolder(app)
     sites = sites_of(tables, site_rules.ANALYSIS, asked.run_input(), masked, researcher, folder is not None)
@@ -124,7 +127,10 @@ def _outcome(asked: Analysis, sites: Mapping[str, RehearsedSite], rows: Mapping[
     """defaults: the limits of the sites that have no site.yaml"""
     def prepare(site: RehearsedSite) -> AnalysisSite:
         limits = site_rules.limits_of(site.config, masked) if site.config else defaults
-        return AnalysisSite(asked, rows[site.name], limits, site.min_rows, analyze)
+        stated = limits.min_cell or limits.min_pooled or (None if limits.checks_design else 1)
+        with site.formats():
+            return AnalysisSite(asked, rows[site.name], limits, site.min_rows, analyze, subsets=SubsetRule(
+                site.table(asked.dataset), asked.preparation, kinds.required_of(asked), stated))
 
     def take_part(where: Invitation, state: pathlib.Path, floor: PrivacyFloor, console: Console) -> Document:
         name = str(where.client)

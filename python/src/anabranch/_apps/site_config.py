@@ -23,7 +23,7 @@ from anabranch.privacy.floor import NOISES
 
 FILE = "site.yaml"
 PROTECTIONS = "plain", "masked"
-SECTIONS = "analyses", "data", "privacy", "statistics", "tables"
+SECTIONS = "analyses", "data", "derive", "privacy", "statistics", "tables", "where"
 WHOLE = "a whole number from 1"
 T = TypeVar("T")
 
@@ -42,6 +42,7 @@ class SiteConfig:
     permissions: if there are any, every run must fit one of them
     opt_ins: which of "analyses" and "statistics" the file has, even if they are empty
     scheme: the only `protection.scheme` that it accepts; None for both
+    prepared: the columns that it permits in "derive" and in "where", by dataset
     """
 
     file: pathlib.Path
@@ -66,6 +67,8 @@ class SiteConfig:
     analyses_need_approval: bool
     min_pooled_cell: int | None
     scheme: str | None
+    prepared: dict[str, dict[str, list[str]]]
+    allows_site_totals: bool
 
     @staticmethod
     def read(path: str | os.PathLike[str]) -> SiteConfig:
@@ -104,7 +107,10 @@ class SiteConfig:
             read_permissions(file, keys.take_section(SECTION), data),
             [section for section in ("analyses", "statistics") if keys.section(section)],
             keys.flag("analyses_need_approval"), keys.one("privacy.min_pooled_cell", _count, WHOLE, None),
-            keys.word("privacy.scheme", SCHEMES))
+            keys.word("privacy.scheme", SCHEMES),
+            {section: {key.removeprefix(f"{section}."): keys.many(key, _names)
+                       for key in keys.starting_with(f"{section}.")} for section in ("derive", "where")},
+            keys.flag("privacy.allow_site_totals"))
         keys.require_all_used()
         if config.scheme and config.protection != "masked":
             raise AnabranchError(f"{file}: privacy.scheme needs privacy.protection: masked")
@@ -115,8 +121,9 @@ class SiteConfig:
             raise AnabranchError(f"{file}: each of the reviewers is a public key of 64 hexadecimal digits")
         if config.privacy["epsilon"] and not config.privacy["noise"]:
             raise AnabranchError(f"{file}: privacy.epsilon needs privacy.noise, one of {', '.join(NOISES)}")
-        if unknown := config.statistics.keys() - config.data.keys():
-            raise AnabranchError(f"{file}: statistics.{min(unknown)} needs the path data.{min(unknown)}")
+        for section, listed in {"statistics": config.statistics, **config.prepared}.items():
+            if unknown := listed.keys() - config.data.keys():
+                raise AnabranchError(f"{file}: {section}.{min(unknown)} needs the path data.{min(unknown)}")
         return config
 
     def require_data(self) -> None:
@@ -130,7 +137,8 @@ class _Keys:
 
     def __init__(self, file: pathlib.Path) -> None:
         self._file, self._entries = file, read_yaml(file, keep_empty=True, named=SECTION)
-        self._known = ["data.NAME", "statistics.NAME", "analyses.NAME.KIND", "tables.NAME", f"{SECTION}.NAME"]
+        self._known = ["data.NAME", "statistics.NAME", "analyses.NAME.KIND", "derive.NAME", "where.NAME",
+                       "tables.NAME", f"{SECTION}.NAME"]
 
     def starting_with(self, prefix: str) -> list[str]:
         return [key for key in self._entries if key.startswith(prefix)]

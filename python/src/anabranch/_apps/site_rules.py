@@ -14,7 +14,8 @@ from anabranch._apps.site_config import SiteConfig
 from anabranch._base.documents import Document
 from anabranch._base.shareable import RefusalError
 from anabranch._totals.evaluation import DEFAULT_MIN_CELL
-from anabranch._totals.query import Query
+from anabranch._totals.preparation import NONE, SITE, Preparation
+from anabranch._totals.prepared_query import preparation_of, read_query
 from anabranch.errors import AnabranchError
 from anabranch.privacy._schemes import SCHEMES
 
@@ -36,20 +37,26 @@ class Use:
     dataset: str | None = None
     columns: Sequence[str] = ()
     analysis: Analysis | None = None
+    preparation: Preparation = NONE
 
     @staticmethod
     def of(task: str, given: Document | None, has_app: bool) -> Use:
         """Raises AnabranchError if the run's input cannot be read."""
         if task == STATISTICS:
-            query = Query.read(given)
-            return Use(task, query.dataset, [column.name for column in query.columns])
+            query = read_query(given)
+            preparation, names = preparation_of(query), [column.name for column in query.columns]
+            return Use(task, query.dataset,
+                       preparation.sources([*names, *preparation.selecting]) if preparation
+                       else names, None, preparation)
         if task == ANALYSIS:
             analysis = Analysis.read(given)
-            return Use(APP if has_app else analysis.permission, analysis.dataset, analysis.columns, analysis)
+            return Use(APP if has_app else analysis.permission, analysis.dataset, analysis.sources, analysis,
+                       analysis.preparation)
         if has_app or task == TRAINING:
             return Use(task)
         analysis = FittedModel.read(given).analysis
-        return Use(EVALUATION, str((given or {}).get("dataset")), analysis.columns, analysis)
+        return Use(EVALUATION, str((given or {}).get("dataset")), analysis.sources, analysis,
+                   analysis.preparation)
 
 
 def objection(config: SiteConfig, task: str, given: Document | None, submitter: str | None, protection: str,
@@ -80,7 +87,7 @@ def objection(config: SiteConfig, task: str, given: Document | None, submitter: 
         what = "these statistics" if task == STATISTICS else "this analysis"
         return RefusalError(f"the site may need a newer release for {what}: {problem}", UPGRADE)
     return (_without_permission(config, use, submitter) or (None if has_app else _not_opted_in(config, use))
-            or _beyond_tree_limits(config, use))
+            or _not_prepared(config, use) or _beyond_tree_limits(config, use))
 
 
 def limits_of(config: SiteConfig, is_masked: bool) -> Limits:
@@ -201,6 +208,19 @@ def _not_opted_in(config: SiteConfig, use: Use) -> RefusalError | None:
     if listed is None or not (others := lacking(use.columns, listed)):
         return None
     return RefusalError(f"{key} in site.yaml lacks {_listed(others)}", _ask_for(others))
+
+
+def _not_prepared(config: SiteConfig, use: Use) -> RefusalError | None:
+    """These opt-ins apply to every question, also to that of an app, and whatever a permission covers."""
+    preparation = use.preparation
+    for section, names in ("derive", preparation.derived), ("where", preparation.selecting):
+        if others := lacking(preparation.sources(names), config.prepared[section].get(str(use.dataset), ())):
+            return RefusalError(f"{section}.{use.dataset} in site.yaml lacks {_listed(others)}",
+                                _ask_for(others))
+    if use.analysis and use.analysis.is_by_site and use.kind != EVALUATION and not config.allows_site_totals:
+        return RefusalError(f"{SITE} shows the site's own totals, which it has not permitted "
+                            "(privacy.allow_site_totals)", f"ask the site to permit that, or remove {SITE}")
+    return None
 
 
 def _beyond_tree_limits(config: SiteConfig, use: Use) -> RefusalError | None:

@@ -15,16 +15,19 @@ from anabranch._apps.rehearsal import RehearsedSite, at_each, protection_setting
 from anabranch._base.optional import optional
 from anabranch._totals.digits import FEWEST_MASKED, Totals
 from anabranch._totals.limit_notes import barely_masked
-from anabranch._totals.query import Categories, Numeric, Query
+from anabranch._totals.prepared_query import preparation_of, query_of
+from anabranch._totals.query import Categories, Numeric
 from anabranch._totals.simulation import sum_over
 from anabranch._totals.statistics import SiteStatistics
+from anabranch._totals.subsets import SubsetRule
 from anabranch._totals.summary import as_frame, summarize
 from anabranch.errors import AnabranchWarning
 
 
 def simulate_statistics(tables: Mapping[str, Any] | Iterable[Any], numeric: Numeric = (),
                         categories: Categories = None, *, masked: bool = False, dataset: str = "train",
-                        researcher: str | None = None) -> Any:
+                        researcher: str | None = None, derive: Mapping[str, Any] | None = None,
+                        where: Mapping[str, Any] | None = None) -> Any:
     """Computes pooled statistics with the broker, the Flink job and a site for each table on this machine.
 
     A site that is given as its site.yaml applies that file's rules. See docs/simulation.md.
@@ -37,18 +40,22 @@ def simulate_statistics(tables: Mapping[str, Any] | Iterable[Any], numeric: Nume
         masked: Whether to use secure aggregation, which needs three sites.
         dataset: The table's name under `data` in each site.yaml.
         researcher: Who would submit the run. By default, it may fit anybody's permission in a site.yaml.
+        derive: Columns to compute from others; see docs/cohorts.md.
+        where: The criteria that a row must meet.
 
     Returns:
         A pandas DataFrame with a row for each column, as from `Runs.statistics`.
     """
     optional("pandas", "tables")
-    query, reading = Query.of(dataset, numeric, categories), threading.Lock()
+    query, reading = query_of(dataset, numeric, categories, derive, where), threading.Lock()
     sites = sites_of(tables, STATISTICS, dataclasses.asdict(query), masked, researcher)
 
     def prepare(site: RehearsedSite) -> Callable[[list[Totals]], Totals]:
         min_cell = site_rules.min_cell_of(site.config, STATISTICS) if site.config else None
         with site.formats():
-            own = SiteStatistics(site.table(dataset), query, site.min_rows, min_cell or 1)
+            table = site.table(dataset)
+            own = SiteStatistics(table, query, site.min_rows, min_cell or 1,
+                                 SubsetRule(table, preparation_of(query), (), min_cell if site.config else 1))
 
         def answer(earlier: list[Totals]) -> Totals:
             with reading, site.formats():  # a round can read the table again

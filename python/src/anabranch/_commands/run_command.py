@@ -20,6 +20,7 @@ from anabranch._commands.totals_options import (
     print_analysis,
     print_evaluations,
     print_statistics,
+    read_cohort,
 )
 from anabranch._runs import comparison
 from anabranch._runs.audit_rows import printed_rows
@@ -138,7 +139,7 @@ def _names(arguments: Sequence[str]) -> list[str]:
 def _statistics(runs: Runs, given: Given) -> None:
     run = runs.submit_statistics(given.dataset, dict(given.numeric), dict(given.category),
                                  settings=dict(given.set), sites=_chosen_sites(given), name=given.name,
-                                 tags=dict(given.tag))
+                                 tags=dict(given.tag), **read_cohort(given.cohort))
     _print_results(runs, [follow(runs, run, for_result=True)], given.format)
 
 

@@ -51,6 +51,8 @@ def check(config: SiteConfig) -> None:
             try:
                 _check_dataset(report, path, config.statistics.get(name, []), str(path) in config.tables)
                 _check_analyses(report, path, config.analyses.get(name, {}), bool(config.permissions))
+                _check_prepared(report, path,
+                                {key: each.get(name, []) for key, each in config.prepared.items()})
             except (AnabranchError, OSError) as problem:
                 report.fail(problem)
         _check_permissions(report, config)
@@ -102,6 +104,16 @@ def _check_analyses(report: _Report, path: pathlib.Path, permitted: Mapping[str,
                   + ", if a permission covers the run" * has_permissions)
         except AnabranchError as problem:
             report.fail(f"analyses of the kind {kind}: {problem}")
+
+
+def _check_prepared(report: _Report, path: pathlib.Path, permitted: Mapping[str, Sequence[str]]) -> None:
+    for section, columns in permitted.items():
+        try:
+            if columns and path.exists():
+                open_table(path, columns).places(columns)
+                print(f"permits {printable(', '.join(columns))} in {section}")
+        except AnabranchError as problem:
+            report.fail(f"{section}: {problem}")
 
 
 def _check_permissions(report: _Report, config: SiteConfig) -> None:

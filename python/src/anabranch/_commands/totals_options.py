@@ -5,11 +5,14 @@ from __future__ import annotations
 
 import argparse
 import csv
+import pathlib
 from collections.abc import Sequence
 
 from anabranch._analysis.results import result_from
+from anabranch._apps.yaml_file import read_yaml
 from anabranch._base.documents import Document
 from anabranch._commands.output import print_json, print_rows
+from anabranch.errors import AnabranchError
 
 SITE_LISTS = "withheld", "partly_withheld", "grouped"
 
@@ -23,6 +26,21 @@ def add_columns(parser: argparse.ArgumentParser) -> None:
                         help=argparse.SUPPRESS)
     parser.add_argument("--category", metavar="COLUMN=VALUE,...", type=_category, nargs="+", action="extend",
                         default=[], help="columns with the categories or labels to count")
+    # Releases up to 0.4 took this for an abbreviation.
+    parser.add_argument("--c", dest="category", type=_category, nargs="+", action="extend",
+                        help=argparse.SUPPRESS)
+    parser.add_argument("--cohort", metavar="FILE", help="a YAML file with the keys derive and where")
+
+
+def read_cohort(file: str | None) -> Document:
+    """Ignores the other keys, so that it can be the file of an analysis."""
+    fields: Document = dict.fromkeys(["derive", "where"])
+    if file:
+        others = read_yaml(pathlib.Path(file).expanduser(), nested=fields)
+        if not any(fields.values()) or others and "kind" not in others:
+            raise AnabranchError(f"{file} must have derive or where, and other keys only if it is an "
+                "analysis")
+    return fields
 
 
 def _numeric(text: str) -> tuple[str, list[float] | None]:
@@ -55,6 +73,9 @@ def print_statistics(result: Document, style: str) -> None:
             row["categories"] = ", ".join(f"{name}: {count}" for name, count in row["categories"].items())
         row.update({key: " ".join(row[key]) for key in SITE_LISTS if key in row})
     print_rows(rows, style)
+    if style == "table" and "flow" in result:
+        print()
+        print_rows(result["flow"], style)
 
 
 def print_analysis(document: Document, style: str) -> None:

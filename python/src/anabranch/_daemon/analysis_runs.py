@@ -6,11 +6,11 @@ from __future__ import annotations
 import pathlib
 import sys
 import time
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
-from anabranch._analysis import kaplan_meier, kinds
-from anabranch._analysis.definition import APP, Analysis
+from anabranch._analysis import kinds
+from anabranch._analysis.definition import APP, KAPLAN_MEIER, Analysis
 from anabranch._analysis.limits import Limits
 from anabranch._analysis.own_analysis import Analyze
 from anabranch._analysis.prediction import FittedModel
@@ -22,6 +22,8 @@ from anabranch._base import documents
 from anabranch._base.documents import Document
 from anabranch._base.shareable import RefusalError, ShareableError
 from anabranch._daemon import provenance
+from anabranch._totals.preparation import Preparation
+from anabranch._totals.subsets import SubsetRule
 from anabranch._transport.console import Console
 from anabranch.invitation import Invitation
 from anabranch.privacy.floor import PrivacyFloor
@@ -37,6 +39,17 @@ def meter_of(limit: int) -> Meter:
     from anabranch._memory.process import Meter
 
     return Meter(limit, False)
+
+
+def subset_rule(task: Document, table: pathlib.Path, dataset: str, preparation: Preparation,
+                required: Sequence[str]) -> SubsetRule:
+    return SubsetRule(table, preparation, required, task.get("min_pooled_cell") or task["min_cell"], dataset,
+                      pathlib.Path(task["subsets"]) if preparation.criteria else None)
+
+
+def _subsets(task: Document, paths: Mapping[str, pathlib.Path], analysis: Analysis,
+             dataset: str) -> SubsetRule:
+    return subset_rule(task, paths[dataset], dataset, analysis.preparation, kinds.required_of(analysis))
 
 
 def analyze(invitation: Invitation, folder: pathlib.Path, task: Document, paths: Mapping[str, pathlib.Path],
@@ -55,8 +68,9 @@ def analyze(invitation: Invitation, folder: pathlib.Path, task: Document, paths:
     read_at, is_masked = time.time(), floor.protection == "masked"
     rows = kinds.rows_of(paths[analysis.dataset], analysis, limit)
     limits = Limits(task["min_cell"], is_masked, task.get("min_pooled_cell"))
-    site = AnalysisSite(analysis, rows, limits, floor.min_rows, generator, require_budget)
-    is_secret = (is_masked or kaplan_meier.is_grouped(analysis, rows, limits)
+    site = AnalysisSite(analysis, rows, limits, floor.min_rows, generator, require_budget,
+                        _subsets(task, paths, analysis, analysis.dataset), limit)
+    is_secret = (is_masked or analysis.kind == KAPLAN_MEIER and site.is_grouped
                  or len(rows) < (limits.min_cell or limits.min_pooled or 1))
     provenance.note_inputs(folder, [analysis.dataset], read_at, None if is_secret else len(rows))
     outcome = site.take_part(invitation, folder / "state", floor, Console())
@@ -71,7 +85,11 @@ def analyze(invitation: Invitation, folder: pathlib.Path, task: Document, paths:
 def evaluate(invitation: Invitation, folder: pathlib.Path, task: Document, paths: Mapping[str, pathlib.Path],
              floor: PrivacyFloor) -> None:
     read_at, dataset = time.time(), task["input"]["dataset"]
-    found = scored(FittedModel.read(task["input"]), paths[dataset], task["max_memory"])
+    model = FittedModel.read(task["input"])
+    subsets = _subsets(task, paths, model.analysis, dataset)
+    subsets.check()
+    found = scored(model, paths[dataset], task["max_memory"], str(invitation.client))
+    subsets.remember()
     provenance.note_inputs(folder, [dataset], read_at)
     scorer = ModelScorer(str(invitation.client), folder / "state", *found, floor, task["min_cell"],
                          task["needs_masks"])

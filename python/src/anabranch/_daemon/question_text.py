@@ -12,11 +12,13 @@ from collections.abc import Iterable, Iterator, Mapping
 from fractions import Fraction
 from typing import Any
 
-from anabranch._analysis.definition import EVALUATION, Analysis
+from anabranch._analysis.definition import EVALUATION, TABLE_ONE, Analysis
 from anabranch._analysis.prediction import FittedModel
 from anabranch._apps.permissions import STATISTICS
 from anabranch._apps.site_rules import ANALYSIS
 from anabranch._base.documents import Document
+from anabranch._totals.preparation import Preparation
+from anabranch._totals.prepared_query import preparation_of, read_query
 from anabranch._totals.query import Query
 
 WORDS = {
@@ -31,10 +33,13 @@ WORDS = {
     "min_child_weight": "least weight of a leaf", "lambda": "L2 penalty", "alpha": "L1 penalty",
     "gamma": "least gain of a split", "early_stopping_rounds": "rounds without progress before it stops",
     "validation_fraction": "share of the rows that is held out", "columns": "columns that the app gets",
+    "weights": "weights", "strata": "stratified within each site by", "entry": "time of entry",
     "params": "coefficients", "base_score": "prediction before the first tree", "trees": "number of trees"}
+_PREPARED = "derive", "where"
 MEANINGS = {
     "kind": {"glm": "a regression", "cox": "a Cox regression of survival", "kaplan-meier": "survival curves",
-             "boosting": "boosted decision trees", "app": "whatever the app's code adds up"},
+             "boosting": "boosted decision trees", "table1": "counts, means and quartiles by group",
+             "app": "whatever the app's code adds up"},
     "family": {"binomial": "yes or no, so a logistic regression", "poisson": "a count",
                "gaussian": "a number, so a linear regression", "gamma": "a positive number"},
     "baseline": {"stratified": "one for each site", "shared": "one for all sites"},
@@ -50,7 +55,7 @@ def is_question(task: str, has_app: bool) -> bool:
 def words_of(task: str, given: Document | None) -> list[str]:
     """The lines contain users' text as it is. Raises AnabranchError if the input cannot be read."""
     if task == STATISTICS:
-        return list(_statistics(Query.read(given)))
+        return list(_statistics(read_query(given)))
     if task == ANALYSIS:
         return list(_analysis(Analysis.read(given)))
     model = FittedModel.read(given)
@@ -73,10 +78,23 @@ def _name(name: object) -> str:
 def _analysis(analysis: Analysis) -> Iterator[str]:
     fields = analysis.fields()
     categories = fields.pop("categories")
-    yield from _lines(fields)
+    if analysis.kind == TABLE_ONE:
+        fields |= {"summarizes": fields.pop("columns"), "for each value of": fields.pop("group")}
+    yield from _lines({key: value for key, value in fields.items() if key not in _PREPARED})
+    yield from _preparation(analysis.preparation)
+    if analysis.is_by_site:
+        yield "@site shows this site's own totals, also under secure aggregation"
     yield from (f"categories of {_name(name)}: {listed(values)}" for name, values in categories.items())
     yield from _lines({each.name: getattr(analysis, each.name) for each in dataclasses.fields(analysis)
-                       if each.name not in (*fields, "categories", "options")})
+                       if each.name not in (*fields, "categories", "options", "preparation")})
+
+
+def _preparation(preparation: Preparation) -> Iterator[str]:
+    """The keys are JSON, so that no name or value can pass for several."""
+    derived, selected = (preparation.fields().get(key, {}) for key in _PREPARED)
+    for start, entries in ("computes", derived), ("uses only the rows that meet", selected):
+        for name, keys in entries.items():
+            yield f"{start} {_name(name)}: {json.dumps(keys, ensure_ascii=False)}"
 
 
 def _statistics(query: Query) -> Iterator[str]:
@@ -89,7 +107,8 @@ def _statistics(query: Query) -> Iterator[str]:
             "the number of rows in each category, and of missing values" if categories else
             f"counts, mean, standard deviation, quantiles, and a histogram of {bins} bins over {span}",
             *_lines(column)]))
-    yield from (f"summarizes {', '.join(names)}", *details, *_lines(fields))
+    yield from (f"summarizes {', '.join(names)}", *details, *_preparation(preparation_of(query)),
+                *_lines({key: value for key, value in fields.items() if key not in _PREPARED}))
 
 
 def _lines(fields: Mapping[str, Any]) -> Iterator[str]:

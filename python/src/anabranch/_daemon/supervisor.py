@@ -37,6 +37,7 @@ from anabranch._daemon.question_text import is_question, words_of
 from anabranch._daemon.run_process import RunProcess
 from anabranch._daemon.site_folder import SiteFolder
 from anabranch._daemon.task_changes import may_continue
+from anabranch._totals import subsets
 from anabranch._transport.token_source import named_callback
 from anabranch.errors import AnabranchError, Away
 
@@ -238,7 +239,7 @@ class Supervisor:
             "min_cell": min_cell_of(config, offer.task), "needs_masks": config.protection == "masked",
             "min_pooled_cell": config.min_pooled_cell if offer.task == ANALYSIS else None,
             "tables": {path: each for path, each in config.tables.items() if path in paths.values()},
-            "token_callback": named_callback(),
+            "subsets": str(self._folder.path / subsets.FILE), "token_callback": named_callback(),
             "max_memory": config.max_memory, "launch": config.launch, "share_errors": config.share_errors}
 
     def close(self) -> None:

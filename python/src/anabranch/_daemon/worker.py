@@ -34,7 +34,7 @@ from anabranch._model.wrappers import unwrap
 from anabranch._site.client import downloaded, restarted_after
 from anabranch._totals.evaluation import evaluate
 from anabranch._totals.exchange import contribute
-from anabranch._totals.query import Query
+from anabranch._totals.prepared_query import preparation_of, read_query
 from anabranch._totals.statistics import SiteStatistics, layout_of
 from anabranch._totals.table_format import declare
 from anabranch._transport import token_source
@@ -110,8 +110,10 @@ def _take_part(folder: pathlib.Path, task: documents.Document, saves: bool) -> s
     declare(task["tables"])
     read_at = time.time()
     if task["task"] == "statistics":
-        query = Query.read(task["input"])
-        own = SiteStatistics(paths[query.dataset], query, floor.min_rows, task["min_cell"] or 1)
+        query = read_query(task["input"])
+        subsets = analysis_runs.subset_rule(task, paths[query.dataset], query.dataset, preparation_of(query),
+                                            ())
+        own = SiteStatistics(paths[query.dataset], query, floor.min_rows, task["min_cell"] or 1, subsets)
         provenance.note_inputs(folder, [query.dataset], read_at,
                                None if floor.protection == "masked" else own.shared_rows)
         contribute(invitation, state, layout_of(query), own, floor, Console())

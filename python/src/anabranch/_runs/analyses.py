@@ -11,13 +11,20 @@ from collections.abc import Iterator
 
 from anabranch._analysis import kinds, roll_call
 from anabranch._analysis.definition import APP, Analysis
-from anabranch._analysis.reports import report
-from anabranch._analysis.results import AnalysisResult, BoostingResult, announced, result_from
+from anabranch._analysis.reports import SECTIONS, report
+from anabranch._analysis.results import (
+    AnalysisResult,
+    BoostingResult,
+    RegressionResult,
+    announced,
+    result_from,
+)
 from anabranch._apps.analyses import generator_of
 from anabranch._apps.archive import Archive
 from anabranch._apps.folder import extra_of
 from anabranch._base import documents
 from anabranch._base.documents import Document
+from anabranch._base.tabulation import lines_of, write_csv
 from anabranch._runs.run import Run, read_run
 from anabranch._runs.weights import open_safetensors
 from anabranch._totals.sum_log import FILE, SumLog
@@ -46,6 +53,7 @@ def decode(run: Run) -> Document:
     for runs in itertools.islice(sums, roll_call.sums_of(analysis)):
         named = {"empty": roll_call.empty_sites(runs, cohort),
                  "grouped": roll_call.grouped_sites(runs, cohort)}
+    analysis = analysis.at_sites(sorted(set(cohort) - set(named.get("empty", ()))))
     with generator_of(archive, extra_of(run.settings)) as analyze:
         outcome = kinds.replay(analysis, sums, analyze)
     return report(analysis, outcome | named, cohort)
@@ -72,9 +80,12 @@ def export_file(document: Document, target: pathlib.Path) -> None:
         result.to_csv(target)
     elif target.suffix.lower() == ".json" and isinstance(result, BoostingResult):
         result.save_model(target)
+    elif target.suffix.lower() == ".svg" and isinstance(result, RegressionResult):
+        result.save_forest_plot(target)
     else:
-        raise AnabranchError("an analysis is exported to a .csv file, boosted trees also to a .json file, "
-                             "and everything to a folder without a suffix")
+        raise AnabranchError("an analysis is exported to a .csv file, boosted trees also to a .json file, a "
+                             "regression's forest plot to a .svg file, and everything to a folder without a "
+                             "suffix")
 
 
 def export_beside(document: Document, folder: pathlib.Path) -> None:
@@ -82,3 +93,6 @@ def export_beside(document: Document, folder: pathlib.Path) -> None:
         export_file(document, folder / "result.csv")
         if isinstance(result_from(document), BoostingResult):
             export_file(document, folder / "model.json")
+        for name in SECTIONS.keys() & document.keys():
+            with open(folder / f"{name}.csv", "w", encoding="utf-8", newline="") as stream:
+                write_csv(lines_of(document[name]), stream)

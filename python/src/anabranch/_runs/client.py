@@ -38,7 +38,8 @@ from anabranch._runs.run import ENDED, OPERATOR, Run, explanation, read_run
 from anabranch._runs.sites import FILE as SITES
 from anabranch._runs.sites import rows_of, sites_of_runs, stored_sites
 from anabranch._runs.submission import App, Submission, Weights
-from anabranch._totals.query import Categories, Numeric, Query
+from anabranch._totals.prepared_query import query_of
+from anabranch._totals.query import Categories, Numeric
 from anabranch._totals.summary import as_frame, layout_difference
 from anabranch.errors import AnabranchError, AnabranchWarning
 from anabranch.invitation import Invitation
@@ -164,7 +165,9 @@ class Runs:
 
     def submit_statistics(self, dataset: str, numeric: Numeric = (), categories: Categories = None, *,
                           settings: Mapping[str, object] | None = None, sites: Iterable[str] | None = None,
-                          name: str | None = None, tags: Mapping[str, object] | None = None) -> Run:
+                          name: str | None = None, tags: Mapping[str, object] | None = None,
+                          derive: Mapping[str, Any] | None = None, where: Mapping[str, Any] | None = None
+                          ) -> Run:
         """Queues a run that summarizes a table at the sites. See docs/statistics.md.
 
         Args:
@@ -177,11 +180,13 @@ class Runs:
             sites: The names of the sites that take part. The default is all that train.
             name: A name by which to recognize the run, of up to 100 characters.
             tags: Up to 20 tags, as a dict whose values become text.
+            derive: Columns to compute from others; see docs/cohorts.md.
+            where: The criteria that a row must meet.
 
         Returns:
             The new `Run`, which `Runs.statistics` takes.
         """
-        query = Query.of(dataset, numeric, categories)
+        query = query_of(dataset, numeric, categories, derive, where)
         return self.show(self._submission(sites, name, tags).statistics(query, settings or {}))
 
     def statistics(self, run: Run | int) -> Any:
@@ -456,8 +461,8 @@ class Runs:
         Args:
             run: The run or its id.
             output: A `.safetensors` file for one model, or a new folder that `load_export` opens, with the
-                models, code, settings and reports. For an analysis, a `.csv` file gets its table, and a
-                `.json` file its boosted trees.
+                models, code, settings and reports. For an analysis, a `.csv` file gets its table, a
+                `.json` file its boosted trees, and a `.svg` file the forest plot of a regression.
             version: Which model to write to a file: "final" (the default), "best" or "average".
             mlflow: An MLflow tracking URI for the settings and metrics.
             tensorboard: A TensorBoard log directory for the metrics.

@@ -8,7 +8,7 @@ import math
 import pathlib
 from collections.abc import Iterable, Sequence
 
-from anabranch._analysis.reports import with_current_notes
+from anabranch._analysis.reports import SECTIONS, with_current_notes
 from anabranch._apps.archive import is_app
 from anabranch._base import documents
 from anabranch._base.documents import Document
@@ -152,7 +152,9 @@ def _result(run: Run, result: Document) -> list[str]:
     if run.task == "analysis":
         result = with_current_notes(result)
         parts = [_note(result["title"]), _pairs(result["facts"]),
-                 _table(lines_of(result.get("overview") or result["table"]))]
+                 _table(lines_of(result.get("overview") or result["table"])),
+                 *(part for name, title in SECTIONS.items() if name in result
+                   for part in (_note(title), _table(lines_of(result[name]))))]
     elif run.task == "evaluation":
         parts = [_pairs(result["row"])]
     else:

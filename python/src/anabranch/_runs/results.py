@@ -17,7 +17,7 @@ from anabranch._runs.weights import open_safetensors
 from anabranch._totals import layout_sums, limit_notes, outcomes, pooled_scores, sum_log
 from anabranch._totals.digits import CONTRIBUTORS, FEWEST_MASKED, Layout, Totals
 from anabranch._totals.exchange import TENSOR
-from anabranch._totals.query import Query
+from anabranch._totals.prepared_query import read_query
 from anabranch._totals.statistics import layout_of
 from anabranch._totals.summary import OLD_LAYOUT, summarize
 from anabranch.errors import AnabranchError
@@ -56,7 +56,7 @@ def _of_totals(run: Run, task: str) -> Document:
     reports = [report for report in run.reports() if report["outcome"] == "COMPLETED"]
     rounds = [{each["clientId"]: metrics_of(each) for each in report["contributions"]} for report in reports]
     asked = documents.read(run._file("input.json")) if task == "statistics" else {}
-    query = Query.read(asked) if asked else None
+    query = read_query(asked) if asked else None
     layout = layout_of(query) if query else outcomes.LAYOUT
     if not layout.is_complete(totals := totals_of(run, layout)):
         raise AnabranchError(f"run {run.id} was ended before its totals were complete: submit it again")

@@ -37,6 +37,8 @@ from anabranch._runs.weights import load_weights
 from anabranch._totals import layout_sums, outcomes
 from anabranch._totals.digits import MAX_SITES
 from anabranch._totals.exchange import can_stream, publish_totals, settings_for
+from anabranch._totals.preparation import SITE
+from anabranch._totals.prepared_query import preparation_of
 from anabranch._totals.query import LAYOUT_FEATURE, Query
 from anabranch._totals.statistics import layout_of
 from anabranch._totals.summary import OLD_LAYOUT
@@ -127,6 +129,7 @@ class Submission:
 
     def statistics(self, query: Query, settings: Mapping[str, object]) -> int:
         features = self._features("statistics", settings_for(layout_of(query), settings))
+        versions.require_newest(list(preparation_of(query).fields()), features.lacking(versions.FEATURE_4))
         if older := features.without(LAYOUT_FEATURE):
             warnings.warn(f"release 0.3 runs at {', '.join(older)}, so {OLD_LAYOUT}", AnabranchWarning,
                           stacklevel=3)
@@ -164,6 +167,12 @@ class Submission:
                                  "the most that a run sends to sites: train fewer or shallower ones")
         features = self._features("evaluation", own)
         features.require_sums("the evaluation of an analysis")
+        versions.require_newest(model.analysis.newest_parts or ["weights"] * (model.analysis.version > 3),
+                                features.without(versions.FEATURE_4))
+        if model.analysis.is_by_site and (new := sorted(features.sites.keys()
+                                                        - model.analysis.categories[SITE])):
+            raise AnabranchError(f"the model of run {label} has {SITE}, and no effect for {', '.join(new)}: "
+                                 "choose other sites, or fit it without that term")
         if model.analysis.version > 1 and (older := features.without(versions.FEATURE)):
             raise AnabranchError(f"release 0.4 runs at {', '.join(older)}, and codes the products of run "
                                  f"{label} differently: upgrade there, or choose other sites")

@@ -27,12 +27,16 @@ final class RunQuestion {
 
   private static final int MAX_NAME_BYTES = 1 << 10;
   private static final List<String> LONG_MEMBERS =
-      List.of("sites", "sourceSites", "columns", "model", "query");
+      List.of("sites", "sourceSites", "columns", "model", "query", "derive", "where");
 
   /** The keys of an analysis that name columns. Sites take {@code features} for {@code terms}. */
   private static final List<String> COLUMN_KEYS =
       List.of(
-          "outcome", "time", "event", "terms", "features", "offset", "group", "cluster", "columns");
+          "outcome", "time", "event", "terms", "features", "offset", "group", "cluster", "columns", "weights", "entry", "strata");
+
+  /** The keys of a derived column that name its inputs. */
+  private static final List<String> FUNCTIONS =
+      List.of("log", "scale", "sum", "difference", "ratio", "cut", "recode", "days", "spline");
 
   private RunQuestion() {}
 
@@ -87,16 +91,26 @@ final class RunQuestion {
     String task = run.definition().task();
     if (task.equals(RunDefinition.STATISTICS)) {
       input.path("columns").forEach(column -> columns.add(column.path("name").asText().strip()));
-      asked.set("columns", Documents.JSON.valueToTree(columns));
+      asked.set("columns", tableColumns(columns, input));
       asked.set("query", input.has("columns") ? input.get("columns") : asked.arrayNode());
+      Stream.of("derive", "where").filter(input::has).forEach(key -> asked.set(key, input.get(key)));
     } else {
       JsonNode model = task.equals(RunDefinition.ANALYSIS) ? input : input.path("analysis");
       COLUMN_KEYS.forEach(key -> addColumns(columns, key, model.path(key)));
-      asked.set("columns", Documents.JSON.valueToTree(columns));
+      asked.set("columns", tableColumns(columns, model));
       if (model instanceof ObjectNode members) {
         asked.set("model", members.without(List.of("format", "fit")));
       }
     }
+  }
+
+  /** Adds the columns that the question selects by or derives from, and removes the derived ones. */
+  private static JsonNode tableColumns(Set<String> columns, JsonNode question) {
+    question.path("where").properties().forEach(each -> columns.add(each.getKey().strip()));
+    JsonNode derived = question.path("derive");
+    derived.forEach(each -> FUNCTIONS.forEach(key -> addColumns(columns, key, each.path(key))));
+    derived.properties().forEach(each -> columns.remove(each.getKey().strip()));
+    return Documents.JSON.valueToTree(columns);
   }
 
   private static void addColumns(Set<String> columns, String key, JsonNode names) {

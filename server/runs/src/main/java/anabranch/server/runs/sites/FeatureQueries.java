@@ -22,14 +22,15 @@ import java.util.function.Function;
  */
 @Internal
 public final class FeatureQueries {
-  /** The last two tell a submitter which analyses this release's Python package replays. */
+  /** The last three tell a submitter which analyses this release's Python package replays. */
   private static final List<String> OF_SERVER =
       List.of(
           ExactSum.FEATURE,
           StreamedSum.FEATURE,
           SharedLowRank.LAYOUT_FEATURE,
           "analyses-2",
-          "analyses-3");
+          "analyses-3",
+          "analyses-4");
 
   /** One question. */
   public record Query(

@@ -55,6 +55,20 @@ class RunQuestionTest {
   }
 
   @Test
+  void columnsIncludeThoseBehindCriteriaAndDerivedColumns() throws IOException {
+    JsonNode asked =
+        analysis(
+            Map.of(
+                "terms", List.of("band"),
+                "weights", "w",
+                "where", Map.of("hiv", Map.of("in", List.of("yes"))),
+                "derive", Map.of("band", Map.of("cut", "age", "at", List.of(50)))));
+
+    assertThat(asked.get("columns")).hasToString("[\"w\",\"hiv\",\"age\"]");
+    assertThat(asked.at("/model/where/hiv/in/0").asText()).isEqualTo("yes");
+  }
+
+  @Test
   void longModelIsAbridgedAndKeepsItsColumns() throws IOException {
     List<String> terms = IntStream.range(0, 999).mapToObj(index -> "column " + index).toList();
     JsonNode asked =
