@@ -1,0 +1,150 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a site permits of `where`, `derive` and "@site"."""
+
+import itertools
+import pathlib
+import shutil
+
+import numpy as np
+import pytest
+from analysis_sites import fitted, pd, tables
+
+from anabranch import AnabranchError
+from anabranch._analysis.definition import Analysis
+from anabranch._analysis.limits import Limits
+from anabranch._apps.site_config import SiteConfig
+from anabranch._apps.site_rules import ANALYSIS, objection
+from anabranch._base.shareable import RefusalError
+from anabranch._daemon.question_text import words_of
+from anabranch._totals.preparation import Preparation
+from anabranch._totals.subsets import FILE, SubsetRule
+
+FIXTURE = pathlib.Path(__file__).parent / "fixtures/subsets-1"
+GLM = {"kind": "glm", "family": "gaussian", "outcome": "cost"}
+
+
+def rule(folder, where, derive=None, required=(), dataset="train", limit=None):
+    return SubsetRule(folder / "rows.csv", Preparation.of(derive, where), required, limit, dataset,
+                      folder / FILE)
+
+
+def answers(*arguments, **options):
+    try:
+        (own := rule(*arguments, **options)).check()
+        own.remember()
+    except RefusalError:
+        return False
+    return True
+
+
+@pytest.fixture
+def folder(tmp_path):
+    pd.DataFrame({"age": range(100),
+                  "lab": [*[1] * 51, *[None] * 9, *[1] * 40]}).to_csv(tmp_path / "rows.csv")
+    return tmp_path
+
+
+@pytest.mark.parametrize("seed", range(6))
+def test_no_two_answered_subsets_differ_by_a_few_rows(tmp_path, seed):
+    random, limit = np.random.default_rng(seed), [None, 3, 10][seed % 3]
+    rows = pd.DataFrame({"x": random.integers(0, 40, 80),
+                         "ward": random.choice(list("abcd"), 80, p=[.6, .3, .06, .04])})
+    rows.to_csv(tmp_path / "rows.csv", index=False)
+    answered = [np.zeros(80, bool), np.ones(80, bool)]
+    for _ in range(25):
+        low, wards = int(random.integers(-5, 45)), list(random.choice(list("abcd"), random.integers(2, 5),
+                                                                      False))
+        mask = ((rows.x >= low) & rows.ward.isin(wards)).to_numpy()
+        # The same rows can be asked for in other words.
+        derive, criterion = [(None, {"x": {"min": low}}),
+                             ({"y": {"scale": "x", "multiply": -1}}, {"y": {"max": -low}}),
+                             ({"y": {"cut": "x", "at": low}}, {"y": {"in": f">={low}"}})][random.integers(3)]
+        is_far = not any(0 < (mask ^ each).sum() < (limit or 5) for each in answered)
+        assert answers(tmp_path, criterion | {"ward": {"in": wards}}, derive, limit=limit) == is_far
+        answered += [mask] * is_far
+    assert 4 < len(answered) < 27
+
+
+def test_the_memory_outlasts_other_orders_names_and_columns(folder):
+    shutil.copy(FIXTURE / FILE, folder)  # it has age >= 50, and a column that is gone
+    pd.read_csv(folder / "rows.csv")[::-1].to_csv(folder / "rows.csv")
+    assert not answers(folder, {"age": {"min": 52}})
+    assert answers(folder, {"age": {"above": 49}}) and answers(folder, {"age": {"min": 52}}, limit=1)
+    assert not answers(folder, {"age": {"min": 48}}, dataset="the same file")
+
+
+def test_only_complete_rows_count_as_a_difference(folder):
+    assert answers(folder, {"age": {"min": 50}}, required=["lab"])
+    assert not answers(folder, {"age": {"min": 60}}, required=["lab"])
+
+
+def test_a_subset_counts_once_it_is_answered_also_for_a_run_that_has_started(folder):
+    first, second = rule(folder, {"age": {"min": 50}}), rule(folder, {"age": {"min": 51}})
+    first.check()
+    second.check()
+    second.remember()
+    with pytest.raises(RefusalError, match="has answered before"):
+        first.remember()
+
+
+def test_a_damaged_memory_answers_nothing(folder):
+    (folder / FILE).write_text('{"format": 1}')
+    with pytest.raises(AnabranchError, match="damaged"):
+        rule(folder, {"age": {"min": 50}}).check()
+
+
+@pytest.mark.parametrize("limits", [Limits(), Limits(is_masked=False), Limits(5)])
+def test_the_flow_has_no_small_count(limits):
+    sites = tables(1, {"a": 200, "b": 300, "c": 400})
+    top = max(each.cost.max() for each in sites.values())
+    result = fitted(sites, GLM | {"terms": ["huge"], "where": {"cost": {"below": top}, "age": {"min": 55}}},
+                    limits)
+    assert result.flow["excluded"][1] == 0 and "counted them under another" in result.notes[0]
+    assert result.flow["remaining"][0] == 900
+
+
+@pytest.mark.parametrize(("seed", "limits"), list(itertools.product(range(4), [Limits(), Limits(5)])))
+def test_no_derived_column_sets_a_few_rows_apart(seed, limits):
+    random, sites = np.random.default_rng(seed), tables(seed, {"a": 150, "b": 200, "c": 300})
+    few = int(random.integers(1, 5))
+    for name, rows in sites.items():
+        icu = random.integers(0, 2, len(rows))
+        sites[name] = rows.assign(icu=icu,
+                                  vent=np.where((np.arange(len(rows)) < few) & (name == "b"), 1 - icu, icu))
+    costs = np.sort(np.concatenate([each.cost for each in sites.values()]))
+    attempts = {
+        "a cut point": {"x": {"cut": "cost", "at": costs[-few]}},
+        "two cut points": {"x": {"cut": "cost", "at": [costs[300], costs[300 + few]]}},
+        "knots": {"x": {"spline": "cost", "knots": [costs[0] - 2, costs[0] - 1, costs[few]]}},
+        "a pole": {"x": {"ratio": ["huge", "y"]}, "y": {"scale": "cost", "subtract": costs[300] + 1e-6}},
+        "a rounded relation": {"x": {"scale": "y", "divide": 3}, "y": {"sum": ["exposure", "z"]},
+                               "z": {"difference": ["icu", "vent"]}}}
+    for derive in attempts.values():
+        with pytest.raises(RefusalError):
+            fitted(sites, GLM | {"outcome": "pressure", "terms": ["x", "exposure"], "derive": derive}, limits)
+    with pytest.raises(RefusalError):  # the category is common, but not at one site
+        fitted({name: rows.assign(icu=rows.icu * ((name != "a") | (rows.icu.cumsum() <= few)))
+                for name, rows in sites.items()}, GLM | {"terms": ["icu", "@site"]}, limits)
+
+
+ASKED = Analysis.of(GLM | {"terms": ["x", "@site"],
+                           "derive": {"x": {"log": "lab"}, "y": {"cut": "age", "at": 18}},
+                           "where": {"y": {"in": ">=18"}}}).run_input()
+OPT_INS = ["analyses: {train: {glm: [cost, lab, age]}}", "derive: {train: [lab, age]}",
+           "where: {train: [age]}",
+           "privacy: {allow_site_totals: true}"]
+
+
+@pytest.mark.parametrize(("count", "cause"), [
+    (0, "analyses.train.glm in site.yaml lacks cost, lab, age"),
+    (1, "derive.train in site.yaml lacks lab, age"),
+    (2, "where.train in site.yaml lacks age"), (3, "privacy.allow_site_totals"), (4, "None")])
+def test_a_site_opts_in_by_the_columns_of_its_table(tmp_path, count, cause):
+    (tmp_path / "site.yaml").write_text("\n".join(["data: {train: rows.csv}", *OPT_INS[:count]]))
+    assert cause in str(objection(SiteConfig.read(tmp_path / "site.yaml"), ANALYSIS, ASKED, None, "masked"))
+
+
+def test_a_site_can_read_all_of_it_before_it_approves():
+    words = words_of(ANALYSIS, ASKED)
+    assert {'computes x: {"log": "lab"}', 'uses only the rows that meet y: {"in": [">=18"]}'} <= set(words)
+    assert any("this site's own totals" in line for line in words)

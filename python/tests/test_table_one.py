@@ -1,0 +1,87 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Table 1, compared with pandas, SciPy and statsmodels on the pooled rows."""
+
+import itertools
+
+import numpy as np
+import pytest
+from analysis_sites import CATEGORIES, fitted, pd, tables
+
+from anabranch import AnabranchError
+from anabranch._analysis.limits import Limits
+
+stats, oneway = pytest.importorskip("scipy.stats"), pytest.importorskip("statsmodels.stats.oneway")
+LEVELS = CATEGORIES | {"grade": ["low", "middle", "high"], "died": ["0", "1"]}
+NUMERIC = ["age", "tiny", "huge", "visits", "exposure"]
+
+
+def table_one(sites, group, columns, limits=None, **more):
+    return fitted(sites, {"kind": "table1", "group": group, "columns": columns, **more, "categories": {
+        name: each for name, each in LEVELS.items() if name in (group, *columns)}}, limits)
+
+
+@pytest.mark.parametrize(("seed", "group", "limits"), [
+    (1, "died", Limits()), (2, "grade", Limits(1, is_masked=False))])
+def test_every_number_equals_that_of_the_pooled_rows(seed, group, limits):
+    sites = tables(seed)
+    result, rows = table_one(sites, group, [*NUMERIC, "sex", "ward"], limits), pd.concat(sites.values())
+    parts = [rows[rows[group].astype(str) == each] for each in LEVELS[group]]
+
+    for name in NUMERIC:
+        own, samples = result.value[name], [each[name].dropna() for each in parts]
+        for found, part in zip([*own["groups"].values(), own["all"]], [*parts, rows], strict=True):
+            expected = {"missing": part[name].isna().sum(), **part[name].describe().drop(["min", "max"])}
+            assert found == pytest.approx(expected, 1e-7, 0)
+        test = (stats.ttest_ind(*samples, equal_var=False) if len(parts) == 2
+                else oneway.anova_oneway(samples, use_var="unequal"))
+        distances = [abs(a.mean() - b.mean()) / np.sqrt((a.var() + b.var()) / 2)
+                     for a, b in itertools.combinations(samples, 2)]
+        assert (own["pvalue"], own["smd"]) == pytest.approx((test.pvalue, np.mean(distances)), 1e-7, 1e-300)
+    for name in "sex", "ward":
+        counts = [[(each[name] == level).sum() for level in LEVELS[name]] for each in parts]
+        assert [each["counts"] for each in result.value[name]["groups"].values()] == counts
+        assert result.value[name]["pvalue"] == pytest.approx(stats.chi2_contingency(counts, False).pvalue,
+                                                             1e-7)
+    shares = [(each.sex.dropna() == "M").mean() for each in parts]
+    assert result.value["sex"]["smd"] == pytest.approx(np.mean([
+        abs(a - b) / np.sqrt((a * (1 - a) + b * (1 - b)) / 2) for a, b in itertools.combinations(shares, 2)]))
+
+
+def test_it_prints_and_exports_as_a_papers_table(tmp_path):
+    rows = pd.DataFrame({"died": [0, 1] * 10, "age": np.arange(50.0, 70), "sex": list("FFMM" * 5)})
+    rows.loc[:4, "age"] = None
+    table_one({"a": rows[:7], "b": rows[7:]}, "died", ["age", "sex"]).to_csv(tmp_path / "table.csv")
+    assert (tmp_path / "table.csv").read_text().splitlines() == [
+        "variable,died = 0,died = 1,all,SMD,p", "rows,10,10,20,,",
+        '"age, mean (SD)",62.0 (4.3),62.0 (4.9),62.0 (4.5),0.000,1.000',
+        '"age, median [Q1, Q3]","62.0 [59.0, 65.0]","62.0 [58.5, 65.5]","62.0 [58.5, 65.5]",,',
+        '"age, missing",3 (30.0),2 (20.0),5 (25.0),,', '"sex, n (%)",,,,0.000,1.000',
+        "sex: F,5 (50.0),5 (50.0),10 (50.0),,", "sex: M,5 (50.0),5 (50.0),10 (50.0),,"]
+
+
+def test_it_needs_no_group_and_can_be_by_site():
+    sites = tables(3, {"a": 80, "b": 300})
+    assert list(table_one(sites, None, ["sex"]).table) == ["variable", "all"]
+    assert table_one(sites, "@site", ["cost"]).value["cost"]["groups"]["a"]["50%"] == pytest.approx(
+        sites["a"].cost.median(), 1e-7)
+
+
+def test_a_cut_point_cannot_tell_the_group_of_one_row():
+    sites = tables(4)
+    highest = max(each.cost.max() for each in sites.values())
+    with pytest.raises(AnabranchError, match="fewer than 5 rows of all sites are set apart by 'top'"):
+        table_one(sites, "died", ["top"], derive={"top": {"cut": "cost", "at": highest}})
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_a_site_with_a_limit_sends_no_small_count_and_the_result_says_so(seed):
+    rows = tables(seed, {"a": 9, "b": 9, "c": 70})["c"]
+    result = table_one({"c": rows}, "grade", ["age", "sex", "ward"], Limits(6))
+    counts = np.array([each for column in ("age", "sex", "ward")
+                       for group in result.value[column]["groups"].values()
+                       for each in [group["missing"], *group.get("counts", ())]])
+
+    assert not ((counts > 0) & (counts < 6)).any() and "to keep their limits" in result.summary()
+    for grade, own in result.value["age"]["groups"].items():
+        ages = np.sort(rows.age[rows.grade == grade].dropna())
+        assert not own["count"] or abs(np.searchsorted(ages, own["50%"]) - len(ages) / 2) <= 12
