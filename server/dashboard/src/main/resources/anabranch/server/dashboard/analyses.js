@@ -69,5 +69,9 @@ function addAnalysis(section, run) {
   const plots = section.append("div").attr("class", "plots");
   if (analysis.kind === "kaplan-meier") addSurvival(section, plots, result);
   if (["glm", "cox"].includes(analysis.kind)) addForest(plots, result);
+  if (result.site_effects) {
+    addForest(plots, { ...result, table: result.site_effects.map(row => ({ ...row, term: `${row.site}: ${row.effect}` })) });
+  }
   if (result.fit.losses?.length) addLosses(plots, result.fit.losses);
+  addSections(section, result);
 }

@@ -3,6 +3,10 @@
 
 const PLOT = { width: 340, height: 240, left: 52, bottom: 38 };
 const MOST_CATEGORIES = 12;
+const SECTIONS = {
+  site_effects: "Effects by site", heterogeneity: "Tests of heterogeneity between the sites",
+  proportional_hazards: "Tests of proportional hazards", flow: "Flow of rows",
+};
 
 /** By run id. */
 const results = new Map();
@@ -59,6 +63,14 @@ function addCategories(plots, { column, categories, other }) {
     .attr("y", ([name]) => y(name)).attr("height", y.bandwidth());
 }
 
+/** Adds the further tables that a result has. */
+function addSections(section, result) {
+  for (const [key, title] of Object.entries(SECTIONS).filter(([name]) => result[name])) {
+    section.append("h3").text(title);
+    addTable(section, result[key], Object.keys(result[key][0]));
+  }
+}
+
 function addStatistics(section, run) {
   const { columns, sites, notes } = results.get(run.id);
   section.append("h2").text(`Run ${run.id}: statistics of ${run.app} at ${sites.join(", ")}`);
@@ -66,6 +78,7 @@ function addStatistics(section, run) {
   section.selectAll("p").data(notes).join("p").text(note => note);
   const plots = section.append("div").attr("class", "plots");
   columns.forEach(column => (column.categories ? addCategories : addHistogram)(plots, column));
+  addSections(section, results.get(run.id));
 }
 
 function addEvaluations(section, evaluations) {
