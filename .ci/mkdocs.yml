@@ -96,6 +96,7 @@ extra:
     docs/deployment.md: [docs/size.md, docs/topics.md]
     docs/choosing-settings.md: [docs/compatibility.md]
     docs/quickstart.md: [docs/data.md]
+    docs/analyses.md: [docs/cohorts.md, docs/paper.md]
     docs/secure-aggregation.md: [docs/masks-between-sites.md]
     docs/benchmarks/README.md: [docs/benchmarks/*.md]
     docs/results/README.md: [docs/results/*.md]
