@@ -102,7 +102,7 @@ final class AnabranchPythonPeer implements PythonPeer {
       settings.add("encoding.lossless=" + (workload.dense() ? "never" : "always"));
     } else {
       settings.add("encoding.preset=" + workload.compression());
-      if (!workload.compression().equals(SharedLowRank.NAME)) {
+      if (!List.of(SharedLowRank.NAME, SharedLowRank.GRID_NAME).contains(workload.compression())) {
         settings.add("downlink.preset=" + workload.compression());
       }
     }

@@ -3,16 +3,21 @@ package anabranch.bench.peers;
 
 import anabranch.bench.testbed.SiteLinks;
 import anabranch.bench.testbed.Testbed;
+import anabranch.client.topic.KafkaConnection;
+import anabranch.client.topic.RosterTopic;
 import anabranch.kafka.broker.LocalBrokerSettings;
 import anabranch.local.LocalFlink;
-import anabranch.local.LocalKeys;
-import anabranch.protocol.message.Protection;
-import anabranch.protocol.privacy.OpenerKey;
+import anabranch.protocol.Bytes;
+import anabranch.protocol.Topics;
+import anabranch.protocol.message.Enrolment;
+import anabranch.protocol.privacy.ExchangeKey;
+import anabranch.protocol.signature.ClientKey;
 import java.io.IOException;
 import java.io.PrintStream;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -24,8 +29,9 @@ import java.util.Map;
  *
  * @param syncs whether the broker syncs every record to disk, as it does outside this benchmark
  * @param masks whether to use secure aggregation even if the workload does not ask for it
+ * @param signs whether sites sign their records even without it
  */
-record ServedPeer(PeerSetup setup, boolean syncs, boolean masks, PrintStream out)
+record ServedPeer(PeerSetup setup, boolean syncs, boolean masks, boolean signs, PrintStream out)
     implements PythonPeer {
 
   /** The preset for slow links. */
@@ -67,11 +73,23 @@ record ServedPeer(PeerSetup setup, boolean syncs, boolean masks, PrintStream out
     SiteLinks links = deployment.links();
     LocalBrokerSettings broker = Testbed.behindLinks(links, workload.sites());
     String direct = "localhost:" + broker.port();
-    LocalKeys keys =
-        masks || workload.masked()
-            ? LocalKeys.generate(Protection.Kind.MASKED, null, folder)
-            : LocalKeys.NONE;
-    configure(deployment, direct, keys);
+    boolean isMasked = masks || workload.masked();
+    Map<String, Bytes> signers = signs || isMasked ? writeKeys(deployment) : Map.of();
+    List<String> protection =
+        new ArrayList<>(signers.isEmpty() ? List.of() : List.of("auth=signed"));
+    if (isMasked) {
+      ExchangeKey key = ExchangeKey.generate();
+      key.write(folder.resolve("job.key"));
+      Files.writeString(folder.resolve("job.public"), key.publicKey().toHex());
+      protection.addAll(
+          List.of(
+              "protection.kind=masked",
+              "protection.scheme=between-sites",
+              "protection.job-key=" + key.publicKey().toHex(),
+              "protection.key-file=" + folder.resolve("job.key"),
+              "round.quorum=" + workload.sites()));
+    }
+    configure(deployment, direct, protection);
     serve(deployment, broker);
 
     Map<String, String> environment =
@@ -92,16 +110,25 @@ record ServedPeer(PeerSetup setup, boolean syncs, boolean masks, PrintStream out
     deployment.await(
         "serve to start",
         () -> Files.readString(folder.resolve("serve.log")).contains("for a model"));
-    for (OpenerKey key : keys.openerKeys()) {
-      String name = "opener-" + key.number();
-      key.write(folder.resolve(name + ".key"));
-      deployment.addServer(
-          deployment.start(name, Map.of(), command("opener", "--key=" + name + ".key")).all());
-    }
+    RosterTopic roster = new RosterTopic(new KafkaConnection(direct), new Topics(FEDERATION));
+    signers.forEach((site, key) -> roster.write(new Enrolment(site, key, Instant.now(), null)));
     deployment.run(
         "publish", environment, deployment.python(SCRIPT, FEDERATION, direct, "publish"));
     deployment.await("the job to start", () -> hasCheckpoint(folder.resolve("state/flink")));
     Files.delete(starting);
+  }
+
+  /** Returns the sites' public keys by name. */
+  private static Map<String, Bytes> writeKeys(Deployment deployment) throws IOException {
+    Path folder = deployment.folder().path();
+    Map<String, Bytes> keys = new HashMap<>();
+    for (int site = 1; site <= deployment.workload().sites(); site++) {
+      ClientKey key = ClientKey.generate();
+      key.write(folder.resolve("site-%d.key".formatted(site)));
+      Files.writeString(folder.resolve("site-%d.public".formatted(site)), key.publicKey().toHex());
+      keys.put("site-" + site, key.publicKey());
+    }
+    return keys;
   }
 
   private static boolean hasCheckpoint(Path flink) throws IOException {
@@ -113,7 +140,7 @@ record ServedPeer(PeerSetup setup, boolean syncs, boolean masks, PrintStream out
     }
   }
 
-  private static void configure(Deployment deployment, String broker, LocalKeys keys)
+  private static void configure(Deployment deployment, String broker, List<String> protection)
       throws IOException {
     List<String> settings =
         new ArrayList<>(
@@ -122,7 +149,7 @@ record ServedPeer(PeerSetup setup, boolean syncs, boolean masks, PrintStream out
                 "kafka.bootstrap-servers=" + broker,
                 "cohort.min-available=" + deployment.workload().sites()));
     settings.addAll(AnabranchPythonPeer.settings(deployment.workload()));
-    settings.addAll(keys.settings());
+    settings.addAll(protection);
     Files.write(
         deployment.folder().path().resolve(CONFIG),
         settings.stream().map(setting -> setting.replaceFirst("=(.*)", ": '$1'")).toList());

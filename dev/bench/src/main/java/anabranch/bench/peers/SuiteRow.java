@@ -13,7 +13,10 @@ public enum SuiteRow {
   ANABRANCH(Product.ANABRANCH, ServedPeer.RECOMMENDED),
   ANABRANCH_UNSYNCED(Product.ANABRANCH, ServedPeer.RECOMMENDED),
   ANABRANCH_DENSE(Product.ANABRANCH, Workload.DENSE),
-  /** The preset for slow links under secure aggregation. This row and the next are unsupported. */
+  /** Like a submitted run. This row and the next three are unsupported. */
+  ANABRANCH_SIGNED(Product.ANABRANCH, ServedPeer.RECOMMENDED),
+  /** This row and the next have masks between sites. */
+  ANABRANCH_GRID(Product.ANABRANCH, SharedLowRank.GRID_NAME),
   ANABRANCH_MASKED(Product.ANABRANCH, SharedLowRank.NAME),
   ANABRANCH_LOW_RANK(Product.ANABRANCH, SharedLowRank.NAME),
   FLARE_ADAQUANT(Product.FLARE, "adaquant"),
@@ -48,10 +51,15 @@ public enum SuiteRow {
     return this != REFERENCE && this != ANABRANCH_LOSSLESS;
   }
 
+  boolean isMasked() {
+    return this == ANABRANCH_MASKED || this == ANABRANCH_GRID;
+  }
+
   PythonPeer system(SuiteTask task, PeerSetup setup, PrintStream out) {
     return switch (product) {
       case ANABRANCH ->
-          new ServedPeer(setup, this != ANABRANCH_UNSYNCED, this == ANABRANCH_MASKED, out);
+          new ServedPeer(
+              setup, this != ANABRANCH_UNSYNCED, isMasked(), this == ANABRANCH_SIGNED, out);
       // FLARE's defaults are faster for a large model.
       case FLARE -> new FlarePeer(task.trains(), setup.torch(), out);
       case FLOWER -> new FlowerPeer(this != FLOWER_SECAGG, setup.torch(), out);

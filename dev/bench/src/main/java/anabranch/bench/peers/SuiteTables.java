@@ -29,25 +29,8 @@ final class SuiteTables {
     StringBuilder table =
         header("Task", "Measure", "Anabranch", "NVIDIA FLARE", "Flower", "Ratio to the best peer");
     for (SuiteTask task : SuiteTask.values()) {
-      List<SeededRuns> masked = of(task, group -> group.row() == SuiteRow.ANABRANCH_MASKED);
-      for (SeededRuns own : masked) {
-        String measure = "Seconds for %d rounds at %s, masked against unprotected";
-        table.append(
-            compare(
-                measure.formatted(own.key().rounds(), own.rate()),
-                own,
-                onSameLink(own),
-                SuiteResult::totalSeconds));
-      }
-      if (!masked.isEmpty()) {
-        SeededRuns own = masked.get(masked.size() - 1);
-        table.append(
-            compare(
-                "MB per site, masked against unprotected",
-                own,
-                onSameLink(own),
-                SuiteResult::megabytes));
-      }
+      table.append(masked(task, SuiteRow.ANABRANCH_GRID));
+      table.append(masked(task, SuiteRow.ANABRANCH_MASKED));
       List<SeededRuns> ours = of(task, group -> group.row() == SuiteRow.ANABRANCH);
       for (SeededRuns own : ours) {
         List<SeededRuns> peers = onSameLink(own);
@@ -82,6 +65,22 @@ final class SuiteTables {
       }
     }
     return table.toString();
+  }
+
+  private String masked(SuiteTask task, SuiteRow row) {
+    StringBuilder rows = new StringBuilder();
+    List<SeededRuns> masked = of(task, group -> group.row() == row);
+    String against = "masked `%s` against unprotected".formatted(row.compression(task));
+    for (SeededRuns own : masked) {
+      String measure =
+          "Seconds for %d rounds at %s, %s".formatted(own.key().rounds(), own.rate(), against);
+      rows.append(compare(measure, own, onSameLink(own), SuiteResult::totalSeconds));
+    }
+    if (!masked.isEmpty()) {
+      SeededRuns own = masked.get(masked.size() - 1);
+      rows.append(compare("MB per site, " + against, own, onSameLink(own), SuiteResult::megabytes));
+    }
+    return rows.toString();
   }
 
   private String compare(

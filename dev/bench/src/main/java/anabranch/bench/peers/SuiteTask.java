@@ -54,6 +54,7 @@ public enum SuiteTask {
             SuiteRow.ANABRANCH_LOSSLESS,
             SuiteRow.ANABRANCH,
             SuiteRow.ANABRANCH_UNSYNCED,
+            SuiteRow.ANABRANCH_GRID,
             SuiteRow.ANABRANCH_MASKED,
             SuiteRow.FLARE_ADAQUANT,
             SuiteRow.FLARE_MIXED,
@@ -70,6 +71,7 @@ public enum SuiteTask {
           List.of(
               SuiteRow.ANABRANCH,
               SuiteRow.ANABRANCH_UNSYNCED,
+              SuiteRow.ANABRANCH_SIGNED,
               SuiteRow.FLARE_DENSE,
               SuiteRow.FLOWER_DENSE);
       case MASKED -> List.of(SuiteRow.ANABRANCH, SuiteRow.FLOWER_SECAGG);
