@@ -4,30 +4,34 @@
 from __future__ import annotations
 
 import argparse
+import datetime
 import itertools
 import multiprocessing
 import pathlib
 import socket
-import statistics
+import sys
 import tempfile
 import time
 from collections.abc import Callable
 from typing import Any
-from unittest import mock
 
 import numpy as np
 import pandas as pd
-import short_rounds
 
 import anabranch
 from anabranch._analysis import kinds
 from anabranch._analysis.definition import Analysis
 from anabranch._analysis.limits import Limits
 from anabranch._memory.process import Meter
-from anabranch._totals import simulation
+from anabranch._totals.exchange import IS_LAST
+from anabranch._totals.sum_log import SumLog
 from anabranch.privacy import exact_sums
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
+sys.path.insert(0, str(ROOT / "python/tests"))
+from consortium import Consortium, get_json  # noqa: E402
+from table_study import MASKED, confirm_keys, enroll  # noqa: E402
+
 TABLE = ROOT / "tools/training/src/main/resources/anabranch/training/data/hospital/hospital.csv.gz"
 TERMS = "xage female black income educdec num mhi disea physlm hlthg hlthf hlthp coins idp".split()
 FEATURES = [*TERMS, *"ghindx child fchild lpi fmde mdeoff pioff tookphys year time".split()]
@@ -48,31 +52,37 @@ def site_tables() -> list[pd.DataFrame]:
     return [rows for _, rows in rand_table().groupby("site")]
 
 
-def through_the_job(analysis: dict[str, Any]) -> tuple[list[float], int]:
-    """Returns when each sum was first answered, and the bytes that a site has sent."""
-    times: dict[int, float] = {}
-    sizes: dict[int, int] = {}
+def checkpoints(study: Consortium) -> int:
+    """Of the job that has started last."""
+    jobs = get_json(f"http://localhost:{study.web}/jobs/overview")["jobs"]
+    job = max(jobs, key=lambda each: each["start-time"])["jid"]
+    return int(get_json(f"http://localhost:{study.web}/jobs/{job}/checkpoints")["counts"]["completed"])
 
-    def sent(_: object, plan: dict[str, Any], metrics: object, size: int) -> None:
-        times.setdefault(plan["round"], time.monotonic())
-        sizes[plan["round"]] = max(size, sizes.get(plan["round"], 0))
 
-    with mock.patch.object(simulation._Listener, "sent", sent):
-        anabranch.simulate_analysis(site_tables(), analysis, masked=True)
-    return list(times.values()), sum(sizes.values())
+def row_of(study: Consortium, name: str, run: anabranch.Run) -> str:
+    """The time runs from the first plan to the last sum."""
+    study.until(lambda: study.runs.show(run).reports())
+    study.until(lambda: any(each["metrics"].get(IS_LAST) for each in study.runs.show(run).reports()))
+    count, reports = checkpoints(study), study.ended(run).reports()
+    began, ended = (datetime.datetime.fromisoformat(text.replace("Z", "+00:00"))
+                    for text in (reports[0]["timing"]["visibleAt"], reports[-1]["timing"]["closedAt"]))
+    sent = sum(each["contributions"][0]["payloadBytes"] for each in reports)
+    total = len(SumLog(study.runs.show(run).folder / "sums.bin").entries)
+    return f"| {name} | {total} | {count} | {sent / 1e6:.2f} | {(ended - began).total_seconds():.1f} |"
 
 
 def sums() -> None:
-    with mock.patch.object(short_rounds, "SITES", len(site_tables())):
-        short = statistics.median(short_rounds.round_seconds({"protection.kind": "masked"}, 60))
-    print(f"A masked round of {short_rounds.VALUES} values takes {short:.2f} s.\n")
-    print("| Analysis | Sums | Upload per site, MB | Median sum, s | Ratio to that round | Total, s |")
-    print("|---|---|---|---|---|---|")
-    for name in "Logistic regression", "Boosted trees":
-        times, size = through_the_job(ANALYSES[name])
-        median = statistics.median(later - earlier for earlier, later in itertools.pairwise(times))
-        print(f"| {name} | {len(times)} | {size / 1e6:.2f} | {median:.2f} | {median / short:.2f} | "
-              f"{times[-1] - times[0] + median:.1f} |", flush=True)
+    tables = {f"site-{number}": rows[[*FEATURES, "admitted"]] for number, rows in enumerate(site_tables(), 1)}
+    print("| Analysis | Sums | Checkpoints | Upload per site, MB | Seconds |\n|---|---|---|---|---|")
+    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as folder, \
+            Consortium(pathlib.Path(folder)) as study:
+        study.serve()
+        enroll(study, tables)
+        for number, name in enumerate(["Logistic regression", "Boosted trees", "Boosted trees"]):
+            run = study.runs.submit_analysis(ANALYSES[name], settings=MASKED)
+            if not number:
+                confirm_keys(study, tables)
+            print(row_of(study, name, run), flush=True)
 
 
 def one_site(analysis: dict[str, Any], file: pathlib.Path) -> tuple[float, int, int]:

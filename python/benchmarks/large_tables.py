@@ -2,6 +2,7 @@
 """Measures a site's time, memory and upload in a statistics run, for 1 and 10 million rows.
 
     python python/benchmarks/large_tables.py
+    python python/benchmarks/large_tables.py pandas    # compares read_table with pandas.read_csv instead
 
 Each site is a process of its own, with a real broker and job. See docs/benchmarks/runs.md.
 """
@@ -19,7 +20,7 @@ import time
 import numpy as np
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "src"))
-from anabranch import Invitation, PrivacyFloor  # noqa: E402
+from anabranch import Invitation, PrivacyFloor, read_table  # noqa: E402
 from anabranch._server.jvm import Jvm  # noqa: E402
 from anabranch._totals.exchange import contribute, publish_totals, settings_for  # noqa: E402
 from anabranch._totals.query import Query  # noqa: E402
@@ -70,5 +71,31 @@ def main() -> None:
                       for name in small), sep="; ")
 
 
+def compare_with_pandas() -> None:
+    import pandas as pd
+    from analyses import FEATURES, rand_table
+
+    drawn = rand_table()[FEATURES].sample(500_000, replace=True, random_state=1)
+    random = np.random.default_rng(1)
+    words = {"ward": random.choice(["medical", "surgical", "burns, adult"], len(drawn))}
+    frames = {"The hospital table": (drawn, {}),
+              "With semicolons and decimal commas": (drawn, {"sep": ";", "decimal": ","}),
+              "With a quoted category, and NA": (drawn.assign(**words), {"na_rep": "NA"}),
+              "Floats of 17 digits": (drawn.iloc[:, :8] * random.lognormal(size=(len(drawn), 8)), {})}
+    print("| File | read_table / read_csv, CPU |\n|---|---|")
+    with tempfile.TemporaryDirectory() as folder:
+        for name, (frame, options) in frames.items():
+            frame.to_csv(file := pathlib.Path(folder, "table.csv"), index=False, **options)
+            categories = {each: sorted(set(words[each])) for each in frame if each in words}
+            began = time.process_time()
+            pd.read_csv(file, sep=options.get("sep", ","), decimal=options.get("decimal", "."))
+            middle = time.process_time()
+            read_table(file, [each for each in frame if each not in words], categories)
+            print(f"| {name} | {(time.process_time() - middle) / (middle - began):.1f} |", flush=True)
+
+
 if __name__ == "__main__":
-    site(pathlib.Path(sys.argv[1]), sys.argv[2]) if sys.argv[1:] else main()
+    if sys.argv[1:] == ["pandas"]:
+        compare_with_pandas()
+    else:
+        site(pathlib.Path(sys.argv[1]), sys.argv[2]) if sys.argv[1:] else main()

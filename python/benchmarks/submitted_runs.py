@@ -3,6 +3,7 @@
 
     python python/benchmarks/submitted_runs.py start --flare VENV --flower VENV
     python python/benchmarks/submitted_runs.py resources
+    python python/benchmarks/submitted_runs.py idle
 
 Each VENV is a virtual environment with that peer. See docs/benchmarks/runs.md.
 """
@@ -11,6 +12,7 @@ from __future__ import annotations
 
 import argparse
 import contextlib
+import functools
 import json
 import os
 import pathlib
@@ -22,11 +24,12 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 
 PYTHON = pathlib.Path(__file__).resolve().parents[1]
 sys.path[:0] = [str(PYTHON / "src"), str(PYTHON / "tests")]
 from consortium import Consortium, free_ports, write_app  # noqa: E402
+from table_study import cpu_seconds  # noqa: E402
 
 from anabranch._apps.folder import AppFolder  # noqa: E402
 
@@ -34,6 +37,7 @@ SITES = "site-1", "site-2", "site-3"
 REPEATS = 5  # after one that warms up
 RUNS = 5, 50
 IDLE_CORES = 0.4
+IDLE_SECONDS = 60
 Submit = Callable[[], object]  # submits a run of one round, and returns when it has ended
 
 NOTE = """
@@ -92,10 +96,10 @@ recipe.execute(ProdEnv(startup_kit_location=sys.argv[1], username="admin@example
 
 
 @contextlib.contextmanager
-def consortium(folder: pathlib.Path, app: pathlib.Path) -> Iterator[Consortium]:
+def consortium(folder: pathlib.Path, app: pathlib.Path, sites: Sequence[str] = SITES) -> Iterator[Consortium]:
     with Consortium(folder) as study:
         study.serve()
-        for site in SITES:
+        for site in sites:
             study.invite(site)
             study.start_site(site)
             study.command(site, "site", "approve", AppFolder(app).archive.sha256)
@@ -240,16 +244,28 @@ def resources(folder: pathlib.Path) -> None:
     print(", ".join(f"{name} {found[1][name] / early:.2f} times" for name, early in found[0].items()))
 
 
+def idle(folder: pathlib.Path) -> None:
+    """Prints the server's CPU use with ten sites, once a run has ended and its topics are gone."""
+    app = write_app(folder / "app", NOTE.format(file=os.devnull) + ANABRANCH_APP, "round.limit: 2")
+    with consortium(folder, app, [f"site-{number}" for number in range(1, 11)]) as study:
+        study.ended(study.runs.submit(app))
+        time.sleep(30)
+        before = cpu_seconds(study.processes["operator"])
+        time.sleep(IDLE_SECONDS)
+        print(f"{(cpu_seconds(study.processes['operator']) - before) / IDLE_SECONDS:.3f} cores")
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
-    parser.add_argument("measure", choices=["start", "resources"])
+    parser.add_argument("measure", choices=["start", "resources", "idle"])
     parser.add_argument("--flare", metavar="VENV", type=pathlib.Path)
     parser.add_argument("--flower", metavar="VENV", type=pathlib.Path)
     given = parser.parse_args()
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as folder:
         # An installed package has its bytecode, as the peers do.
         os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
-        start(pathlib.Path(folder), given) if given.measure == "start" else resources(pathlib.Path(folder))
+        measures = {"start": functools.partial(start, peers=given), "resources": resources, "idle": idle}
+        measures[given.measure](pathlib.Path(folder))
 
 
 if __name__ == "__main__":
