@@ -1,37 +1,28 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A signal that arrives inside a callback of Kafka's client still stops a site in order."""
+"""A site stops in order on a signal, also while Kafka's client is reporting that the server is gone."""
 
-import subprocess
+import signal
 import sys
+import time
 
 import pytest
+from consortium import PATIENCE, Consortium
 
-CODE = """
-import logging, signal, sys
-from confluent_kafka import Consumer
-from anabranch._base import stop_signals
-
-class Interrupted(logging.Logger):
-    def log(self, *_, **__):
-        if is_polling:
-            signal.raise_signal(getattr(signal, sys.argv[1]))
-
-signal.signal(signal.SIGINT, signal.default_int_handler)
-stop_signals.install()
-is_polling = False
-consumer = Consumer({"group.id": "test", "debug": "all"}, logger=Interrupted("kafka"))  # it has no broker
-is_polling = True
-try:
-    with stop_signals.restored():
-        consumer.poll(30)
-except BaseException as problem:
-    is_polling = False
-    print(repr(problem))
-"""
+pytestmark = [pytest.mark.full, pytest.mark.skipif(sys.platform == "win32", reason="sends POSIX signals")]
 
 
-@pytest.mark.parametrize(("name", "raised"),
-                         [("SIGINT", "KeyboardInterrupt()"), ("SIGTERM", "SystemExit(0)")])
-def test_a_signal_inside_a_callback_keeps_its_exception(name, raised):
-    done = subprocess.run([sys.executable, "-c", CODE, name], capture_output=True, text=True, timeout=120)
-    assert done.stdout.strip() == raised, done.stderr
+def test_sites_stop_in_order_just_after_their_server(tmp_path):
+    expected = {"east": (signal.SIGINT, 130), "west": (signal.SIGTERM, 0)}
+    with Consortium(tmp_path) as study:
+        study.serve()
+        for site in expected:
+            study.invite(site)
+            study.start_site(site)
+        study.until(lambda: [each["state"] for each in study.runs.sites()] == ["online"] * len(expected))
+        study.processes["operator"].terminate()
+        study.processes["operator"].wait(PATIENCE)
+        time.sleep(1)
+        for site, (number, _) in expected.items():
+            study.processes[site].send_signal(number)
+        for site, (_, status) in expected.items():
+            assert study.processes[site].wait(PATIENCE) == status, study.output(site)
