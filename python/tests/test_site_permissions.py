@@ -214,12 +214,14 @@ def test_a_wrong_approval_changes_nothing(hospital, arguments, message):
 SURVIVAL = {"time": "days", "event": "relapse", "times": [0.5, 100.0000001, 700]}
 ANALYSES = [
     {"kind": "glm", "family": "poisson", "outcome": "falls", "terms": ["age:sex", "ward"], "offset": "stay",
-     "cluster": "family_id", "errors": "clustered", "categories": {"sex": ["Fem", "Mal"]}, "dataset": "labs"},
+     "cluster": "family_id", "errors": "clustered", "categories": {"sex": ["Fem", "Mal"]}, "dataset": "labs",
+     "weights": "ipw"},
     {"kind": "cox", **SURVIVAL, "terms": ["age"], "baseline": "shared", "min_events": 17},
     {"kind": "kaplan-meier", **SURVIVAL, "group": "arm", "categories": {"arm": ["drug", "placebo"]}},
     {"kind": "boosting", "outcome": "stage", "terms": ["age"], "objective": "multi:softprob", "num_class": 13,
      "num_boost_round": 71, "max_depth": 9, "max_bin": 37, "eta": 0.125, "min_child_weight": 2.5,
      "lambda": 3.5, "alpha": 0.0, "gamma": 4.5, "early_stopping_rounds": 19, "validation_fraction": 0.375},
+    {"kind": "table1", "columns": ["age", "crp"], "group": "arm", "categories": {"arm": ["drug", "placebo"]}},
     {"kind": "app", "columns": ["age", "crp"]}]
 
 
@@ -237,14 +239,15 @@ def test_every_field_of_an_analysis_is_shown_in_words(kind):
     lines = words_of("analysis", given)
     assert None not in given.values(), "set the new key in ANALYSES"
     for key, value in given.items():
-        label = "categories" if key == "categories" else f"{question_text.WORDS[key]}: "
+        words = question_text.WORDS | (question_text.TABLE_WORDS if kind == "table1" else {})
+        label = "categories" if key == "categories" else f"{words[key]}: "
         assert all(any(line.startswith(label) and leaf in line for line in lines) for leaf in leaves(value))
 
 
 def test_a_field_without_words_is_shown_too(monkeypatch):
     known = Analysis.of(ANALYSES[0])
-    monkeypatch.setattr(Analysis, "read", lambda _: dataclasses.replace(known, options={"weights": "w"}))
-    assert "weights: w" in words_of("analysis", {})
+    monkeypatch.setattr(Analysis, "read", lambda _: dataclasses.replace(known, options={"frailty": "w"}))
+    assert "frailty: w" in words_of("analysis", {})
     later = dataclasses.make_dataclass("Later", [("by", str, "ward")], bases=(Column,), frozen=True)
     monkeypatch.setattr(Query, "read", lambda _: Query("train", [later("age")]))
     assert "by: ward" in "\n".join(words_of("statistics", {}))

@@ -65,7 +65,7 @@ def _by_site(analysis: Analysis, fit: Document, own: Document, sites: int) -> Do
         effects, tests = site_effects.of(analysis, fit, own["df"])
         table = _coefficients(effects, own["ratio"], own["df"])
         rows = [dict(zip(("effect", "site"), row.pop("term"), strict=True)) | row
-                for row in table.get("overview", table["table"])]
+                for row in table.get("overview") or table["table"]]
         found = {"site_effects": rows, "heterogeneity": tests} if rows else {}
     is_adjusted = analysis.options.get("baseline") == "stratified" or any(
         SITE in term and set(term) <= analysis.categories.keys() for term in analysis.terms)

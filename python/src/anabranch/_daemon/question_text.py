@@ -35,6 +35,7 @@ WORDS = {
     "validation_fraction": "share of the rows that is held out", "columns": "columns that the app gets",
     "weights": "weights", "strata": "stratified within each site by", "entry": "time of entry",
     "params": "coefficients", "base_score": "prediction before the first tree", "trees": "number of trees"}
+TABLE_WORDS = {"columns": "summarizes", "group": "for each value of"}
 _PREPARED = "derive", "where"
 MEANINGS = {
     "kind": {"glm": "a regression", "cox": "a Cox regression of survival", "kaplan-meier": "survival curves",
@@ -79,7 +80,7 @@ def _analysis(analysis: Analysis) -> Iterator[str]:
     fields = analysis.fields()
     categories = fields.pop("categories")
     if analysis.kind == TABLE_ONE:
-        fields |= {"summarizes": fields.pop("columns"), "for each value of": fields.pop("group")}
+        fields = {TABLE_WORDS.get(key, key): value for key, value in fields.items()}
     yield from _lines({key: value for key, value in fields.items() if key not in _PREPARED})
     yield from _preparation(analysis.preparation)
     if analysis.is_by_site:
