@@ -87,6 +87,15 @@ def test_a_subset_counts_once_it_is_answered_also_for_a_run_that_has_started(fol
         first.remember()
 
 
+def test_a_restricted_model_gets_the_rows_of_the_full_one(folder):
+    adults, known = {"age": {"min": 57}}, {"lab": {"missing": False}}
+    assert answers(folder, adults, required=["age"])
+    assert not answers(folder, adults | known, required=["age"])
+    assert answers(folder, adults, required=["age", "lab"]) and answers(folder, adults | known,
+                                                                        required=["age"])
+    assert not answers(folder, adults | known) and answers(folder, adults, required=["age"])
+
+
 def test_a_damaged_memory_answers_nothing(folder):
     (folder / FILE).write_text('{"format": 1}')
     with pytest.raises(AnabranchError, match="damaged"):

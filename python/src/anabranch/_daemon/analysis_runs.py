@@ -44,7 +44,7 @@ def meter_of(limit: int) -> Meter:
 def subset_rule(task: Document, table: pathlib.Path, dataset: str, preparation: Preparation,
                 required: Sequence[str]) -> SubsetRule:
     return SubsetRule(table, preparation, required, task.get("min_pooled_cell") or task["min_cell"], dataset,
-                      pathlib.Path(task["subsets"]) if preparation.criteria else None)
+                      pathlib.Path(task["subsets"]) if task.get("subsets") else None)
 
 
 def _subsets(task: Document, paths: Mapping[str, pathlib.Path], analysis: Analysis,

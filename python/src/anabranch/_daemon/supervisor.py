@@ -239,7 +239,8 @@ class Supervisor:
             "min_cell": min_cell_of(config, offer.task), "needs_masks": config.protection == "masked",
             "min_pooled_cell": config.min_pooled_cell if offer.task == ANALYSIS else None,
             "tables": {path: each for path, each in config.tables.items() if path in paths.values()},
-            "subsets": str(self._folder.path / subsets.FILE), "token_callback": named_callback(),
+            "subsets": str(self._folder.path / subsets.FILE) if config.prepared["where"] else None,
+            "token_callback": named_callback(),
             "max_memory": config.max_memory, "launch": config.launch, "share_errors": config.share_errors}
 
     def close(self) -> None:

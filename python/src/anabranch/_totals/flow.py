@@ -20,13 +20,15 @@ def length(preparation: Preparation) -> int:
 def shared(excluded: Sequence[int], listed: Sequence[int], least: int, is_exact: bool = False) -> list[int]:
     """Returns the site's counts, whether it has moved any, and which listed values it has in enough rows.
 
-    Unless `is_exact`, a small count joins the largest. The site has checked that their total is not small.
+    Unless `is_exact`, a small count joins the largest. If that is still small, it is raised to `least`.
     """
     counts = np.array(excluded, np.int64)
     moved = is_small(counts, 1 if is_exact else least)
     moved[largest := int(counts.argmax())] = False
     counts[largest] += counts[moved].sum()
     counts[moved] = 0
+    if not is_exact and is_small(counts[largest], least):  # only for rows that an analysis has used before
+        counts[largest], moved[largest] = least, True
     return [*counts.tolist(), int(moved.any()), *(int(rows >= least) for rows in listed)]
 
 
@@ -43,8 +45,7 @@ def report(preparation: Preparation, totals: Sequence[int], used: int, incomplet
         rows.append({"criterion": text, "excluded": count, "remaining": (left := left - count)})
     if moved:
         notes.append(f"{moved} of the sites excluded only a few rows by some criterion, and counted them "
-            "under "
-                     "another one. The total of the excluded rows is exact")
+                     "under another one or rounded them up. The last number of remaining rows is exact")
     listed = [f"{value!r} in {each.column!r}" for each in criteria for value in each.values]
     if rare := [text for text, sites in zip(listed, seen, strict=True) if not sites]:
         notes.append(f"no site has more than a few rows with {', '.join(rare[:8])}"

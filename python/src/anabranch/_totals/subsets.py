@@ -42,15 +42,26 @@ class SubsetRule:
 
     def __init__(self, source: Any, preparation: Preparation, required: Sequence[str], limit: int | None,
                  dataset: str = "", memory: pathlib.Path | None = None) -> None:
-        self._source, self._memory, self._dataset = source, memory, dataset
+        self._source, self._memory = source, memory
         self._subset, self._required = preparation.for_columns(()), preparation.sources(required)
         self.least = limit or DEFAULT_LIMIT
         self._checked: list[Document] = []
-        self._is_remembered = not (memory and preparation.criteria)
+        self._is_remembered = not memory
+        self._table = {"dataset": dataset, "path": os.path.realpath(source)} if memory else {}
+        known = [each for each in preparation.criteria if each.fields == {"missing": False}]
+        others = Preparation(preparation.derived,
+                             [each for each in preparation.criteria if each not in known])
+        complete = preparation.sources([*required, *(each.column for each in known)])
+        self._used = {**self._table, **others.for_columns(()).fields(), "complete": sorted(complete)}
 
     def check(self) -> None:
-        if self._subset.criteria and self.least > 1:
-            self._require_distance(self._stored())
+        stored = self._stored() if self._subset.criteria else {}
+        if self._is_new(stored) and self.least > 1:
+            self._require_distance(stored["subsets"])
+
+    def _is_new(self, stored: Document) -> bool:
+        """The restricted one of two nested models asks for the very rows that the full one has used."""
+        return bool(self._subset.criteria) and not (self._required and self._used in stored["used"])
 
     def remember(self) -> None:
         """Call this before anything about the subset is sent. Another run may have answered since `check`."""
@@ -58,26 +69,28 @@ class SubsetRule:
             return
         with holding(self._memory.with_suffix(".lock")):
             stored = self._stored()
-            own = {"dataset": self._dataset, "path": os.path.realpath(self._source), **self._subset.fields()}
-            if self.least > 1 and stored != self._checked:
-                self._require_distance(stored)
-            if own not in stored:
-                documents.write(self._memory, {"subsets": [*stored, own]})
+            if self._is_new(stored) and self.least > 1 and stored["subsets"] != self._checked:
+                self._require_distance(stored["subsets"])
+            own = {"subsets": [self._table | self._subset.fields()] * self._is_new(stored),
+                   "used": [self._used] * bool(self._required)}
+            if news := {key: stored[key] + each for key, each in own.items()
+                        if each and each[0] not in stored[key]}:
+                documents.write(self._memory, stored | news)
         self._is_remembered = True
 
-    def _stored(self) -> list[Document]:
+    def _stored(self) -> Document:
+        """Has the answered "subsets", and the criteria and columns of the rows that analyses have "used"."""
         if not (self._memory and exists(self._memory)):
-            return []
-        stored = documents.read(self._memory).get("subsets")
-        if not (isinstance(stored, list)
-                and all(isinstance(each, dict) and "where" in each for each in stored)):
+            return {"subsets": [], "used": []}
+        stored: Document = {"used": []} | documents.read(self._memory)
+        if not (isinstance(stored.get("subsets"), list) and isinstance(stored["used"], list)
+                and all(isinstance(each, dict) and "where" in each for each in stored["subsets"])):
             raise AnabranchError(f"{self._memory} is damaged: restore it from a backup")
         return stored
 
     def _require_distance(self, stored: list[Document]) -> None:
         earlier = [Preparation.of(each.get("derive"), each["where"]) for each in stored
-                   if each.get("dataset") == self._dataset
-                   or each.get("path") == os.path.realpath(self._source)]
+                   if any(each.get(key) == value for key, value in self._table.items())]
         size, left_out = self._differences([NONE])
         differences = [found for start in range(0, len(earlier), AT_ONCE)
                        for found in self._if_readable(earlier[start:start + AT_ONCE])]
@@ -86,8 +99,8 @@ class SubsetRule:
                                _OTHER_CRITERIA)
         if is_small(np.array(differences), self.least).any():
             raise RefusalError(f"the subset differs by fewer than {self.least} of this site's rows from one "
-                "that "
-                               "the site has answered before", f"use the earlier criteria, {_OTHER_CRITERIA}")
+                               "that the site has answered before",
+                               f"use the earlier criteria, {_OTHER_CRITERIA}")
         self._checked = stored
 
     def _if_readable(self, earlier: Sequence[Preparation]) -> list[Array]:
