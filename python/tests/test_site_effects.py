@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The term "@site", weights, and tests of terms and of nested models, compared with statsmodels."""
 
+import re
 import xml.etree.ElementTree
 
 import numpy as np
@@ -65,7 +66,11 @@ def test_a_drug_that_halves_the_odds_at_every_site_does_so_in_the_adjusted_model
     adjusted.save_forest_plot(tmp_path / "forest.svg")
     texts = [each.text for each in xml.etree.ElementTree.parse(tmp_path / "forest.svg").iter() if each.text]
     assert "@site against a<b (heterogeneity: p <0.001)" in texts
-    assert "{:.3g} ({:.3g} to {:.3g})".format(*adjusted.table.iloc[1, -3:]) in texts
+    assert "{:#.3g} ({:#.3g} to {:#.3g})".format(*adjusted.table.iloc[1, -3:]) in texts
+
+    glm("binomial", ["treated", "@site", "treated:@site"], sites).save_forest_plot(tmp_path / "forest.svg")
+    labels = re.findall('<text x="[12]0"[^>]*>([^<(]*)', (tmp_path / "forest.svg").read_text())
+    assert labels[1:] == ["treated ", "a&lt;b", "c", "d"]  # no row passes for the effect at all sites
 
 
 def test_a_site_checks_its_own_rows_when_the_sums_show_them():

@@ -22,10 +22,15 @@ def p_text(pvalue: float | None) -> str:
 
 def _lines(document: Document) -> Iterator[tuple[str, Document | None]]:
     """Each has a label and an estimate. A heading has none."""
+    effects = document.get("site_effects", ())
+    # Beside its product with "@site", a coefficient is the first site's, and would pass for that of all.
+    by_site = {row["effect"] for row in effects if not row["effect"].startswith(SITE)}
     yield from ((row["term"], row) for row in document["table"]
-                if row["term"] != "Intercept" and not ("site_effects" in document and SITE in row["term"]))
+                if row["term"] not in ("Intercept", *by_site) and not (effects and SITE in row["term"]))
     tests = {row["effect"]: p_text(row["pvalue"]) for row in document.get("heterogeneity", ())}
-    for effect, rows in itertools.groupby(document.get("site_effects", ()), lambda row: str(row["effect"])):
+    for effect, rows in itertools.groupby(effects, lambda row: str(row["effect"])):
+        if by_site and effect not in by_site:  # the sites' differences would hold only where those are 0
+            continue
         p = tests[max((each for each in tests if effect.startswith(each)), key=len)]
         yield effect + (f" (heterogeneity: p {p if p.startswith('<') else '= ' + p})" if p else ""), None
         yield from ((row["site"], row) for row in rows)
@@ -54,14 +59,14 @@ def svg(document: Document) -> str:
     low, high = min([0, *(own[1] for own in drawn)]), max([0, *(own[2] for own in drawn)])
     low, high = low - (margin := (high - low) / 20 or 1), high + margin
     low, high = max(low, -limit), min(high, limit)
-    left = 30 + CHARACTER * max([10, *(len(name) for name, own in lines if own)])
+    left = 30 + CHARACTER * max([10, *(len(name) for name, _ in lines)])
     width, bottom = left + AXIS + NUMBERS, ROW * (len(lines) + 2)
 
     def x(value: float) -> str:
         return f"{left + AXIS * (value - low) / (high - low):.1f}"
 
-    def shown(value: float) -> str:
-        return f"{math.exp(value) if ratio else value:.3g}"
+    def shown(value: float, zeros: str = "") -> str:
+        return f"{math.exp(value) if ratio else value:{zeros}.3g}".removesuffix(".")
 
     def text(at: object, y: float, content: str, more: str = "") -> str:
         return f'<text x="{at}" y="{y + 4}"{more}>{html.escape(content)}</text>'
@@ -75,7 +80,7 @@ def svg(document: Document) -> str:
         if own and own in drawn:
             parts += [f'<path d="M{x(own[1])} {y}H{x(own[2])}" stroke="{COLOR}" stroke-width="2"/>',
                       f'<circle cx="{x(own[0])}" cy="{y}" r="4" fill="{COLOR}"/>',
-                      text(left + AXIS + 15, y, "{} ({} to {})".format(*map(shown, own)))]
+                      text(left + AXIS + 15, y, "{} ({} to {})".format(*(shown(each, "#") for each in own)))]
     for tick in _ticks(low, high, bool(ratio)):
         parts += [f'<path d="M{x(tick)} {bottom}v5" stroke="#888"/>',
                   text(x(tick), bottom + 15, shown(tick), middle)]

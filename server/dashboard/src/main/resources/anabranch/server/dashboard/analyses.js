@@ -68,7 +68,11 @@ function addAnalysis(section, run) {
   section.append("p").text(result.facts.map(([name, value]) => `${name}: ${cellText(value)}`).join(" · "));
   const plots = section.append("div").attr("class", "plots");
   if (analysis.kind === "kaplan-meier") addSurvival(section, plots, result);
-  if (["glm", "cox"].includes(analysis.kind)) addForest(plots, result);
+  if (["glm", "cox"].includes(analysis.kind)) {
+    // Beside its product with "@site", a coefficient is that of the first site, and would pass for that of all.
+    const isBySite = ({ term }) => result.site_effects?.some(({ effect }) => effect === term || term.includes("@site"));
+    addForest(plots, { ...result, table: result.table.filter(row => !isBySite(row)) });
+  }
   if (result.site_effects) {
     addForest(plots, { ...result, table: result.site_effects.map(row => ({ ...row, term: `${row.site}: ${row.effect}` })) });
   }
