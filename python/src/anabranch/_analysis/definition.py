@@ -80,7 +80,7 @@ class Analysis:
         listed = self.categories.get(SITE) or sorted(sites)
         if others := sorted(set(sites) - set(listed)):
             raise ShareableError(f"the categories of {SITE} lack {', '.join(others)}: list all sites, or "
-                "none")
+                                 "none")
         if len(sites) < 2:
             raise ShareableError(f"{SITE} needs two sites with complete rows: add sites, or remove it")
         return dataclasses.replace(self, categories=self.categories | {SITE: [
@@ -194,8 +194,7 @@ class Analysis:
             raise AnabranchError(f"entry needs a column of its own, and {self['entry']!r} has another use")
         if self.options.get("baseline") == "stratified" and (SITE,) in self.terms:
             raise AnabranchError("the model is stratified by site, which already adjusts for it: remove the "
-                "term "
-                                 f"{SITE}, or use it only in products such as treated:{SITE}")
+                                 f"term {SITE}, or use it only in products such as treated:{SITE}")
 
     def _require_labels(self) -> None:
         label = self.options.get("outcome") or self.options.get("event")

@@ -185,8 +185,7 @@ class _Glm:
         if self._family == "gamma":
             return float(np.log(self._y).sum())
         if self._family != "poisson":
-            return float(
-                np.log(weights).sum()) / 2 if self._family == "gaussian" and weights is not None else 0.0
+            return 0.0 if weights is None or self._family == "binomial" else float(np.log(weights).sum()) / 2
         values, places = np.unique(self._y[self._y > 0], return_inverse=True)
         times = np.bincount(places, None if weights is None else weights[self._y > 0])
         return math.fsum(count * (y * math.log(y) - y - math.lgamma(y + 1))

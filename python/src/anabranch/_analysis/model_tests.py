@@ -64,7 +64,7 @@ def _require_nested(large: Analysis, small: Analysis, df: int) -> None:
                 name in large.columns and (name in large.categories) != (name in small.categories)
                 for name in term):
             raise AnabranchError("the models are not nested, because only the restricted one has "
-                f"{':'.join(term)}")
+                                 f"{':'.join(term)}")
     if df < 1:
         raise AnabranchError("the restricted model must have fewer coefficients")
 
@@ -81,8 +81,7 @@ def _require_same_rows(full: Document, restricted: Document, large: Analysis, sm
     if one["nobs"] != other["nobs"]:
         names = [name for name in large.sources if name not in small.sources]
         raise AnabranchError(f"the models have {one['nobs']:,} and {other['nobs']:,} rows: fit the "
-            "restricted "
-                             f"one with the criterion {{missing: false}} for "
+                             f"restricted one with the criterion {{missing: false}} for "
                              f"{', '.join(names) or 'each column'}")
     if any(one[key] != other[key] for key in {"events", "times"} & one.keys()) or not np.isclose(
             one.get("mean", other.get("mean", 0)), other.get("mean", one.get("mean", 0)), 1e-12, 0):

@@ -53,8 +53,7 @@ def require_enough(empty: Sequence[str], cohort: Sequence[str], is_masked: bool)
 def note(empty: Sequence[str], has_criteria: bool = False) -> str:
     if has_criteria:
         return (f"{_subject(empty)} no complete row that meets the criteria, so the result rests on the "
-            "other "
-                "sites. Check that the columns are measured there, with the same values and units")
+                "other sites. Check that the columns are measured there, with the same values and units")
     return (f"{_subject(empty)} no complete row, so the result rests on the other sites. To change that, "
             "leave out the columns that are not measured there")
 

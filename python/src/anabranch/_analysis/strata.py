@@ -40,8 +40,7 @@ class Strata:
         self._entries = rows[name] if (name := analysis.options.get("entry")) else None
         if name:
             rows.require(name, rows[name] < times,
-                         f"less than {analysis['time']!r} in each row: exclude rows "
-                                                   "without follow-up")
+                         f"less than {analysis['time']!r} in each row: exclude rows without follow-up")
         keys = np.zeros(len(rows))
         for name in analysis.options.get("strata", ()):
             keys = keys * len(analysis.categories[name]) + rows[name]

@@ -38,8 +38,7 @@ def memory(analysis: Analysis) -> Memory:
     groups = len(groups_of(analysis))
     if groups > MAX_GROUPS or groups * len(analysis["columns"]) > MAX_CELLS:
         raise AnabranchError(f"Table 1 has at most {MAX_GROUPS} groups, and {MAX_CELLS:,} columns times "
-            "groups: "
-                             "split it")
+                             "groups: split it")
     return Memory(8 * (3 * len(analysis.columns) + 6), 100_000 * (groups + 1) * len(analysis["columns"]))
 
 

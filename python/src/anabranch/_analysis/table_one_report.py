@@ -141,8 +141,7 @@ def _notes(fit: Document, sparse: Sequence[str]) -> Iterator[str]:
                "values, and its counts of missing values may be too high")
     if names := having("grouped"):
         yield (f"sites grouped values of {names} to keep their limits, so each such site can move a quartile "
-            "by "
-               "fewer rows than its limit for each group")
+               "by fewer rows than its limit for each group")
     if names := listed([name for name, column in fit["columns"].items() if "moments" in column and any(
             0 < count < DEFAULT_MIN_CELL for count in column["present"])]):
         yield f"a group has fewer than {DEFAULT_MIN_CELL} values of {names}, so the table leaves them out"

@@ -39,7 +39,7 @@ def read_cohort(file: str | None) -> Document:
         others = read_yaml(pathlib.Path(file).expanduser(), nested=fields)
         if not any(fields.values()) or others and "kind" not in others:
             raise AnabranchError(f"{file} must have derive or where, and other keys only if it is an "
-                "analysis")
+                                 "analysis")
     return fields
 
 

@@ -31,7 +31,7 @@ class Keys:
             return default if value is None else convert(value)
         except ValueError as expected:
             raise AnabranchError(f"{self._prefix}{key} is {str(value)[:80]!r}, but must be "
-                f"{expected}") from None
+                                 f"{expected}") from None
 
     def require_all_used(self, kind: str) -> None:
         for key in self.given.keys() - set(self._known):

@@ -54,8 +54,7 @@ class Preparation:
             raise AnabranchError(f"{subject} cannot use {source.name!r} in this way, because that is {kind}")
         if listed and not labels:
             raise AnabranchError(f"{subject} lists values of {source.name!r}, which is a computed number: "
-                "use a "
-                                 "range or cut points")
+                                 "use a range or cut points")
         require_among(listed, labels or (), subject)
 
     def __bool__(self) -> bool:
@@ -77,8 +76,7 @@ class Preparation:
             found |= dict.fromkeys(level)
         if level:
             raise AnabranchError(f"a derived column is derived from itself, or in more than {MAX_DEPTH} "
-                "steps, by "
-                                 f"way of {level[0]!r}: give each derived column a new name")
+                                 f"steps, by way of {level[0]!r}: give each derived column a new name")
         return list(found)
 
     def sources(self, names: Iterable[str]) -> list[str]:
