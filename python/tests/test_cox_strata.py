@@ -106,10 +106,12 @@ def test_pairs_are_counted_as_defined(seed):
         partners.sum()]
 
 
-def test_a_stratified_model_has_an_effect_for_each_site():
-    sites = dict(list(sites_of(6).items())[1:])
-    result = fitted(sites, COX | {"terms": ["age", "age:@site"]})
-    alone = [fitted({name: rows}, COX | {"terms": ["age"]}).params["age"] for name, rows in sites.items()]
+@pytest.mark.parametrize("terms", [["age", "age:@site"], ["sex", "sex:@site"], ["sex:@site"]])
+def test_a_stratified_model_has_an_effect_for_each_site(terms):
+    sites, column = dict(list(sites_of(6).items())[1:]), terms[0][:3]
+    given = COX | {"categories": {"sex": CATEGORIES["sex"]} if column == "sex" else {}}
+    result = fitted(sites, given | {"terms": terms})
+    alone = [fitted({name: rows}, given | {"terms": [column]}).params.iloc[0] for name, rows in sites.items()]
     np.testing.assert_allclose(result.site_effects["coef"], alone, 1e-7)
     assert result.heterogeneity["df"].tolist() == [2]
 
@@ -118,7 +120,8 @@ def test_a_stratified_model_has_an_effect_for_each_site():
     ({"terms": ["@site"]}, "already adjusts"), ({"strata": "sex"}, "two groups of 'sex'"),
     ({"entry": "cost"}, "'cost' must be less than 'days'"),
     ({"entry": "entered", "baseline": "shared", "times": [1]}, "entry needs baseline: stratified"),
-    (BY_SEX | {"terms": ["sex"]}, "constant within each stratum")])
+    (BY_SEX | {"terms": ["sex"]}, "already adjusts"),
+    ({"terms": ["@site"], "baseline": "shared", "times": [1]}, "@site needs baseline: stratified")])
 def test_a_model_that_cannot_be_fitted_says_why(keys, message):
     with pytest.raises(AnabranchError, match=message):
         fitted(sites_of(7), COX | keys)

@@ -36,7 +36,8 @@ def codings(analysis: Analysis) -> Iterator[tuple[Term, Coding]]:
         require_few(2 ** len(categorical) - 1)
         parts = [subset for size in range(len(categorical) + 1)
                  for subset in itertools.combinations(categorical, size)
-                 if (numeric, frozenset(subset)) not in taken]
+                 if (numeric, frozenset(subset)) not in taken
+                 and (numeric or not set(subset) <= analysis.strata)]  # each stratum has its own intercept
         taken.update((numeric, frozenset(subset)) for subset in parts)
         found[index] = [dict.fromkeys(numeric, False) | each
                         for each in _joined([dict.fromkeys(subset, True) for subset in parts])]

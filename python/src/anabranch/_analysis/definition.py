@@ -92,6 +92,12 @@ class Analysis:
         return SITE in self.columns
 
     @property
+    def strata(self) -> set[str]:
+        """The columns within whose values a Cox model compares rows."""
+        return {SITE,
+                *self.options.get("strata", ())} if self.options.get("baseline") == "stratified" else set()
+
+    @property
     def newest_parts(self) -> list[str]:
         """Those that only version 4 knows."""
         keys = [*NEWEST_KEYS, *["errors"] * (self.kind == COX)]
@@ -192,9 +198,12 @@ class Analysis:
             raise AnabranchError(f"{self['group']!r} is the group, so remove it from columns")
         if self.options.get("entry") in self.responses:
             raise AnabranchError(f"entry needs a column of its own, and {self['entry']!r} has another use")
-        if self.options.get("baseline") == "stratified" and (SITE,) in self.terms:
-            raise AnabranchError("the model is stratified by site, which already adjusts for it: remove the "
-                                 f"term {SITE}, or use it only in products such as treated:{SITE}")
+        for term in self.terms:
+            if set(term) <= self.strata:
+                raise AnabranchError(f"the model is stratified by {':'.join(term)}, which already adjusts "
+                                     f"for it: use it only in products such as treated:{term[0]}")
+        if self.is_by_site and self.permission == SHARED_COX:
+            raise AnabranchError(f"{SITE} needs baseline: stratified")
 
     def _require_labels(self) -> None:
         label = self.options.get("outcome") or self.options.get("event")
