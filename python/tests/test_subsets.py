@@ -96,6 +96,13 @@ def test_a_restricted_model_gets_the_rows_of_the_full_one(folder):
     assert not answers(folder, adults | known) and answers(folder, adults, required=["age"])
 
 
+@pytest.mark.parametrize("known", [{}, {"lab": {"missing": False}}])
+def test_an_answered_subset_still_meets_a_stricter_limit_and_another_spelling(folder, known):
+    assert answers(folder, {"age": {"min": 14}}, required=["lab"])
+    assert not answers(folder, {"age": {"min": 14}} | known, required=["lab"], limit=50)
+    assert not answers(folder, {"AGE": {"min": 15}} | known, required=["lab"])
+
+
 def test_a_damaged_memory_answers_nothing(folder):
     (folder / FILE).write_text('{"format": 1}')
     with pytest.raises(AnabranchError, match="damaged"):

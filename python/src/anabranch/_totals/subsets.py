@@ -52,16 +52,20 @@ class SubsetRule:
         others = Preparation(preparation.derived,
                              [each for each in preparation.criteria if each not in known])
         complete = preparation.sources([*required, *(each.column for each in known)])
-        self._used = {**self._table, **others.for_columns(()).fields(), "complete": sorted(complete)}
+        self._asked, self._restricted = self._subset, (others.for_columns(()), complete)
+        self._used = {**self._table, **self._restricted[0].fields(), "complete": sorted(complete)}
 
     def check(self) -> None:
-        stored = self._stored() if self._subset.criteria else {}
-        if self._is_new(stored) and self.least > 1:
-            self._require_distance(stored["subsets"])
+        if self._asked.criteria:
+            self._check(self._stored())
 
-    def _is_new(self, stored: Document) -> bool:
-        """The restricted one of two nested models asks for the very rows that the full one has used."""
-        return bool(self._subset.criteria) and not (self._required and self._used in stored["used"])
+    def _check(self, stored: Document) -> None:
+        # The restricted one of two nested models asks for the very rows that the full one has used.
+        if (self._required and self._used in stored["used"]
+                and self._table | self._asked.fields() not in stored["subsets"]):
+            self._subset, self._required = self._restricted
+        if self._subset.criteria and self.least > 1:
+            self._require_distance(stored["subsets"])
 
     def remember(self) -> None:
         """Call this before anything about the subset is sent. Another run may have answered since `check`."""
@@ -69,9 +73,9 @@ class SubsetRule:
             return
         with holding(self._memory.with_suffix(".lock")):
             stored = self._stored()
-            if self._is_new(stored) and self.least > 1 and stored["subsets"] != self._checked:
-                self._require_distance(stored["subsets"])
-            own = {"subsets": [self._table | self._subset.fields()] * self._is_new(stored),
+            if stored["subsets"] != self._checked:
+                self._check(stored)
+            own = {"subsets": [self._table | self._subset.fields()] * bool(self._subset.criteria),
                    "used": [self._used] * bool(self._required)}
             if news := {key: stored[key] + each for key, each in own.items()
                         if each and each[0] not in stored[key]}:
@@ -117,7 +121,11 @@ class SubsetRule:
         leaves = [leaf for each in subsets for leaf in each.leaves(own.source for own in each.criteria)]
         table = open_table(self._source, self._subset.sources([*self._subset.selecting]) + self._required)
         total = np.zeros((len(subsets), 2), np.int64)
-        for read in read_sources(table, [*leaves, *presence]):
+        # Two questions can spell a column differently.
+        titled = {each: each._replace(name=table.titles[table.places([each.name])[0]])
+                  for each in [*leaves, *presence]}
+        for chunk in read_sources(table, titled.values()):
+            read = {each: chunk[own] for each, own in titled.items()}
             every = np.ones(len(read[leaves[0]]), bool)
             own, *rest = (functools.reduce(operator.and_, each.meets(each.evaluator(read)), every)
                           for each in subsets)
