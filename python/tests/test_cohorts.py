@@ -13,6 +13,7 @@ from anabranch._analysis import kinds, versions
 from anabranch._analysis.definition import Analysis
 from anabranch._analysis.limits import NO_LIMITS, Limits
 from anabranch._analysis.prediction import FittedModel
+from anabranch._analysis.site import AnalysisSite
 from anabranch._apps.analyses import read_analysis
 from anabranch._totals.prepared_query import query_of, read_query
 from anabranch._totals.query import Query
@@ -201,7 +202,7 @@ def test_a_model_scores_raw_rows_and_not_those_outside_its_criteria():
 
 @pytest.mark.parametrize("own", [
     {"kind": "boosting", "objective": "binary:logistic", "outcome": "died", "terms": ["log_cost", "band"],
-     "num_boost_round": 2},
+     "num_boost_round": 2, "early_stopping_rounds": 2},
     {"kind": "kaplan-meier", "time": "stay", "event": "died", "group": "severe",
      "times": {"every": 1, "until": 30}},
     {"kind": "cox", "time": "stay", "event": "died", "terms": ["log_cost", "band"]}])
@@ -211,6 +212,7 @@ def test_every_kind_equals_itself_on_prepared_tables(own):
     expected = fitted({name: by_pandas(rows) for name, rows in sites.items()},
                       own | {"categories": result.analysis["categories"]})
     pd.testing.assert_frame_equal(result.table, expected.table, rtol=1e-9)
+    assert result.flow["remaining"][0] == sum(SIZES.values())
 
 
 def test_statistics_describe_the_subset():
@@ -229,6 +231,16 @@ def test_statistics_describe_the_subset():
     assert [each["remaining"] for each in result["flow"]][::2] == [sum(SIZES.values()), len(rows)]
     with pytest.raises(AnabranchError, match="newer release"):  # as release 0.4 reads it
         Query.read(dataclasses.asdict(query))
+
+
+def test_a_site_without_selected_rows_applies_min_rows_to_its_table():
+    rows, where = tables(1, {"a": 40})["a"], {"age": {"min": 500}}
+    analysis = Analysis.of({"kind": "table1", "columns": "cost", "where": where})
+    AnalysisSite(analysis, kinds.rows_of(rows, analysis), Limits(), 40)
+    with pytest.raises(AnabranchError, match="fewer than 41 rows"):
+        AnalysisSite(analysis, kinds.rows_of(rows, analysis), Limits(), 41)
+    query = query_of("train", "cost", None, None, where)
+    assert [SiteStatistics(rows, query, least)([])["flow"][0] for least in (40, 41)] == [40, 0]
 
 
 def test_a_listed_value_that_no_site_has_gets_a_warning():

@@ -38,7 +38,8 @@ def report(analysis: Analysis, outcome: Document, sites: Sequence[str]) -> Docum
     if empty:
         known["notes"].append(roll_call.note(empty, bool(analysis.preparation.criteria)))
     if "flow" in fit and "nobs" in fit:
-        known["flow"], more = flow.report(analysis.preparation, fit["flow"], fit["nobs"], fit["dropped"][0])
+        used = fit["nobs"] + (fit.get("held_out") or 0)
+        known["flow"], more = flow.report(analysis.preparation, fit["flow"], used, fit["dropped"][0])
         known["notes"] += more
     elif "flow" in fit:  # the rows that an app gets are not counted
         known["flow"], more = flow.report(analysis.preparation, fit["flow"], 0, None)
@@ -70,7 +71,8 @@ def _by_site(analysis: Analysis, fit: Document, own: Document, sites: int) -> Do
     is_adjusted = analysis.options.get("baseline") == "stratified" or any(
         SITE in term and set(term) <= analysis.categories.keys() for term in analysis.terms)
     if sites > 1 and not is_adjusted:
-        found["facts"] = [*own["facts"], ["adjusted for the site", f'no: add "{SITE}" to the terms']]
+        remedy = "use baseline: stratified" if analysis.kind == COX else f'add "{SITE}" to the terms'
+        found["facts"] = [*own["facts"], ["adjusted for the site", f"no: {remedy}"]]
     return found
 
 

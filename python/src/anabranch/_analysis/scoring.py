@@ -24,7 +24,8 @@ def scored(model: FittedModel, source: Any, max_memory: int | None = None, site:
            ) -> tuple[Outcomes, Score]:
     rows = model.rows(source, max_memory, site)
     if not len(rows):
-        raise TableError("the table has no complete row")
+        raise TableError("the table has no complete row" + " that meets the model's criteria"
+                         * any(rows.excluded))
     truth, margins = model.outcome(rows), model.margins(rows)
     if model.is_binary:
         logits = margins[0].astype(float)

@@ -65,7 +65,7 @@ class AnalysisSite:
             raise ShareableError("the table has no complete row, which the analyses of release 0.4 need at "
                                  "every site: resume the run without this site")
         else:  # it sends only their number
-            _require_rows(max(rows.dropped, 1), min_rows, "the table")
+            _require_rows(max(rows.dropped + sum(rows.excluded), 1), min_rows, "the table")
         self._has_rows, self._first = bool(len(rows)), roll_call.sums_of(analysis)
         self._empty: list[str] = []
         self._grouped: list[str] = []

@@ -135,7 +135,8 @@ def _notes(fit: Document, sparse: Sequence[str]) -> Iterator[str]:
         return listed([name for name, column in fit["columns"].items() if column.get(key)])
 
     if fit["left_out"]:
-        yield f"{fit['left_out']} of the sites left out a group with only a few rows, to keep their limits"
+        yield (f"{fit['left_out']} of the sites left out a group with only a few rows, to keep their limits. "
+               "No count includes these rows")
     if names := having("reduced"):
         yield (f"sites withheld some values of {names} to keep their limits. The table describes the other "
                "values, and its counts of missing values may be too high")

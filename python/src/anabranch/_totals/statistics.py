@@ -73,6 +73,7 @@ class SiteStatistics:
         self._rows = scan(source, {**self._moments, **self._categories})
         self._flow = ({"flow": flow.shared(source.excluded, source.listed, self._subsets.least)}
                       if preparation.criteria else {})
+        self._excluded = sum(source.excluded) if preparation else 0
         self._hide_few_missing_values()
         self._ranks: dict[str, Ranks] = dict(self._moments)
         self._withheld = [each.name for each in query.columns if self._is_withheld(each.name)]
@@ -121,7 +122,7 @@ class SiteStatistics:
         self._ranks |= again
         self._subsets.remember()
         first = {"rows": [self._rows], **self._flow}
-        is_shared = self._rows >= self._least or not self._rows
+        is_shared = (self._rows or self._excluded) >= self._least
         totals = {} if earlier else {name: [each * is_shared for each in own] for name, own in first.items()}
         for column in self._query.columns:
             if fields := fields_of(column, len(earlier), self._query.layout):
