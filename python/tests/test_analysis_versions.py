@@ -17,6 +17,7 @@ import anabranch
 from anabranch import AnabranchError, AnabranchWarning
 from anabranch._analysis import versions
 from anabranch._analysis.definition import Analysis
+from anabranch._totals.prepared_query import read_query
 
 SITES = {site: rows for site, rows in tables(61).items() if site != "clinic"}
 GLM = {"kind": "glm", "family": "binomial", "outcome": "died", "terms": ["age", "sex", "age:sex"],
@@ -54,7 +55,7 @@ def test_a_site_without_version_3_is_named_and_gets_version_2():
 
 def test_a_newer_version_is_refused():
     with pytest.raises(AnabranchError, match="has version 5, and this release knows versions up to 4"):
-        Analysis.read(GLM | {"version": 4})
+        Analysis.read(GLM | {"version": 5})
 
 
 def test_a_model_predicts_with_the_coding_that_it_was_fitted_with():
@@ -89,6 +90,18 @@ def test_stored_sums_of_version_3_give_the_bits_that_they_gave(name, grouped, tm
     assert (stored["version"], stored["empty_sites"]) == (3, ["clinic"])
     assert (found._fit, found.sites) == (stored["fit"], stored["sites"])
     assert any("county" in note for note in found.notes) == grouped
+
+
+@pytest.mark.filterwarnings("ignore::anabranch.AnabranchWarning")
+@pytest.mark.parametrize("name", ["glm", "cox", "table1"])
+def test_stored_sums_of_version_4_give_the_bits_that_they_gave(name, tmp_path):
+    """All have derive and where. The GLM has weights and "@site", and the Cox model strata and clusters."""
+    with tarfile.open(pathlib.Path(__file__).parent / "fixtures/analyses-4.tar.xz") as archive:
+        archive.extractall(tmp_path, filter="data")
+    stored = json.loads((tmp_path / name / "result.json").read_text())
+    assert stored["version"] == 4 and anabranch.replay_analysis(tmp_path / name)._fit == stored["fit"]
+    statistics = json.loads((tmp_path / "statistics/input.json").read_text())
+    assert read_query(statistics).where == {"age": {"min": 50}}
 
 
 @pytest.mark.full
