@@ -61,8 +61,6 @@ def rounds_of(run):
 
 def server_cpu_per_round(study, app, sites):
     run = study.runs.submit(app, {**MASKED, "round.limit": ROUNDS}, sites=sites)
-    if sites != SITES:
-        confirm_keys(study, sites)
     used = []
     for rounds in WARM, ROUNDS - 1:
         study.until(lambda rounds=rounds: rounds_of(study.runs.show(run)) >= rounds)
