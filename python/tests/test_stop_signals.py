@@ -11,7 +11,10 @@ from consortium import PATIENCE, Consortium
 pytestmark = [pytest.mark.full, pytest.mark.skipif(sys.platform == "win32", reason="sends POSIX signals")]
 
 
-def test_sites_stop_in_order_just_after_their_server(tmp_path):
+def test_sites_stop_in_order_just_after_their_server(tmp_path, request):
+    # The sites would inherit that a background job ignores SIGINT.
+    before = signal.signal(signal.SIGINT, signal.default_int_handler)
+    request.addfinalizer(lambda: signal.signal(signal.SIGINT, before))
     expected = {"east": (signal.SIGINT, 130), "west": (signal.SIGTERM, 0)}
     with Consortium(tmp_path) as study:
         study.serve()
