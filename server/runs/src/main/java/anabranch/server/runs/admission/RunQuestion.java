@@ -32,7 +32,18 @@ final class RunQuestion {
   /** The keys of an analysis that name columns. Sites take {@code features} for {@code terms}. */
   private static final List<String> COLUMN_KEYS =
       List.of(
-          "outcome", "time", "event", "terms", "features", "offset", "group", "cluster", "columns", "weights", "entry", "strata");
+          "outcome",
+          "time",
+          "event",
+          "terms",
+          "features",
+          "offset",
+          "group",
+          "cluster",
+          "columns",
+          "weights",
+          "entry",
+          "strata");
 
   /** The keys of a derived column that name its inputs. */
   private static final List<String> FUNCTIONS =
@@ -93,7 +104,9 @@ final class RunQuestion {
       input.path("columns").forEach(column -> columns.add(column.path("name").asText().strip()));
       asked.set("columns", tableColumns(columns, input));
       asked.set("query", input.has("columns") ? input.get("columns") : asked.arrayNode());
-      Stream.of("derive", "where").filter(input::has).forEach(key -> asked.set(key, input.get(key)));
+      Stream.of("derive", "where")
+          .filter(input::has)
+          .forEach(key -> asked.set(key, input.get(key)));
     } else {
       JsonNode model = task.equals(RunDefinition.ANALYSIS) ? input : input.path("analysis");
       COLUMN_KEYS.forEach(key -> addColumns(columns, key, model.path(key)));
@@ -104,7 +117,9 @@ final class RunQuestion {
     }
   }
 
-  /** Adds the columns that the question selects by or derives from, and removes the derived ones. */
+  /**
+   * Adds the columns that the question selects by or derives from, and removes the derived ones.
+   */
   private static JsonNode tableColumns(Set<String> columns, JsonNode question) {
     question.path("where").properties().forEach(each -> columns.add(each.getKey().strip()));
     JsonNode derived = question.path("derive");
