@@ -31,6 +31,7 @@ from streamed_site import (
 )
 
 from anabranch import AnabranchError
+from anabranch._site import state_journal
 from anabranch.client import MOST_BYTES, Client, Trained, split
 from anabranch.codec import UpdateEncoder
 from anabranch.errors import SitOut
@@ -199,15 +200,16 @@ class OutboxTest(unittest.TestCase):
         steps, crashed = itertools.count(), list[bool]()
 
         def counted(original: Any) -> Any:
-            def call(*arguments: Any) -> Any:
+            def call(*arguments: Any, **options: Any) -> Any:
                 if next(steps) == step:
                     crashed.append(True)
                     raise KeyboardInterrupt
-                return original(*arguments)
+                return original(*arguments, **options)
             return call
 
         with contextlib.ExitStack() as patches:
-            for owner, name in (Draft, "__setitem__"), (Spool, "append"), (os, "fsync"), (os, "replace"):
+            for owner, name in [(Draft, "__setitem__"), (Spool, "append"), (os, "fsync"), (os, "replace"),
+                                (state_journal, "write_at")]:
                 patches.enter_context(mock.patch.object(owner, name, counted(getattr(owner, name))))
             patches.enter_context(mock.patch.object(pathlib.Path, "unlink"))
             patches.enter_context(contextlib.suppress(KeyboardInterrupt))

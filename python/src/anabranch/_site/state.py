@@ -379,11 +379,20 @@ class State:
             residual[str(block)] = [file, checksum, versions[block], *more]
         lengths, checksum = self._write_records(f"update-{name}.records", records)
         since = max(block["publishedAt"] for block in announcement["blocks"]) if plan["draw"] else 0
+        before = self.pending, self._answered
         self.pending = Pending(
             plan["planId"], plan["round"], announcement["sequence"], samples, dict(metrics), since, False,
             f"update-{name}.records", lengths, checksum, residual, evaluates, masks)
         self._answered = plan["planId"]
-        self.save()
+        try:
+            self.save()
+        except AnabranchError:
+            # An update that is not on the disk must not be sent, and its files take space.
+            if not (exists(self._file) and self.pending.file.encode() in held_files.read_bytes(self._file)):
+                for file in self.pending.file, *(each[0] for each in residual.values()):
+                    held_files.discard(self.folder / file)
+                self.pending, self._answered = before
+            raise
         shutil.rmtree(self.folder / "training", ignore_errors=True)
         return self.pending
 
