@@ -13,6 +13,8 @@ BLOCK = re.compile(r"^ *```py(?:thon3?)?\b[^\n]*\n(.*?)^ *```", re.DOTALL | re.M
 # Examples that tests other than test_manual_*.py run: the page, the test, and a fragment of each block.
 RUN_ELSEWHERE = [
     ("docs/analyses.md", "python/tests/test_analyses_in_runs.py", ["def analyze("]),
+    ("docs/paper.md", "python/tests/test_paper.py",
+     ["default_rng(", "import pathlib", "baseline =", "adjusted =", "by_site ="]),
     ("docs/analyses.md", "python/tests/test_exact_sums.py", ["simulate_analysis("]),
     ("docs/exports.md", "python/tests/test_exports.py", ["load_export("]),
     ("docs/extending.md", "python/tests/test_plugins.py", ["fednova"]),
