@@ -144,8 +144,9 @@ def test_the_rules_of_a_simulation_without_site_files_accept_what_they_accepted(
 def test_the_check_changes_no_bit_of_a_fit():
     analysis = {"kind": "glm", "family": "poisson", "outcome": "visits", "terms": ["age", "ward"],
                 "offset": "exposure", "categories": {"ward": ["medical", "surgical", "burns"]}}
-    assert fitted(tables(1), analysis)._fit.items() >= fitted(tables(1),
-                                                              analysis | {"version": 2})._fit.items()
+    checked_fit = fitted(tables(1), analysis)._fit
+    del checked_fit["mean"]  # which version 4 adds
+    assert checked_fit == fitted(tables(1), analysis | {"version": 2})._fit
 
 
 class Design:
