@@ -16,13 +16,14 @@ from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
 from anabranch._totals.category_column import code_of
 from anabranch._totals.keys import Keys, as_float, as_name, as_names, number_in
+from anabranch._totals.query import MAX_MAGNITUDE
 from anabranch._totals.tables import normalized
 from anabranch.errors import AnabranchError
 
 LOG, SCALE, SUM, DIFFERENCE, RATIO, CUT, RECODE, DAYS, SPLINE = FUNCTIONS = (
     "log", "scale", "sum", "difference", "ratio", "cut", "recode", "days", "spline")
 NUMBER, DATE, PRESENCE = "number", "date", "presence"
-MAX_VALUES, MAX_KNOTS, MAX_MAGNITUDE = 1_000, 10, 1e30
+MAX_VALUES, MAX_KNOTS = 1_000, 10
 any_number = number_in(-MAX_MAGNITUDE, MAX_MAGNITUDE)
 
 
