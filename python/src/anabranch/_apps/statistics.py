@@ -13,10 +13,11 @@ from anabranch._apps import site_rules
 from anabranch._apps.permissions import STATISTICS
 from anabranch._apps.rehearsal import RehearsedSite, at_each, protection_settings, sites_of
 from anabranch._base.optional import optional
+from anabranch._totals.column_spec import Categories
 from anabranch._totals.digits import FEWEST_MASKED, Totals
 from anabranch._totals.limit_notes import barely_masked
 from anabranch._totals.prepared_query import preparation_of, query_of
-from anabranch._totals.query import Categories, Numeric
+from anabranch._totals.query import Numeric
 from anabranch._totals.simulation import sum_over
 from anabranch._totals.statistics import SiteStatistics
 from anabranch._totals.subsets import SubsetRule

@@ -10,17 +10,15 @@ import unicodedata
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
+from anabranch._totals.column_spec import MAX_BINS, MAX_MAGNITUDE, Categories, category_names
 from anabranch.errors import AnabranchError
 
 DEFAULT_BINS = 100
-MAX_BINS = 1_000  # of a column, and as many categories
 MAX_COUNTS = 30_000  # of all columns
-MAX_MAGNITUDE = 1e30
 LAYOUT = 2  # of the totals. Release 0.3 knows only 1, which has no rounds for quantiles and no flags
 LAYOUT_FEATURE = "totals-2"  # in a site's report
 
 Numeric = Iterable[str] | Mapping[str, Sequence[float] | None]
-Categories = Mapping[str, Iterable[object]] | None
 
 
 @dataclasses.dataclass(frozen=True)
@@ -83,13 +81,6 @@ class Query:
             return Query(str(fields["dataset"]), [Column(**each) for each in fields["columns"]], layout)
         except (AttributeError, KeyError, TypeError, ValueError):
             raise AnabranchError("the run's list of columns is invalid, or from a newer release") from None
-
-
-def category_names(categories: Categories) -> dict[str, list[str]]:
-    if not isinstance(categories or {}, Mapping) or any(
-            isinstance(each, str) for each in (categories or {}).values()):
-        raise AnabranchError('categories must list the values of each column, as in {"sex": ["F", "M"]}')
-    return {name: [str(value).strip() for value in values] for name, values in (categories or {}).items()}
 
 
 def _numeric(name: str, bins: Any) -> Column:
