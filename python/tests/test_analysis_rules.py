@@ -15,7 +15,7 @@ from anabranch._apps.analyses import read_analysis
 from anabranch._apps.site_config import SiteConfig
 from anabranch._apps.site_rules import objection
 from anabranch._daemon.question_text import words_of
-from anabranch._totals import tables as table_reading
+from anabranch._tables import tables as table_reading
 
 GLM = {"kind": "glm", "family": "binomial", "outcome": "died", "terms": ["age", "ward"],
        "categories": {"ward": CATEGORIES["ward"]}}

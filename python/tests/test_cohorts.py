@@ -15,11 +15,11 @@ from anabranch._analysis.limits import NO_LIMITS, Limits
 from anabranch._analysis.prediction import FittedModel
 from anabranch._analysis.site import AnalysisSite
 from anabranch._apps.analyses import read_analysis
+from anabranch._tables.table_format import declared
 from anabranch._totals.prepared_query import query_of, read_query
 from anabranch._totals.query import Query
 from anabranch._totals.statistics import SiteStatistics, layout_of
 from anabranch._totals.summary import summarize
-from anabranch._totals.table_format import declared
 
 formulas, sm = pytest.importorskip("statsmodels.formula.api"), pytest.importorskip("statsmodels.api")
 SIZES = {"clinic": 160, "county": 400, "regional": 900, "university": 4000}

@@ -8,11 +8,11 @@ import numpy as np
 import pytest
 from tiers import size
 
-from anabranch._totals import csv_table, tables
-from anabranch._totals.columns import Scan, open_table
-from anabranch._totals.csv_block import Block, BlockColumn
-from anabranch._totals.table_format import TableFormat
-from anabranch._totals.tables import TableError
+from anabranch._tables import csv_table, tables
+from anabranch._tables.columns import Scan, open_table
+from anabranch._tables.csv_block import Block, BlockColumn
+from anabranch._tables.table_format import TableFormat
+from anabranch._tables.tables import TableError
 
 ODD_CELLS = [
     *["", " ", "NA", "na", ".", ".a", "-", "+1", "-0", "-.5", "5.", "1e5", "1e", "1e999"],
@@ -62,7 +62,7 @@ def outcome(file, kinds, stated):
     """The bytes of every chunk's values and its cells, or the error."""
     names, found = [f"c{place}" for place in range(len(kinds))], []
     try:
-        with mock.patch("anabranch._totals.columns.format_of", return_value=TableFormat(**stated)):
+        with mock.patch("anabranch._tables.columns.format_of", return_value=TableFormat(**stated)):
             scan = Scan(open_table(file, names), names)
         readers = [scan.reader(name, CATEGORIES if kind == "category" else None)
                    for name, kind in zip(names, kinds, strict=True)]

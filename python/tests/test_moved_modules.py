@@ -23,6 +23,7 @@ class MovedModulesTest(unittest.TestCase):
 
     def test_a_pickle_finds_a_moved_class(self):
         self.assertIs(pickle.loads(b"canabranch.ask\nAsk\n."), anabranch.Ask)
+        self.assertIs(pickle.loads(b"canabranch._totals.frames\nread_table\n."), anabranch.read_table)
 
     def test_a_moved_module_is_an_attribute_without_an_import(self):
         code = "import anabranch as a; print(a.score.auc.__name__, a.budget.errors.mib(2**21))"

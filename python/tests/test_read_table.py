@@ -6,7 +6,7 @@ import pytest
 from manual import example
 
 from anabranch import AnabranchError, AnabranchWarning, read_table
-from anabranch._totals import tables
+from anabranch._tables import tables
 
 pd = pytest.importorskip("pandas")
 TABLE = pd.DataFrame({"note": ['said "no"; left', "NA", "", "two\nlines, é"], "unused": [1, 2, 3, 4],

@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from anabranch._commands.dispatch import execute
-from anabranch._totals import tables
+from anabranch._tables import tables
 
 ROWS = "age;sex;crp;note\n61;F;4,5;a\n55;M;.;b\n70;F;12;c\n"
 TRAIN = "data: {train: rows.csv}\n"

@@ -12,7 +12,7 @@ from manual import example
 
 import anabranch
 from anabranch import AnabranchError
-from anabranch._totals import tables
+from anabranch._tables import tables
 from anabranch._totals.digits import MAX_SITES, Field, Layout
 from anabranch._totals.query import Query
 from anabranch._totals.simulation import sum_over

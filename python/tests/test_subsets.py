@@ -16,7 +16,7 @@ from anabranch._apps.site_config import SiteConfig
 from anabranch._apps.site_rules import ANALYSIS, objection
 from anabranch._base.shareable import RefusalError
 from anabranch._daemon.question_text import words_of
-from anabranch._totals.preparation import Preparation
+from anabranch._tables.preparation import Preparation
 from anabranch._totals.subsets import FILE, SubsetRule
 
 FIXTURE = pathlib.Path(__file__).parent / "fixtures/subsets-1"

@@ -9,9 +9,9 @@ import numpy as np
 import pytest
 
 from anabranch import AnabranchWarning, read_table
-from anabranch._totals import tables
-from anabranch._totals.columns import read_columns
-from anabranch._totals.tables import TableError
+from anabranch._tables import tables
+from anabranch._tables.columns import read_columns
+from anabranch._tables.tables import TableError
 
 pd = pytest.importorskip("pandas")
 pa = pytest.importorskip("pyarrow")

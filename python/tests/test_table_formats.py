@@ -15,8 +15,8 @@ from manual import ROOT, needs_manual
 from anabranch import AnabranchError, read_table
 from anabranch._apps import simulation
 from anabranch._apps.site_config import SiteConfig
-from anabranch._totals.columns import read_columns
-from anabranch._totals.table_format import declare
+from anabranch._tables.columns import read_columns
+from anabranch._tables.table_format import declare
 
 pd = pytest.importorskip("pandas")
 pytest.importorskip("pyarrow")

@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from anabranch import read_table
-from anabranch._totals.tables import TableError
+from anabranch._tables.tables import TableError
 
 pd = pytest.importorskip("pandas")
 pytest.importorskip("pyarrow")

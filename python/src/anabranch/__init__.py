@@ -17,7 +17,7 @@ from anabranch._runs.analyses import replay_analysis
 from anabranch._runs.client import Runs
 from anabranch._runs.exported import ExportedRun, load_export
 from anabranch._runs.run import Run
-from anabranch._totals.frames import read_table
+from anabranch._tables.frames import read_table
 from anabranch.dp_sgd import dp_sgd
 from anabranch.errors import AnabranchError, AnabranchWarning
 from anabranch.follow import ModelVersion, export_adapter, follow

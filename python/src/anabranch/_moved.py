@@ -17,6 +17,7 @@ _PACKAGES = {
     "_base": "_durable factory formats randomness schedule seeding step_hooks "
              "text_file vectors",
     "_memory": "budget.allocator budget.data_limit budget.errors budget.process",
+    "_tables": "_totals.frames _totals.tables",
     "_wire": "_session features notices records reported resolution schema_version signature "
              "signing_key writer_schema",
     "codec": "_noised frozen innovation lookahead tensor_list",

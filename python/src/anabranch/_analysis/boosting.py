@@ -18,7 +18,7 @@ from anabranch._analysis.rows import Memory, Rows
 from anabranch._analysis.tree import Splitter, Tree
 from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
-from anabranch._totals.keys import MAX_COLUMNS
+from anabranch._tables.keys import MAX_COLUMNS
 from anabranch.errors import AnabranchError
 
 METRICS = {BINARY: "logloss", MULTICLASS: "mlogloss", REGRESSION: "rmse"}

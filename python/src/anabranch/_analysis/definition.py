@@ -12,10 +12,10 @@ from typing import Any
 
 from anabranch._base.documents import Document
 from anabranch._base.shareable import ShareableError
-from anabranch._totals.column_spec import MAX_BINS, category_names
-from anabranch._totals.keys import MAX_COLUMNS, REQUIRED, Keys, as_float, as_name, as_names, number_in, one_of
-from anabranch._totals.preparation import NONE, SITE, Preparation, require_among
-from anabranch._totals.tables import caseless, normalized
+from anabranch._tables.column_spec import MAX_BINS, category_names
+from anabranch._tables.keys import MAX_COLUMNS, REQUIRED, Keys, as_float, as_name, as_names, number_in, one_of
+from anabranch._tables.preparation import NONE, SITE, Preparation, require_among
+from anabranch._tables.tables import caseless, normalized
 from anabranch.errors import AnabranchError
 
 GLM, COX, KAPLAN_MEIER, BOOSTING, TABLE_ONE, APP = KINDS = (

@@ -20,9 +20,9 @@ from anabranch._analysis.program import FitError, Program, Request, counts
 from anabranch._analysis.relations import View
 from anabranch._analysis.rows import Rows, inputs_of
 from anabranch._base.vectors import Array
-from anabranch._totals.derivations import spline_basis
+from anabranch._tables.derivations import spline_basis
+from anabranch._tables.preparation import SITE
 from anabranch._totals.layout_sums import SITE_BITS
-from anabranch._totals.preparation import SITE
 from anabranch._totals.statistics_rounds import VALUE_BITS
 from anabranch._totals.table_scan import UNIT_BITS, Moments
 from anabranch.privacy.exact_sums import Part

@@ -15,9 +15,9 @@ from anabranch._analysis.program import Program, counts
 from anabranch._analysis.relations import Table, View, search
 from anabranch._base.shareable import RefusalError
 from anabranch._base.vectors import Array
-from anabranch._totals.column_spec import MAX_MAGNITUDE
+from anabranch._tables.column_spec import MAX_MAGNITUDE
+from anabranch._tables.tables import TableError
 from anabranch._totals.small_cells import is_small
-from anabranch._totals.tables import TableError
 from anabranch.privacy.exact_sums import Part
 
 LEVELS = 1, 5, 10, 20, 50, 100  # all sites search the pooled rows with the first that meets every limit

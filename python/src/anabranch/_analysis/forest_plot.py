@@ -10,7 +10,7 @@ from collections.abc import Iterator
 
 from anabranch._base.documents import Document
 from anabranch._base.printable import printable
-from anabranch._totals.preparation import SITE
+from anabranch._tables.preparation import SITE
 
 ROW, CHARACTER, AXIS, NUMBERS, LONGEST_NAME = 22, 7, 320, 200, 60
 COLOR = "#1f5f8b"

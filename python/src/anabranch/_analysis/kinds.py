@@ -15,8 +15,8 @@ from anabranch._analysis.program import Replay
 from anabranch._analysis.rows import Memory, Rows, inputs_of, read_rows
 from anabranch._base.documents import Document
 from anabranch._base.shareable import ShareableError
-from anabranch._totals.preparation import SITE
-from anabranch._totals.tables import chunk_rows
+from anabranch._tables.preparation import SITE
+from anabranch._tables.tables import chunk_rows
 from anabranch.errors import AnabranchError
 from anabranch.privacy.exact_sums import Runs
 

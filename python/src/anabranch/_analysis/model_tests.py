@@ -13,7 +13,7 @@ from anabranch._analysis.distributions import chi2_tail
 from anabranch._analysis.reports import analysis_of
 from anabranch._analysis.site_effects import wald
 from anabranch._base.documents import Document
-from anabranch._totals.derivations import SPLINE
+from anabranch._tables.derivations import SPLINE
 from anabranch.errors import AnabranchError
 
 

@@ -18,8 +18,8 @@ from anabranch._analysis.rows import Memory, Rows, read_new_rows, read_rows
 from anabranch._base.documents import Document
 from anabranch._base.shareable import ShareableError
 from anabranch._base.vectors import Array
-from anabranch._totals.preparation import SITE
-from anabranch._totals.scored_table import Predictions
+from anabranch._tables.preparation import SITE
+from anabranch._tables.scored_table import Predictions
 from anabranch.errors import AnabranchError
 
 _NODE_KEYS = "left_children", "split_indices", "split_conditions", "default_left"

@@ -15,8 +15,8 @@ from anabranch._analysis.boosting import METRICS
 from anabranch._analysis.definition import APP, BOOSTING, COX, GLM, KAPLAN_MEIER, TABLE_ONE, Analysis
 from anabranch._analysis.distributions import chi2_tail, critical_value, two_sided
 from anabranch._base.documents import Document
+from anabranch._tables.preparation import SITE
 from anabranch._totals import flow
-from anabranch._totals.preparation import SITE
 from anabranch.errors import AnabranchError
 
 RATIOS = {"binomial": "odds ratio", "poisson": "rate ratio", "gamma": "ratio of means"}

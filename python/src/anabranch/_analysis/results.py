@@ -23,7 +23,7 @@ from anabranch._base.optional import optional
 from anabranch._base.printable import printable
 from anabranch._base.tabulation import aligned, lines_of, write_csv
 from anabranch._base.vectors import Array
-from anabranch._totals.scored_table import Predictions
+from anabranch._tables.scored_table import Predictions
 from anabranch.errors import AnabranchWarning
 
 _BRACKETS = str.maketrans("[]<", "()_")  # which XGBoost does not allow in names

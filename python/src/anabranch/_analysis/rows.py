@@ -14,14 +14,14 @@ import numpy as np
 from anabranch._analysis.definition import COX, GLM, Analysis
 from anabranch._base.shareable import ShareableError
 from anabranch._base.vectors import Array
-from anabranch._totals.cells import ABSENT, is_missing
-from anabranch._totals.columns import Reader, Scan, open_table
-from anabranch._totals.decimal_marks import Sample
-from anabranch._totals.derivations import NUMBER
-from anabranch._totals.preparation import SITE
-from anabranch._totals.prepared_table import PreparedTable, prepared
-from anabranch._totals.scored_table import ScoredTable
-from anabranch._totals.tables import Cells, Stored, TableError, normalized
+from anabranch._tables.cells import ABSENT, is_missing
+from anabranch._tables.columns import Reader, Scan, open_table
+from anabranch._tables.decimal_marks import Sample
+from anabranch._tables.derivations import NUMBER
+from anabranch._tables.preparation import SITE
+from anabranch._tables.prepared_table import PreparedTable, prepared
+from anabranch._tables.scored_table import ScoredTable
+from anabranch._tables.tables import Cells, Stored, TableError, normalized
 
 NO_ID = np.iinfo(np.int64).min
 FIXED_BYTES = 80 << 20  # for parsing a chunk of the file, Kafka's buffers, and one sum as Python integers

@@ -11,8 +11,8 @@ from anabranch._analysis.program import Program, Request, counts
 from anabranch._analysis.rows import Rows
 from anabranch._base.documents import Document
 from anabranch._base.shareable import RefusalError
+from anabranch._tables.derivations import LOG, RATIO
 from anabranch._totals import flow
-from anabranch._totals.derivations import LOG, RATIO
 from anabranch._totals.small_cells import is_small
 
 DOMINANCE = 10  # times the norm of all but the few largest values

@@ -18,8 +18,8 @@ from anabranch._base.presence import exists
 from anabranch._base.shareable import RefusalError, ShareableError
 from anabranch._base.vectors import Sliced
 from anabranch._site.sent_log import SentLog
+from anabranch._tables.preparation import SITE
 from anabranch._totals.exchange import IS_LAST, NEEDS_ALL, client_for, of_totals, settings_for
-from anabranch._totals.preparation import SITE
 from anabranch._totals.subsets import SubsetRule
 from anabranch._totals.sum_log import FILE as SUMS
 from anabranch._totals.sum_reader import Sums

@@ -13,7 +13,7 @@ from anabranch._analysis.distributions import chi2_tail, f_tail
 from anabranch._analysis.rows import Rows
 from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
-from anabranch._totals.preparation import SITE
+from anabranch._tables.preparation import SITE
 
 
 def wald(contrasts: Array, fit: Document, df: int | None) -> Document:

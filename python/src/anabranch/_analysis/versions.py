@@ -9,7 +9,7 @@ from collections.abc import Sequence
 
 from anabranch._analysis.definition import BOOSTING, SHARED_COX, Analysis
 from anabranch._analysis.design import regressors
-from anabranch._totals import preparation
+from anabranch._tables import preparation
 from anabranch.errors import AnabranchError, AnabranchWarning
 
 FEATURES = FEATURE, FEATURE_3, FEATURE_4 = "analyses-2", "analyses-3", preparation.FEATURE  # as sites report

@@ -12,7 +12,7 @@ from time import time
 
 from anabranch._analysis.definition import APP, EVALUATION, PERMISSIONS
 from anabranch._apps.yaml_file import Entries
-from anabranch._totals.tables import normalized
+from anabranch._tables.tables import normalized
 from anabranch.errors import AnabranchError
 
 SECTION = "permissions"

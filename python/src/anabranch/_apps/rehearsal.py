@@ -13,8 +13,8 @@ from anabranch._apps import site_rules
 from anabranch._apps.site_config import SiteConfig
 from anabranch._base.documents import Document
 from anabranch._base.shareable import RefusalError
+from anabranch._tables.table_format import declared
 from anabranch._totals.digits import FEWEST_MASKED, MAX_SITES
-from anabranch._totals.table_format import declared
 from anabranch.errors import AnabranchError
 from anabranch.privacy._schemes import BETWEEN_SITES, KEY
 from anabranch.simulate import named

@@ -12,7 +12,7 @@ from anabranch._apps.code import AppCode, imported
 from anabranch._apps.folder import SITES, AppFolder, extra_of
 from anabranch._apps.site_config import FILE, SiteConfig
 from anabranch._base.documents import Document
-from anabranch._totals.table_format import declared
+from anabranch._tables.table_format import declared
 from anabranch.errors import AnabranchError, AnabranchWarning
 from anabranch.join import Result
 from anabranch.privacy.floor import PrivacyFloor

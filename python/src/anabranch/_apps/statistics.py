@@ -13,7 +13,7 @@ from anabranch._apps import site_rules
 from anabranch._apps.permissions import STATISTICS
 from anabranch._apps.rehearsal import RehearsedSite, at_each, protection_settings, sites_of
 from anabranch._base.optional import optional
-from anabranch._totals.column_spec import Categories
+from anabranch._tables.column_spec import Categories
 from anabranch._totals.digits import FEWEST_MASKED, Totals
 from anabranch._totals.limit_notes import barely_masked
 from anabranch._totals.prepared_query import preparation_of, query_of

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from anabranch._apps.yaml_file import Entries
-from anabranch._totals.dates import ORDERS
+from anabranch._tables.dates import ORDERS
 from anabranch.errors import AnabranchError
 
 MARKS = {".": ".", "point": ".", ",": ",", "comma": ","}

@@ -20,8 +20,8 @@ from anabranch._base.tabulation import Lines, write_csv
 from anabranch._runs.app_predictions import array_of
 from anabranch._runs.exported import ExportedRun, load_export
 from anabranch._runs.run import VERSIONS
-from anabranch._totals.scored_table import Predictions
-from anabranch._totals.table_format import TableFormat, Tables, declared, format_of
+from anabranch._tables.scored_table import Predictions
+from anabranch._tables.table_format import TableFormat, Tables, declared, format_of
 from anabranch.errors import AnabranchError, AnabranchWarning
 
 ROW, COLUMN, REASON = "row", "prediction", "reason"

@@ -15,14 +15,14 @@ from anabranch._apps.site_config import SiteConfig
 from anabranch._apps.site_rules import conflicts
 from anabranch._base.printable import printable
 from anabranch._commands.output import print_table
-from anabranch._totals.cells import exact_number
-from anabranch._totals.columns import open_table
-from anabranch._totals.csv_table import CsvTable
+from anabranch._tables.cells import exact_number
+from anabranch._tables.columns import open_table
+from anabranch._tables.csv_table import CsvTable
+from anabranch._tables.profile import ColumnProfile, profile
+from anabranch._tables.table_format import declared
+from anabranch._tables.tables import Table, caseless
+from anabranch._tables.typed_tables import ParquetTable, files_in, is_parquet
 from anabranch._totals.evaluation import PERMISSION
-from anabranch._totals.profile import ColumnProfile, profile
-from anabranch._totals.table_format import declared
-from anabranch._totals.tables import Table, caseless
-from anabranch._totals.typed_tables import ParquetTable, files_in, is_parquet
 from anabranch.errors import AnabranchError
 
 TABLE_SUFFIXES = ".csv", ".tsv", ".tab", ".psv", ".parquet", ".pq"

@@ -22,7 +22,7 @@ from anabranch._base import documents
 from anabranch._base.documents import Document
 from anabranch._base.shareable import RefusalError, ShareableError
 from anabranch._daemon import provenance
-from anabranch._totals.preparation import Preparation
+from anabranch._tables.preparation import Preparation
 from anabranch._totals.subsets import SubsetRule
 from anabranch._transport.console import Console
 from anabranch.invitation import Invitation

@@ -12,7 +12,7 @@ from anabranch._base.held_files import FileInUse
 from anabranch._base.os_errors import os_error_in, os_reason
 from anabranch._base.shareable import PACKAGE, RefusalError, ShareableError, fixed_text
 from anabranch._join.distributed.channel import RankFailed
-from anabranch._totals.tables import TableError
+from anabranch._tables.tables import TableError
 from anabranch.errors import AnabranchError, Away
 
 MAX_CHARACTERS = 500

@@ -17,7 +17,7 @@ from anabranch._analysis.prediction import FittedModel
 from anabranch._apps.permissions import STATISTICS
 from anabranch._apps.site_rules import ANALYSIS
 from anabranch._base.documents import Document
-from anabranch._totals.preparation import Preparation
+from anabranch._tables.preparation import Preparation
 from anabranch._totals.prepared_query import preparation_of, read_query
 from anabranch._totals.query import Query
 

@@ -32,11 +32,11 @@ from anabranch._model.adapter import BASE_DIGESTS
 from anabranch._model.model import model_of
 from anabranch._model.wrappers import unwrap
 from anabranch._site.client import downloaded, restarted_after
+from anabranch._tables.table_format import declare
 from anabranch._totals.evaluation import evaluate
 from anabranch._totals.exchange import contribute
 from anabranch._totals.prepared_query import preparation_of, read_query
 from anabranch._totals.statistics import SiteStatistics, layout_of
-from anabranch._totals.table_format import declare
 from anabranch._transport import token_source
 from anabranch._transport.console import Console
 from anabranch._wire.signing_key import read_signing_key

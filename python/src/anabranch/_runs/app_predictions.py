@@ -11,12 +11,12 @@ from typing import Any
 import numpy as np
 
 from anabranch._base.vectors import Array
-from anabranch._totals.cells import exact_number
-from anabranch._totals.columns import open_table
-from anabranch._totals.csv_table import CsvTable
-from anabranch._totals.frames import scoring
-from anabranch._totals.scored_table import Predictions, ScoredTable, summary_of
-from anabranch._totals.tables import TableError
+from anabranch._tables.cells import exact_number
+from anabranch._tables.columns import open_table
+from anabranch._tables.csv_table import CsvTable
+from anabranch._tables.frames import scoring
+from anabranch._tables.scored_table import Predictions, ScoredTable, summary_of
+from anabranch._tables.tables import TableError
 from anabranch.errors import AnabranchError
 
 TABLE_SUFFIXES = ".csv", ".tsv", ".tab", ".psv", ".parquet", ".pq"

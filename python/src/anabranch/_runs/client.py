@@ -38,7 +38,7 @@ from anabranch._runs.run import ENDED, OPERATOR, Run, explanation, read_run
 from anabranch._runs.sites import FILE as SITES
 from anabranch._runs.sites import rows_of, sites_of_runs, stored_sites
 from anabranch._runs.submission import App, Submission, Weights
-from anabranch._totals.column_spec import Categories
+from anabranch._tables.column_spec import Categories
 from anabranch._totals.prepared_query import query_of
 from anabranch._totals.query import Numeric
 from anabranch._totals.summary import as_frame, layout_difference

@@ -30,7 +30,7 @@ from anabranch._model.wrappers import unwrap
 from anabranch._runs.app_predictions import matched
 from anabranch._runs.run import ENDED, Run, read_run
 from anabranch._runs.weights import MissingTensors, load_weights, open_safetensors
-from anabranch._totals.scored_table import Predictions
+from anabranch._tables.scored_table import Predictions
 from anabranch._totals.summary import as_frame
 from anabranch.errors import AnabranchError
 

@@ -34,10 +34,10 @@ from anabranch._runs.remote import Remote
 from anabranch._runs.run import Run, read_run
 from anabranch._runs.upload import Upload
 from anabranch._runs.weights import load_weights
+from anabranch._tables.preparation import SITE
 from anabranch._totals import layout_sums, outcomes
 from anabranch._totals.digits import MAX_SITES
 from anabranch._totals.exchange import can_stream, publish_totals, settings_for
-from anabranch._totals.preparation import SITE
 from anabranch._totals.prepared_query import preparation_of
 from anabranch._totals.query import LAYOUT_FEATURE, Query
 from anabranch._totals.statistics import layout_of

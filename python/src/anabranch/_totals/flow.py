@@ -8,7 +8,7 @@ from collections.abc import Sequence
 import numpy as np
 
 from anabranch._base.documents import Document
-from anabranch._totals.preparation import Preparation
+from anabranch._tables.preparation import Preparation
 from anabranch._totals.small_cells import is_small
 
 

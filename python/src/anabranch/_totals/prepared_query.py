@@ -8,8 +8,8 @@ from collections.abc import Mapping
 from typing import Any
 
 from anabranch._base.documents import Document
-from anabranch._totals.column_spec import Categories, category_names
-from anabranch._totals.preparation import NONE, SITE, Preparation
+from anabranch._tables.column_spec import Categories, category_names
+from anabranch._tables.preparation import NONE, SITE, Preparation
 from anabranch._totals.query import LAYOUT, Column, Numeric, Query
 from anabranch.errors import AnabranchError
 

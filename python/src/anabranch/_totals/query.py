@@ -10,7 +10,7 @@ import unicodedata
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from anabranch._totals.column_spec import MAX_BINS, MAX_MAGNITUDE, Categories, category_names
+from anabranch._tables.column_spec import MAX_BINS, MAX_MAGNITUDE, Categories, category_names
 from anabranch.errors import AnabranchError
 
 DEFAULT_BINS = 100

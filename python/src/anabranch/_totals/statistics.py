@@ -9,17 +9,17 @@ import numpy as np
 
 from anabranch._base.shareable import RefusalError
 from anabranch._base.vectors import Array
+from anabranch._tables.prepared_table import PreparedTable
+from anabranch._tables.tables import TableError
 from anabranch._totals import flow
 from anabranch._totals.digits import Totals
 from anabranch._totals.prepared_query import preparation_of
-from anabranch._totals.prepared_table import PreparedTable
 from anabranch._totals.query import Column, Query
 from anabranch._totals.small_cells import GroupedRanks, is_small, rounded_ranks, without_small_categories
 from anabranch._totals.statistics_rounds import Progress, fields_of
 from anabranch._totals.statistics_rounds import layout_of as layout_of
 from anabranch._totals.subsets import SubsetRule
 from anabranch._totals.table_scan import CategoryCounts, Moments, Ranks, scan
-from anabranch._totals.tables import TableError
 
 FEWEST_VALUES = 3  # the sum and the squares of two values give both away
 # The count, the sum and the squares are three equations for the counts of the different values.

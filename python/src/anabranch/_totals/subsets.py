@@ -18,12 +18,12 @@ from anabranch._base.file_lock import holding
 from anabranch._base.presence import exists
 from anabranch._base.shareable import RefusalError
 from anabranch._base.vectors import Array
-from anabranch._totals.columns import open_table
-from anabranch._totals.derivations import PRESENCE, Source
-from anabranch._totals.preparation import NONE, Preparation
-from anabranch._totals.prepared_table import read_sources
+from anabranch._tables.columns import open_table
+from anabranch._tables.derivations import PRESENCE, Source
+from anabranch._tables.preparation import NONE, Preparation
+from anabranch._tables.prepared_table import read_sources
+from anabranch._tables.tables import TableError
 from anabranch._totals.small_cells import is_small
-from anabranch._totals.tables import TableError
 from anabranch.errors import AnabranchError
 
 FILE = "subsets.json"

@@ -10,7 +10,7 @@ from typing import Any
 import numpy as np
 
 from anabranch._base.vectors import Array
-from anabranch._totals.columns import count_indices, read_columns
+from anabranch._tables.columns import count_indices, read_columns
 
 UNIT_BITS = 160  # of a sum, after the binary point
 MAX_DISTINCT = 1_000

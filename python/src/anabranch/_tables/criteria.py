@@ -14,8 +14,8 @@ import numpy as np
 
 from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
-from anabranch._totals.derivations import DATE, NUMBER, PRESENCE, Source, any_number, as_values, number_text
-from anabranch._totals.keys import Keys, as_float, one_of
+from anabranch._tables.derivations import DATE, NUMBER, PRESENCE, Source, any_number, as_values, number_text
+from anabranch._tables.keys import Keys, as_float, one_of
 from anabranch.errors import AnabranchError
 
 BOUNDS = {"min": (operator.ge, ">="), "above": (operator.gt, ">"), "max": (operator.le, "<="),

@@ -16,13 +16,13 @@ import numpy as np
 
 from anabranch._base.optional import optional
 from anabranch._base.vectors import Array
-from anabranch._totals.category_column import code_of
-from anabranch._totals.cells import exact_number, is_missing
-from anabranch._totals.column_spec import MAX_BINS, Categories, category_names
-from anabranch._totals.columns import Reader, Scan, open_table
-from anabranch._totals.decimal_marks import Sample
-from anabranch._totals.scored_table import ScoredTable
-from anabranch._totals.tables import Cells, Stored, Table, TableError, normalized
+from anabranch._tables.category_column import code_of
+from anabranch._tables.cells import exact_number, is_missing
+from anabranch._tables.column_spec import MAX_BINS, Categories, category_names
+from anabranch._tables.columns import Reader, Scan, open_table
+from anabranch._tables.decimal_marks import Sample
+from anabranch._tables.scored_table import ScoredTable
+from anabranch._tables.tables import Cells, Stored, Table, TableError, normalized
 from anabranch.errors import AnabranchError, AnabranchWarning
 
 OTHER = "(other)"

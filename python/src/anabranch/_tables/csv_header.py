@@ -10,8 +10,8 @@ import re
 from collections.abc import Sequence
 from typing import IO
 
-from anabranch._totals.table_format import TableFormat
-from anabranch._totals.tables import caseless, renamed
+from anabranch._tables.table_format import TableFormat
+from anabranch._tables.tables import caseless, renamed
 
 SEPARATORS = ",;\t|"
 MAX_HEADER = 1 << 20

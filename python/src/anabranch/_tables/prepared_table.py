@@ -11,15 +11,15 @@ from typing import Any
 import numpy as np
 
 from anabranch._base.vectors import Array
-from anabranch._totals.cells import ABSENT, is_missing
-from anabranch._totals.columns import Scan, open_table
-from anabranch._totals.dates import DateColumn
-from anabranch._totals.decimal_marks import Sample
-from anabranch._totals.derivations import DATE, NUMBER, PRESENCE, Source
-from anabranch._totals.preparation import Preparation
-from anabranch._totals.scored_table import ScoredTable
-from anabranch._totals.table_format import TableFormat
-from anabranch._totals.tables import Cells, Printed, Stored, Table, TableError, caseless
+from anabranch._tables.cells import ABSENT, is_missing
+from anabranch._tables.columns import Scan, open_table
+from anabranch._tables.dates import DateColumn
+from anabranch._tables.decimal_marks import Sample
+from anabranch._tables.derivations import DATE, NUMBER, PRESENCE, Source
+from anabranch._tables.preparation import Preparation
+from anabranch._tables.scored_table import ScoredTable
+from anabranch._tables.table_format import TableFormat
+from anabranch._tables.tables import Cells, Printed, Stored, Table, TableError, caseless
 
 CELLS = "cells"  # the form of a column that is passed on as it is
 OUTSIDE = "the row does not meet the criterion"

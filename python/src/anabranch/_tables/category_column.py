@@ -10,7 +10,7 @@ from collections.abc import Sequence
 import numpy as np
 
 from anabranch._base.vectors import Array
-from anabranch._totals.cells import (
+from anabranch._tables.cells import (
     ABSENT,
     BOOLEANS,
     OTHER_MARK,
@@ -19,8 +19,8 @@ from anabranch._totals.cells import (
     is_missing,
     ungrouped,
 )
-from anabranch._totals.decimal_marks import Marks, Sample
-from anabranch._totals.tables import Cells, Printed, Stored, Table, TableError, normalized
+from anabranch._tables.decimal_marks import Marks, Sample
+from anabranch._tables.tables import Cells, Printed, Stored, Table, TableError, normalized
 
 # What a file may be in, if it was read in another encoding.
 ENCODINGS = ("utf-8", *(f"cp{page}" for page in (*range(1250, 1259), 437, 850, 852, 866, 874, 932, 949, 950)),

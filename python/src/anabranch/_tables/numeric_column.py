@@ -10,11 +10,11 @@ from collections.abc import Callable, Sequence
 import numpy as np
 
 from anabranch._base.vectors import Array
-from anabranch._totals.cells import BOOLEANS, MISSING, OTHER_MARK, SPACERS, is_missing, ungrouped
-from anabranch._totals.column_spec import MAX_MAGNITUDE
-from anabranch._totals.csv_block import BlockColumn
-from anabranch._totals.decimal_marks import NAMES, Marks, Sample
-from anabranch._totals.tables import Cells, Printed, Stored, Table, TableError
+from anabranch._tables.cells import BOOLEANS, MISSING, OTHER_MARK, SPACERS, is_missing, ungrouped
+from anabranch._tables.column_spec import MAX_MAGNITUDE
+from anabranch._tables.csv_block import BlockColumn
+from anabranch._tables.decimal_marks import NAMES, Marks, Sample
+from anabranch._tables.tables import Cells, Printed, Stored, Table, TableError
 
 # Takes the index of a cell's row, its text, and what is wrong with it.
 Reject = Callable[[int, str, str], None]

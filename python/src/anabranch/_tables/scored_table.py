@@ -14,9 +14,9 @@ from typing import Any
 import numpy as np
 
 from anabranch._base.vectors import Array
-from anabranch._totals.csv_table import CsvTable
-from anabranch._totals.tables import Table
-from anabranch._totals.typed_tables import ParquetTable
+from anabranch._tables.csv_table import CsvTable
+from anabranch._tables.tables import Table
+from anabranch._tables.typed_tables import ParquetTable
 from anabranch.errors import AnabranchWarning
 
 EMPTY = "the row is empty"

@@ -13,8 +13,8 @@ from typing import Any
 import numpy as np
 
 from anabranch._base.optional import optional
-from anabranch._totals.table_format import TableFormat
-from anabranch._totals.tables import Cells, Printed, Stored, Table, TableError, chunk_rows, reading
+from anabranch._tables.table_format import TableFormat
+from anabranch._tables.tables import Cells, Printed, Stored, Table, TableError, chunk_rows, reading
 
 NULL_PARTITION = "__HIVE_DEFAULT_PARTITION__"
 # Only their logs tell which files are current. Each is recognized by a path in the table's folder.

@@ -12,7 +12,7 @@ from collections.abc import Sequence
 import numpy as np
 
 from anabranch._base.vectors import Array
-from anabranch._totals.tables import Cells, Printed, Stored, normalized
+from anabranch._tables.tables import Cells, Printed, Stored, normalized
 
 MISSING = frozenset((
     "", "na", "n/a", "#n/a", "<na>", "nan", "null", "none", "?",

@@ -10,10 +10,10 @@ import re
 import numpy as np
 
 from anabranch._base.vectors import Array
-from anabranch._totals.cells import MissingCodes, is_missing, ungrouped
-from anabranch._totals.decimal_marks import DecimalMarks
-from anabranch._totals.numeric_column import NumericColumn
-from anabranch._totals.tables import Cells, Stored, Table, TableError, normalized
+from anabranch._tables.cells import MissingCodes, is_missing, ungrouped
+from anabranch._tables.decimal_marks import DecimalMarks
+from anabranch._tables.numeric_column import NumericColumn
+from anabranch._tables.tables import Cells, Stored, Table, TableError, normalized
 
 MAX_CATEGORIES = 20
 USUAL_CODES = -9999, -999, -99, -88, -9, 999, 9999, 99999

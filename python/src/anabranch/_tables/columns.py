@@ -12,15 +12,15 @@ from typing import Any
 import numpy as np
 
 from anabranch._base.vectors import Array
-from anabranch._totals.category_column import CategoryColumn
-from anabranch._totals.cells import ABSENT, MissingCodes
-from anabranch._totals.csv_table import CsvTable
-from anabranch._totals.decimal_marks import DecimalMarks
-from anabranch._totals.numeric_column import NumericColumn
-from anabranch._totals.scored_table import UNLISTED, ScoredTable
-from anabranch._totals.table_format import format_of
-from anabranch._totals.tables import Cells, Table, TableError, reading
-from anabranch._totals.typed_tables import FrameTable, ParquetTable
+from anabranch._tables.category_column import CategoryColumn
+from anabranch._tables.cells import ABSENT, MissingCodes
+from anabranch._tables.csv_table import CsvTable
+from anabranch._tables.decimal_marks import DecimalMarks
+from anabranch._tables.numeric_column import NumericColumn
+from anabranch._tables.scored_table import UNLISTED, ScoredTable
+from anabranch._tables.table_format import format_of
+from anabranch._tables.tables import Cells, Table, TableError, reading
+from anabranch._tables.typed_tables import FrameTable, ParquetTable
 
 # Takes a column's cells in a chunk, and the index of their first row.
 Reader = Callable[[Cells, int], Array]

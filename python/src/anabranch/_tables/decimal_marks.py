@@ -11,8 +11,8 @@ import dataclasses
 import re
 from collections.abc import Sequence
 
-from anabranch._totals.cells import OTHER_MARK, SPACERS, is_missing, ungrouped
-from anabranch._totals.tables import Printed, Stored, Table, TableError
+from anabranch._tables.cells import OTHER_MARK, SPACERS, is_missing, ungrouped
+from anabranch._tables.tables import Printed, Stored, Table, TableError
 
 NAMES = {".": "points", ",": "commas"}
 USUAL = {",": ".", ";": ","}  # by separator; tabs and bars go with either mark

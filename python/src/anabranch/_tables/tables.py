@@ -16,7 +16,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 from anabranch._base.vectors import Array
-from anabranch._totals.table_format import TableFormat
+from anabranch._tables.table_format import TableFormat
 from anabranch.errors import AnabranchError
 
 CHUNK_CELLS = 100_000

@@ -15,10 +15,10 @@ import zlib
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Literal, NamedTuple
 
-from anabranch._totals.csv_block import Block
-from anabranch._totals.csv_header import find_header
-from anabranch._totals.table_format import TableFormat
-from anabranch._totals.tables import Cells, Table, TableError, caseless, chunk_rows, reading
+from anabranch._tables.csv_block import Block
+from anabranch._tables.csv_header import find_header
+from anabranch._tables.table_format import TableFormat
+from anabranch._tables.tables import Cells, Table, TableError, caseless, chunk_rows, reading
 
 BATCH_ROWS = 64  # that are checked together
 CHUNK_BYTES = 1 << 22

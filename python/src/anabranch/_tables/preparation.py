@@ -11,9 +11,9 @@ import numpy as np
 
 from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
-from anabranch._totals.criteria import Criterion
-from anabranch._totals.derivations import DATE, NUMBER, SPLINE, Derivation, Source
-from anabranch._totals.tables import caseless
+from anabranch._tables.criteria import Criterion
+from anabranch._tables.derivations import DATE, NUMBER, SPLINE, Derivation, Source
+from anabranch._tables.tables import caseless
 from anabranch.errors import AnabranchError
 
 SITE = "@site"

@@ -10,10 +10,10 @@ import re
 import numpy as np
 
 from anabranch._base.vectors import Array
-from anabranch._totals.cells import is_missing
-from anabranch._totals.decimal_marks import Sample
-from anabranch._totals.numeric_column import Reject
-from anabranch._totals.tables import Cells, Table, TableError
+from anabranch._tables.cells import is_missing
+from anabranch._tables.decimal_marks import Sample
+from anabranch._tables.numeric_column import Reject
+from anabranch._tables.tables import Cells, Table, TableError
 
 ORDERS = DAY_FIRST, MONTH_FIRST = "day-first", "month-first"
 MONTHS = "jan feb mar apr may jun jul aug sep oct nov dec".split()

@@ -14,10 +14,10 @@ import numpy as np
 
 from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
-from anabranch._totals.category_column import code_of
-from anabranch._totals.column_spec import MAX_MAGNITUDE
-from anabranch._totals.keys import Keys, as_float, as_name, as_names, number_in
-from anabranch._totals.tables import normalized
+from anabranch._tables.category_column import code_of
+from anabranch._tables.column_spec import MAX_MAGNITUDE
+from anabranch._tables.keys import Keys, as_float, as_name, as_names, number_in
+from anabranch._tables.tables import normalized
 from anabranch.errors import AnabranchError
 
 LOG, SCALE, SUM, DIFFERENCE, RATIO, CUT, RECODE, DAYS, SPLINE = FUNCTIONS = (
