@@ -147,6 +147,20 @@ class StreamedSumsTest {
   }
 
   @Test
+  void lateRecordOfLostSumsDoesNotHoldUpAServerThatWasRestoredFromABackup() {
+    SITES.forEach(site -> send(site, 4, false));
+    long lost = plane.plan().planId();
+    send("a", 10, false);
+
+    plane.coordinator().rewind(List.of(plane.announcement()), plane.now());
+    plane.visible();
+    send("b", 10, false, lost);
+    SITES.forEach(site -> send(site, 5, false));
+
+    assertThat(sums()).containsExactly("4: [a4, b4, c4]", "5: [a5, b5, c5]");
+  }
+
+  @Test
   void sumThatCannotBeOpenedIsSentAgainAsTheRoundsOwn() {
     SITES.forEach(site -> send(site, 0, false));
     SITES.forEach(site -> send(site, 0, true));
@@ -221,6 +235,10 @@ class StreamedSumsTest {
   }
 
   private void send(String site, int number, boolean closes) {
+    send(site, number, closes, plane.plan().planId());
+  }
+
+  private void send(String site, int number, boolean closes, long planId) {
     RecordId id = UpdateBuilder.id(offset++);
     names.put(id, site + number);
     plane.receive(
@@ -229,7 +247,7 @@ class StreamedSumsTest {
             100,
             site,
             UpdateBuilder.session(site),
-            plane.plan().planId(),
+            planId,
             plane.plan().round(),
             0,
             1,
