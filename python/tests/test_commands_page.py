@@ -14,6 +14,12 @@ from anabranch._commands.dispatch import COMMANDS, load
 
 PAGE = ROOT / "docs/commands.md"
 BEGIN, END = "<!-- python: begin; written by test_commands_page.py, do not edit -->", "<!-- python: end -->"
+# Options that many commands have, by the placeholder that stands for them in a synopsis.
+SHARED = {
+    "SERVER-OPTIONS": ["--state", "--invitation"],
+    "SUBMISSION-OPTIONS": ["--set", "--sites", "--name", "--tag"],
+    "FORMAT-OPTION": ["--format"],
+}
 
 
 class Built(Exception):
@@ -54,26 +60,37 @@ def spelling(action):
     return f"{', '.join(action.option_strings)} {value}".strip()
 
 
-def section(name, parser):
+def item(action):
+    choices = f" One of {', '.join(f'`{choice}`' for choice in action.choices)}." if action.choices else ""
+    return f"- `{spelling(action)}`: {sentence(action.help % vars(action))}{choices}"
+
+
+def section(name, parser, groups):
     shown = [each for each in parser._actions if each.dest != "help" and each.help != argparse.SUPPRESS]
     shown.sort(key=lambda each: bool(each.option_strings))
-    needed = [each for each in shown if each.required or not each.option_strings]
-    usage = " ".join([parser.prog, *map(spelling, needed), *(["[OPTIONS]"] if needed != shown else [])])
+    taken = [group for group, items in groups.items() if set(items) <= set(map(item, shown))]
+    own = [each for each in shown if not any(item(each) in groups[group] for group in taken)]
+    needed = [each for each in own if each.required or not each.option_strings]
+    optional = [*(["OPTIONS"] if needed != own else []), *taken]
+    usage = " ".join([parser.prog, *map(spelling, needed), *(f"[{each}]" for each in optional)])
     if parser.usage:
+        assert not taken, f"the usage of {name} does not show {taken}"
         usage = re.sub(r"(?m)^ +", "", parser.usage % {"prog": parser.prog}).strip()
-    rows = ["| Argument | Description |", "|---|---|"]
-    for each in shown:
-        choices = f" One of {', '.join(f'`{choice}`' for choice in each.choices)}." if each.choices else ""
-        rows.append(f"| `{spelling(each)}` | {sentence(each.help % vars(each))}{choices} |")
-    return f"### `{name}`\n\n{sentence(parser.description)}\n\n```text\n{usage}\n```\n\n" + "\n".join(rows)
+    blocks = [f"### `{name}`", sentence(parser.description), f"```text\n{usage}\n```",
+              "\n".join(map(item, own))]
+    return "\n\n".join(filter(None, blocks))
 
 
 def reference():
     parsers = {name: parser_of(load(name), "anabranch", []) for name in COMMANDS}
     parsers["anabranch.audit"] = parser_of(audit.main)
-    commands = [leaf for name, parser in parsers.items() for leaf in leaves(name, parser)]
-    index = ", ".join(f"[`{name}`](#{name.replace(' ', '-').replace('.', '')})" for name, _ in commands)
-    return "\n\n".join([index, *(section(*command) for command in commands)])
+    commands = dict(leaf for name, parser in parsers.items() for leaf in leaves(name, parser))
+    options = commands["run submit"]._option_string_actions
+    groups = {group: [item(options[flag]) for flag in flags] for group, flags in SHARED.items()}
+    index = ", ".join(f"[`{name}`](#{name.replace(' ', '-').replace('.', '')})" for name in commands)
+    shared = [f"`{group}`:\n\n" + "\n".join(items) for group, items in groups.items()]
+    return "\n\n".join([index, "### Options that the `run` commands share", *shared,
+                        *(section(name, parser, groups) for name, parser in commands.items())])
 
 
 @needs_manual

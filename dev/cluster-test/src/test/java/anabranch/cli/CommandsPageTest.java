@@ -27,7 +27,6 @@ import picocli.CommandLine.Model.OptionSpec;
 class CommandsPageTest {
 
   private static final Path PAGE = Path.of("../../docs/commands.md");
-  private static final String HEADER = "| Argument | Description |\n|---|---|\n";
   private static final List<String> EVERYWHERE = List.of("--help", "--verbose");
 
   /** Help texts have no markup, so what users type is recognized by its quotes or its form. */
@@ -35,10 +34,27 @@ class CommandsPageTest {
       Pattern.compile("(?<!\\w)'([^']+)'(?!\\w)|(?<![\\w-])(--[a-z][a-z-]*|[^\\s(]*[<*$]\\S*\\w)");
 
   private final CommandLine root = Anabranch.commandLine();
-  private final List<String> commonRows =
-      Stream.of("--config", "--set", "--plugin")
-          .map(name -> row(root.getSubcommands().get("rounds").getCommandSpec().findOption(name)))
-          .toList();
+  private final List<Group> groups =
+      List.of(
+          group("CONFIG", "rounds", "--config --set --plugin"),
+          group("RUN", "rounds", "--run --state"),
+          group("DASHBOARD", "page", "--listen --port --anonymous-read"),
+          group(
+              "FLINK",
+              "doctor",
+              "--flink-ca --flink-cert --flink-key --flink-token-file --flink-password-file"),
+          group("NETWORK", "model plan", "--model --model-setting --dataset"),
+          group(
+              "TRAINING",
+              "model plan",
+              "--batch --momentum --proximal --restricted --no-curriculum --cuts"));
+
+  /** Options that several commands have, and the placeholder for them in a synopsis. */
+  private record Group(String placeholder, List<String> items) {
+    String text() {
+      return "`" + placeholder + "`:\n\n" + String.join("\n", items);
+    }
+  }
 
   @Test
   void pageShowsEveryCommandAsItIsDefined() throws IOException {
@@ -50,10 +66,10 @@ class CommandsPageTest {
       (isResearch ? research : needsClone(command) ? training : server).add(command);
     }
     String expected = Files.readString(PAGE);
-    expected = with(expected, "common", HEADER + String.join("\n", commonRows));
+    expected = with(expected, "common", groups.stream().map(Group::text).collect(joining("\n\n")));
     expected = with(expected, "server", sections(server));
     expected = with(expected, "training", sections(training));
-    expected = with(expected, "research", index(research, name -> "`" + name + "`"));
+    expected = with(expected, "research", names(research, name -> "`" + name + "`"));
     if (Boolean.getBoolean("docs.write")) {
       Files.writeString(PAGE, expected);
     }
@@ -61,6 +77,14 @@ class CommandsPageTest {
     assertThat(Files.readString(PAGE))
         .as("run this test with -Ddocs.write=true")
         .isEqualTo(expected);
+  }
+
+  private Group group(String name, String example, String options) {
+    CommandSpec command =
+        leaves(root).filter(each -> name(each).equals(example)).findFirst().orElseThrow();
+    return new Group(
+        name + "-OPTIONS",
+        Stream.of(options.split(" ")).map(option -> item(command.findOption(option))).toList());
   }
 
   private static String with(String page, String region, String text) {
@@ -92,47 +116,45 @@ class CommandsPageTest {
   }
 
   private String sections(List<CommandSpec> commands) {
-    return index(commands, name -> "[`%s`](#%s)".formatted(name, name.replace(' ', '-')))
+    return names(commands, name -> "[`%s`](#%s)".formatted(name, name.replace(' ', '-')))
         + commands.stream().map(this::section).collect(joining("\n\n", "\n\n", ""));
   }
 
-  private static String index(List<CommandSpec> commands, Function<String, String> cell) {
-    StringBuilder table = new StringBuilder("| Command | Purpose |\n|---|---|");
-    for (CommandSpec command : commands) {
-      String summary = markdown(command.usageMessage().description()[0].formatted());
-      table.append("\n| %s | %s |".formatted(cell.apply(name(command)), summary));
-    }
-    return table.toString();
+  private static String names(List<CommandSpec> commands, Function<String, String> markup) {
+    return commands.stream().map(CommandsPageTest::name).map(markup).collect(joining(", "));
   }
 
   private String section(CommandSpec command) {
+    List<String> all = arguments(command).stream().map(CommandsPageTest::item).toList();
+    List<Group> taken = groups.stream().filter(group -> all.containsAll(group.items())).toList();
     StringBuilder usage = new StringBuilder(needsClone(command) ? "./" : "");
     usage.append(command.qualifiedName());
-    List<String> rows = new ArrayList<>();
-    List<String> common = new ArrayList<>();
+    List<String> own = new ArrayList<>();
+    boolean hasOptions = false;
     for (ArgSpec argument : arguments(command)) {
+      if (taken.stream().anyMatch(group -> group.items().contains(item(argument)))) {
+        continue;
+      }
+      own.add(item(argument));
       if (argument.required() && argument.group() == null) {
         usage.append(' ').append(spelling(argument));
       } else if (argument.isPositional()) {
         usage.append(" [").append(spelling(argument)).append(']');
-      }
-      if (argument instanceof OptionSpec option && commonRows.contains(row(option))) {
-        common.add("`" + option.longestName() + "`");
       } else {
-        rows.add(row(argument));
+        hasOptions = true;
       }
     }
-    if (!common.isEmpty()) {
-      rows.add("| " + String.join(", ", common) + " | See [common options](#common-options). |");
-    }
+    usage.append(hasOptions ? " [OPTIONS]" : "");
+    taken.forEach(group -> usage.append(" [").append(group.placeholder()).append(']'));
     return String.join(
-        "\n\n",
-        "### `" + name(command) + "`",
-        Stream.of(command.usageMessage().description())
-            .map(paragraph -> markdown(paragraph.formatted()))
-            .collect(joining("\n\n")),
-        "```text\n" + usage + " [OPTIONS]\n```",
-        HEADER + String.join("\n", rows));
+            "\n\n",
+            "### `" + name(command) + "`",
+            Stream.of(command.usageMessage().description())
+                .map(paragraph -> markdown(paragraph.formatted()))
+                .collect(joining("\n\n")),
+            "```text\n" + usage + "\n```",
+            String.join("\n", own))
+        .strip();
   }
 
   private static List<ArgSpec> arguments(CommandSpec command) {
@@ -144,11 +166,10 @@ class CommandsPageTest {
         .toList();
   }
 
-  private static String row(ArgSpec argument) {
+  private static String item(ArgSpec argument) {
     String description = markdown(String.join(" ", argument.description()));
     assertThat(description).as("the description of %s", argument).isNotBlank();
-    return "| `%s` | %s |"
-        .formatted(spelling(argument).replace("|", "\\|"), description.replace("|", "\\|"));
+    return "- `%s`: %s".formatted(spelling(argument), description);
   }
 
   private static String spelling(ArgSpec argument) {
