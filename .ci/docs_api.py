@@ -8,8 +8,10 @@ mkdocstrings, so that it can be read in the repository too.
 import re
 import sys
 import textwrap
-from collections.abc import Iterator
+from collections import Counter
+from collections.abc import Iterator, Sequence
 from pathlib import Path
+from typing import NamedTuple
 
 import griffe
 
@@ -30,6 +32,7 @@ SECTIONS = {
 INTERNAL = {"MethodRound.site", "PrivacyFloor.require"}
 # Users construct these, so their signatures are shown. They only receive or subclass the other classes.
 CONSTRUCTED = {"Invitation", "PrivacyFloor", "Runs", "methods.Grid"}
+WIDTH = 90
 INTRODUCTION = """\
 # Python API
 
@@ -42,6 +45,13 @@ the [guide to Python sites](../python/README.md). Import the names from `anabran
 
 class Undescribed(Exception):
     """A docstring does not match its code."""
+
+
+class Entry(NamedTuple):
+    """An argument or a field."""
+
+    name: str
+    description: str
 
 
 def resolve(package: griffe.Module, path: str) -> griffe.Object:
@@ -85,7 +95,9 @@ def signature(title: str, item: griffe.Object) -> str:
     if item.is_class and not words:  # a named tuple
         words = fields_of(title, item)
     line = f"{title if item.parent.is_class else 'anabranch.' + title}({', '.join(words)})"
-    return f"```text\n{textwrap.fill(line, 90, subsequent_indent='    ')}\n```"
+    if len(line) <= WIDTH:
+        return f"`{line}`"
+    return f"```text\n{textwrap.fill(line, WIDTH, subsequent_indent='    ')}\n```"
 
 
 def members_of(title: str, item: griffe.Object) -> list[griffe.Object]:
@@ -107,25 +119,62 @@ def require_described(title: str, item: griffe.Object, described: set[str]) -> N
         raise Undescribed(f"the docstring of {title} describes the unknown {', '.join(sorted(unknown))}")
 
 
-def blocks(title: str, item: griffe.Object, level: int = 3) -> Iterator[str]:
-    """Yields the Markdown blocks of a function, a property, or a class with its members."""
+def sections_of(item: griffe.Object) -> list[griffe.DocstringSection]:
+    return item.docstring.parse("google", warnings=False, returns_multiple_items=False,
+                                returns_named_value=False)
+
+
+def entries_of(section: griffe.DocstringSection) -> list[Entry]:
+    return [Entry(each.name, one_line(each.description)) for each in section.value]
+
+
+def shared_by(methods: list[griffe.Object]) -> list[Entry]:
+    """Returns the arguments that have one description throughout a class, and occur in several methods."""
+    uses = Counter(entry for method in methods if method.docstring for section in sections_of(method)
+                   if section.kind.value == "parameters" for entry in entries_of(section))
+    wordings = Counter(entry.name for entry in uses)
+    return [entry for entry, count in uses.items() if count > 1 and wordings[entry.name] == 1]
+
+
+def listed(title: str, entries: list[Entry], first: dict[Entry, str]) -> str:
+    """Entries that only refer to another function, or repeat its long description, share one item.
+
+    `first` collects the function or class in which each entry has first appeared.
+    """
+    items: list[str] = []
+    references: dict[str, list[str]] = {}
+    for entry in entries:
+        if reference := re.fullmatch(r"[^.]*, as in (\[`\w+`\]\(#\w+\))\.", entry.description):
+            references.setdefault(reference[1], []).append(f"`{entry.name}`")
+        elif first.setdefault(entry, title) != title and len(entry.description.split()) > 8:
+            references.setdefault(with_links(f"`{first[entry]}`"), []).append(f"`{entry.name}`")
+        else:
+            items.append(f"- `{entry.name}`: {entry.description}")
+    items.extend(f"- {', '.join(names)}: As in {target}." for target, names in references.items())
+    return "\n".join(items)
+
+
+def blocks(title: str, item: griffe.Object, first: dict[Entry, str], level: int = 3,
+           shared: Sequence[Entry] = ()) -> Iterator[str]:
+    """Yields the Markdown blocks of a function, a property, or a class with its members.
+
+    The arguments in `shared` are left out, because the class has described them.
+    """
     if not item.docstring:
         raise Undescribed(f"{title} has no docstring")
-    yield f"{'#' * level} `{title}`"
-    if item.is_function or title in CONSTRUCTED:
+    bare = item.is_function and not parameters_of(item)
+    yield f"{'#' * level} `{title}{'()' if bare else ''}`"
+    if (item.is_function and not bare) or title in CONSTRUCTED:
         yield signature(title, item)
     described: set[str] = set()
-    for section in item.docstring.parse("google", warnings=False, returns_multiple_items=False,
-                                        returns_named_value=False):
+    for section in sections_of(item):
         kind = section.kind.value
         if kind == "text":
             yield with_links(section.value)
         elif kind in ("parameters", "attributes"):
             described.update(each.name.lstrip("*") for each in section.value)
-            rows = [f"| `{each.name}` | " + one_line(each.description).replace("|", r"\|") + " |"
-                    for each in section.value]
-            column = "Argument" if kind == "parameters" else "Field"
-            yield "\n".join([f"| {column} | Description |", "|---|---|", *rows])
+            if own := [entry for entry in entries_of(section) if entry not in shared]:
+                yield listed(title, own, first)
         elif kind == "returns":
             yield f"**Returns:** {one_line(section.value[0].description)}"
         elif kind == "raises":
@@ -134,9 +183,13 @@ def blocks(title: str, item: griffe.Object, level: int = 3) -> Iterator[str]:
         else:
             raise Undescribed(f"the docstring of {title} has a section that the page cannot show: {kind}")
     require_described(title, item, described)
-    for member in members_of(title, item) if item.is_class else ():
-        if member.name not in fields_of(title, item):
-            yield from blocks(f"{title}.{member.name}", member, level + 1)
+    members = [each for each in (members_of(title, item) if item.is_class else ())
+               if each.name not in fields_of(title, item)]
+    if common := shared_by(members):
+        yield "These arguments mean the same in every method that has them:"
+        yield listed(title, common, first)
+    for member in members:
+        yield from blocks(f"{title}.{member.name}", member, first, level + 1, common)
 
 
 def page() -> str:
@@ -147,10 +200,11 @@ def page() -> str:
     index = [f"| {topic} | {', '.join(link(title_of(path)) for path in paths)} |"
              for topic, paths in SECTIONS.items()]
     parts = [INTRODUCTION, "\n".join(["| Topic | Names |", "|---|---|", *index])]
+    first: dict[Entry, str] = {}
     for topic, paths in SECTIONS.items():
         parts.append(f"## {topic}")
         for path in paths:
-            parts.extend(blocks(title_of(path), resolve(package, path)))
+            parts.extend(blocks(title_of(path), resolve(package, path), first))
     return "\n\n".join(parts) + "\n"
 
 
