@@ -46,9 +46,8 @@ class ConfigurationPageTest {
                     ConfigurationPageTest::section,
                     LinkedHashMap::new,
                     Collectors.mapping(ConfigurationPageTest::row, Collectors.joining())));
-    String header = "| Key | Values | Default | Description |\n|---|---|---|---|\n";
     return sections.entrySet().stream()
-        .map(section -> "\n### %s\n\n%s%s".formatted(section.getKey(), header, section.getValue()))
+        .map(section -> "\n### %s\n\n%s".formatted(section.getKey(), section.getValue()))
         .collect(Collectors.joining("", "", "\n"));
   }
 
@@ -59,8 +58,9 @@ class ConfigurationPageTest {
 
   private static String row(ConfigKey<?> key) {
     assertThat(key.reason()).as("description of %s", key.path()).doesNotContain("%s");
-    return "| `%s` | %s | %s | %s |\n"
-        .formatted(key.path(), values(key), fallback(key), key.reason());
+    // The default of a Boolean key shows its values.
+    String values = values(key).equals("true or false") ? "" : " Values: " + values(key);
+    return "- `%s` (%s): %s%s\n".formatted(key.path(), fallback(key), key.reason(), values);
   }
 
   /** Shortens the wording of error messages to interval notation. */
@@ -70,6 +70,8 @@ class ConfigurationPageTest {
         .allowed()
         .replace(presets, "a [preset](presets.md#presets)")
         .replace("|", " or ")
+        .replace("entries of the form name: value", "a map")
+        .replace(", or several separated by commas", ", or a list of them")
         .replaceAll("a (duration|size) \\(.*?\\) ", "")
         .replaceAll("a number (?=from|above)", "")
         .replaceAll("(a whole number|an integer) from", "integer from")
@@ -85,10 +87,10 @@ class ConfigurationPageTest {
 
   private static String fallback(ConfigKey<?> key) {
     if (key.fallback() instanceof Fallback.SameAs same) {
-      return "`%s`".formatted(same.key().path());
+      return "default `%s`".formatted(same.key().path());
     }
     return key.fallback() instanceof Fallback.Value value
-        ? "`%s`".formatted(value.text())
+        ? "default `%s`".formatted(value.text())
         : "**required**";
   }
 }
