@@ -28,7 +28,7 @@ from anabranch._apps.rehearsal import RehearsedSite, at_each, protection_setting
 from anabranch._apps.yaml_file import read_yaml
 from anabranch._base.documents import Document
 from anabranch._base.shareable import RefusalError, ShareableError
-from anabranch._totals.simulation import run_sites
+from anabranch._totals.simulation import has_openers, run_sites
 from anabranch._totals.subsets import SubsetRule
 from anabranch._transport.console import Console
 from anabranch.errors import AnabranchError, AnabranchWarning
@@ -142,4 +142,5 @@ def _outcome(asked: Analysis, sites: Mapping[str, RehearsedSite], rows: Mapping[
             raise RefusalError(f"{name}: {refusal.cause}", refusal.remedy) from None
 
     prepared = at_each(sites, prepare)
-    return run_sites(list(sites), settings_of_analysis(protection_settings(masked)), take_part, streams=True)
+    settings = settings_of_analysis(protection_settings(masked))
+    return run_sites(list(sites), settings, take_part, streams=not has_openers(settings))
