@@ -43,13 +43,13 @@ public final class KafkaMembers implements Members, AutoCloseable {
     created.add(run);
   }
 
-  /** Answers the open questions. A member reports only once it has a mailbox. */
-  public void answer(List<FeatureQueries.Query> queries) {
+  /** Answers the open questions. A member reports only once its inbox has a record. */
+  public void answer(List<FeatureQueries.Query> queries) throws IOException {
     topics().membership().refresh();
     for (FeatureQueries.Query query : queries) {
-      topics.mailboxes().open(query.sites());
+      topics.mailboxes().follow(query.sites());
       query.sites().forEach(site -> topics.admitToMailbox(site, Role.SITE));
-      topics.mailboxes().open(query.openers());
+      topics.mailboxes().follow(query.openers());
       query.openers().forEach(opener -> topics.admitToMailbox(opener, Role.OPENER));
     }
     topics.mailboxes().poll(Duration.ZERO);
