@@ -36,7 +36,7 @@ public final class SiteList {
   /** A site's state in an unfinished or suspended run. */
   record Part(int id, String state, String detail) {}
 
-  /** Code that a site has yet to approve. */
+  /** A run whose code or question a site has yet to approve. */
   record Request(int run, String app, String code) {}
 
   /** A failure, or an error after which the site has tried again. */
@@ -185,7 +185,7 @@ public final class SiteList {
               release,
               own.stream().map(run -> partOf(name, run)).toList(),
               own.stream()
-                  .filter(run -> run.status().sites().get(name).awaitsCodeApproval())
+                  .filter(run -> run.status().sites().get(name).awaitsApproval())
                   .map(
                       run -> new Request(run.id(), run.definition().app(), run.definition().code()))
                   .toList(),

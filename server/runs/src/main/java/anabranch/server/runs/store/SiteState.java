@@ -80,10 +80,11 @@ public record SiteState(
     return false;
   }
 
-  public boolean awaitsCodeApproval() {
+  /** Whether the site's administrator has yet to approve the run's code or its question. */
+  public boolean awaitsApproval() {
     return code == null
         ? is(Kind.WAITING) && detail.equals("the code awaits approval")
-        : code.equals("code-approval");
+        : code.equals("code-approval") || code.equals("analysis-approval");
   }
 
   /** A failure, or an error after which the site tries again. */

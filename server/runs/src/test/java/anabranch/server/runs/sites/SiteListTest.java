@@ -112,4 +112,17 @@ class SiteListTest {
             null);
     assertThat(rows).allMatch(row -> row.runs().isEmpty() && row.awaitingApproval().isEmpty());
   }
+
+  @Test
+  void analysisAwaitsApprovalButKeysDoNot() throws IOException {
+    Map<String, SiteState> states =
+        Map.of(
+            "a", new SiteState("waiting", "", null, "analysis-approval"),
+            "b", new SiteState("waiting", "", null, "key-confirmation"));
+    Run run = TestRuns.after(Run.read(RUN), new RunEvent.SitesSeen(states, Set.of()));
+
+    assertThat(rowsAfter(0, List.of(run), "a", "b"))
+        .extracting(row -> row.awaitingApproval().size())
+        .containsExactly(1, 0);
+  }
 }
