@@ -16,16 +16,18 @@ import java.util.stream.Stream;
  */
 final class Lifecycle {
   private final RunStatus status;
+  private final boolean trains;
   private final Instant now;
 
-  private Lifecycle(RunStatus status, Instant now) {
+  private Lifecycle(RunStatus status, boolean trains, Instant now) {
     this.status = status;
+    this.trains = trains;
     this.now = now;
   }
 
   /** Returns the same object if nothing changes. */
-  static RunStatus after(RunStatus before, RunEvent event, Instant now) {
-    Lifecycle next = new Lifecycle(before.copy(), now);
+  static RunStatus after(RunStatus before, boolean trains, RunEvent event, Instant now) {
+    Lifecycle next = new Lifecycle(before.copy(), trains, now);
     next.take(event);
     next.derive();
     return next.status.equals(before) ? before : next.status;
@@ -157,7 +159,9 @@ final class Lifecycle {
   private void end(State outcome, Reason reason) {
     status.state = State.ENDING;
     status.outcome = outcome;
-    explain(reason);
+    // The job's reason names a model version, and a stop rule that the submitter has not set.
+    boolean isInternal = !trains && outcome == State.FINISHED;
+    explain(isInternal ? new Reason(Reason.Code.COMPLETED, "its last round is done") : reason);
   }
 
   private void stop(Reason reason) {
@@ -187,7 +191,6 @@ final class Lifecycle {
     if (status.state != State.FINISHED) {
       replaceSites(SiteState.Kind.STOPPED, SiteState.Kind.READY, SiteState.Kind.RUNNING);
     } else if (archive.hasTotals()) {
-      // The job's reason names a stop rule that the submitter has not set.
       explain(new Reason(Reason.Code.COMPLETED, "the totals are complete"));
     }
   }

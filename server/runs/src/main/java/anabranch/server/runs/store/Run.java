@@ -104,7 +104,7 @@ public record Run(Path folder, RunDefinition definition, RunStatus status) {
 
   /** Returns the same object if the event changes nothing. */
   public Run after(RunEvent event, Instant now) {
-    RunStatus next = Lifecycle.after(status, event, now);
+    RunStatus next = Lifecycle.after(status, trains(), event, now);
     return next == status ? this : new Run(folder, definition, next);
   }
 }

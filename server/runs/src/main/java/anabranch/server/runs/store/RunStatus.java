@@ -53,7 +53,7 @@ public final class RunStatus implements Cloneable {
   State outcome;
 
   /** What the run waits for, or why it has ended. */
-  String reason = "the initial model is being published";
+  String reason = "its submission is not complete yet";
 
   @JsonInclude(JsonInclude.Include.NON_NULL)
   @JsonFormat(with = JsonFormat.Feature.READ_UNKNOWN_ENUM_VALUES_AS_NULL)
