@@ -187,7 +187,7 @@ final class ActiveRun {
 
   private void expireSubmission() {
     if (isOld(run.definition().submittedAt())) {
-      String why = "the initial model was never published: submit the run again";
+      String why = "its submission was never completed: submit the run again";
       apply(new RunEvent.Ended(State.FAILED, new Reason(Reason.Code.NEVER_PUBLISHED, why)));
     }
   }
@@ -411,7 +411,13 @@ final class ActiveRun {
     observedAt = now;
     Watch.Head head = view.head();
     Watch.Round open = head == null ? null : head.round();
-    OpenRound round = open == null ? null : OpenRound.of(open.progress(), status().sites());
+    OpenRound round =
+        open == null
+            ? null
+            : OpenRound.of(
+                open.progress(),
+                status().sites(),
+                site -> context.members().site(site).isOverdue());
     apply(new RunEvent.JobSeen(view.flink(), head != null && head.isPaused(), round, view.tally()));
     if (head == null) {
       return;

@@ -36,6 +36,7 @@ public final class Mailboxes implements AutoCloseable {
   static final byte[] KEY = "state".getBytes(StandardCharsets.UTF_8);
 
   static final Duration SILENCE = Outbox.HEARTBEAT.multipliedBy(4);
+  private static final Duration OVERDUE = Outbox.HEARTBEAT.multipliedBy(3).dividedBy(2);
   private static final String MIB = Integer.toString(1 << 20);
 
   private record Received(Outbox report, long at) {}
@@ -187,6 +188,11 @@ public final class Mailboxes implements AutoCloseable {
   boolean isOnline(String member) {
     return received.containsKey(member)
         && System.nanoTime() - received.get(member).at() < SILENCE.toNanos();
+  }
+
+  boolean isOverdue(String member) {
+    return received.containsKey(member)
+        && System.nanoTime() - received.get(member).at() > OVERDUE.toNanos();
   }
 
   /** Writes a member's inbox if it has changed, and returns whether it has. */

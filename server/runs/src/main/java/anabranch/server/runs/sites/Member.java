@@ -12,10 +12,16 @@ import anabranch.server.runs.store.SiteState.Kind;
  *
  * @param isEnrolled in the role in which a run has it
  * @param hasEnrolledKey whether a site's enrolled key has signed the one that it reports
+ * @param isOverdue whether it has missed a heartbeat, which is known before it counts as offline
  */
 @Internal
 public record Member(
-    String name, boolean isEnrolled, boolean hasEnrolledKey, boolean isOnline, Outbox report) {
+    String name,
+    boolean isEnrolled,
+    boolean hasEnrolledKey,
+    boolean isOnline,
+    boolean isOverdue,
+    Outbox report) {
 
   /** Whether it still reports its failure from before the run was resumed. */
   public boolean isOutdatedIn(Run run) {

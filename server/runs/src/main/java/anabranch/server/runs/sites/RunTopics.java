@@ -209,7 +209,12 @@ public final class RunTopics implements AutoCloseable {
 
   private Member member(String name, boolean isEnrolled, boolean hasEnrolledKey) {
     return new Member(
-        name, isEnrolled, hasEnrolledKey, mailboxes.isOnline(name), mailboxes.report(name));
+        name,
+        isEnrolled,
+        hasEnrolledKey,
+        mailboxes.isOnline(name),
+        mailboxes.isOverdue(name),
+        mailboxes.report(name));
   }
 
   void delete(Run run) {

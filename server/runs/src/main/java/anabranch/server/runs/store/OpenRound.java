@@ -7,6 +7,7 @@ import anabranch.protocol.message.RoundProgress;
 import java.util.Map;
 import java.util.Objects;
 import java.util.TreeMap;
+import java.util.function.Predicate;
 import java.util.stream.Stream;
 
 /**
@@ -30,13 +31,15 @@ public record OpenRound(
 
   /**
    * @param sites their states in the run, which know of faults that the job does not see
+   * @param isOverdue whether a site has missed a heartbeat
    */
-  public static OpenRound of(RoundProgress progress, Map<String, SiteState> sites) {
+  public static OpenRound of(
+      RoundProgress progress, Map<String, SiteState> sites, Predicate<String> isOverdue) {
     Deliveries all = progress.deliveries();
     Map<String, String> awaited = new TreeMap<>();
     Stream.concat(all.missing().clientIds().stream(), all.incomplete().clientIds().stream())
         .limit(MAX_NAMES)
-        .forEach(site -> awaited.put(site, why(site, all, sites.get(site))));
+        .forEach(site -> awaited.put(site, why(site, all, sites.get(site), isOverdue.test(site))));
     int waiting = all.missing().count() + all.incomplete().count();
     return new OpenRound(
         progress.round(),
@@ -48,9 +51,13 @@ public record OpenRound(
         awaited);
   }
 
-  private static String why(String site, Deliveries all, SiteState state) {
+  private static String why(String site, Deliveries all, SiteState state, boolean isOverdue) {
     if (state != null && !(state.is(SiteState.Kind.RUNNING) && state.detail().isEmpty())) {
       return state.toString();
+    }
+    // The job reports a site's last sign of work, however old that is.
+    if (isOverdue) {
+      return "its heartbeat is overdue";
     }
     return all.incomplete().clientIds().contains(site)
         ? "uploading, " + all.details().getOrDefault(site, "some parts")

@@ -46,7 +46,7 @@ final class SimulatedMembers implements Members {
 
   @Override
   public Member site(String name) {
-    return new Member(name, true, true, sites.get(name).isOnline(), report(name));
+    return new Member(name, true, true, sites.get(name).isOnline(), false, report(name));
   }
 
   @Override
