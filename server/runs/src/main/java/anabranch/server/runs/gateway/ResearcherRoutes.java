@@ -90,7 +90,7 @@ public final class ResearcherRoutes {
             new Route(GET, "/runs/overview", Right.READ, this::overview),
             new Route(GET, "/runs/index", Right.READ, this::index),
             new Route(GET, "/runs/" + RUN + "/index", Right.READ, c -> new RunFiles(c.run).index()),
-            new Route(GET, "/runs/" + RUN + "/(metrics|result)", Right.READ, this::read),
+            new Route(GET, "/runs/" + RUN + "/(metrics|result|question)", Right.READ, this::read),
             new Route(GET, "/runs/" + RUN + "/summary", Right.READ, this::summary),
             new Route(GET, "/runs/" + RUN + "/file" + range, Right.READ, this::file),
             new Route(

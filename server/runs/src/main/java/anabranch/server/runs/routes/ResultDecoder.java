@@ -84,6 +84,15 @@ public final class ResultDecoder {
     return last == null || last.problem() == null ? Map.of() : Map.of("problem", last.problem());
   }
 
+  /** Begins to decode a result that nobody has asked for yet. A failure is not tried again. */
+  synchronized void prepare(Run run) {
+    if (run.status().state() == RunStatus.State.FINISHED
+        && !run.definition().hasApp()
+        && attempts.putIfAbsent(run.id(), new Attempt(null, 0)) == null) {
+      thread.execute(() -> decode(run));
+    }
+  }
+
   private void decode(Run run) {
     String python = System.getProperty(PYTHON, "python3");
     String problem = "'%s -m anabranch run show %d' has failed".formatted(python, run.id());

@@ -20,6 +20,7 @@ import anabranch.server.runs.store.Labels;
 import anabranch.server.runs.store.Problems;
 import anabranch.server.runs.store.Researcher;
 import anabranch.server.runs.store.Run;
+import anabranch.server.runs.store.RunDefinition;
 import anabranch.server.runs.store.RunStatus;
 import anabranch.server.runs.store.RunStore;
 import anabranch.server.runs.store.Submission;
@@ -52,7 +53,8 @@ public final class RunRoutes implements RunSource {
   public static final String ENDPOINT = "manager.json";
 
   private static final Pattern COMMAND = Pattern.compile("(\\d{1,9})/(enqueue|stop|resume|delete)");
-  private static final Pattern CURVE = Pattern.compile("(\\d{1,9})/(metrics|result|summary)");
+  private static final Pattern CURVE =
+      Pattern.compile("(\\d{1,9})/(metrics|result|summary|question)");
   public static final int MAX_REQUEST_BYTES = 3 * RunAdmission.MAX_ARCHIVE_BYTES;
 
   /** The body of a request to resume a run. */
@@ -76,8 +78,8 @@ public final class RunRoutes implements RunSource {
   public RunRoutes(
       RunQueue queue, RunIntake intake, RunStore store, SiteList sites, AuditLog audit) {
     this.sites = sites;
-    this.summaries = new RunSummaries(store);
     this.decoder = new ResultDecoder(store);
+    this.summaries = new RunSummaries(store, decoder);
     this.queue = queue;
     this.intake = intake;
     this.requests = audit.requests();
@@ -254,7 +256,14 @@ public final class RunRoutes implements RunSource {
       return result;
     }
     if (curve.group(2).equals("summary")) {
-      return RunSummaries.full(run).putPOJO("models", run.models().keySet());
+      return RunSummaries.withResult(run).putPOJO("models", run.models().keySet());
+    }
+    if (curve.group(2).equals("question")) {
+      // The input of other tasks is the result of an earlier run.
+      boolean isQuestion =
+          Set.of(RunDefinition.ANALYSIS, RunDefinition.STATISTICS)
+              .contains(run.definition().task());
+      return isQuestion ? Documents.read(run.input(), JsonNode.class) : Map.of();
     }
     Path file = run.reports();
     String text =

@@ -28,10 +28,12 @@ final class RunSummaries {
   private record Cached(Object stamp, Run run, ObjectNode row) {}
 
   private final RunStore store;
+  private final ResultDecoder decoder;
   private Map<Path, Cached> cache = Map.of();
 
-  RunSummaries(RunStore store) {
+  RunSummaries(RunStore store, ResultDecoder decoder) {
     this.store = store;
+    this.decoder = decoder;
   }
 
   /** A run's status with its definition and settings. */
@@ -59,6 +61,30 @@ final class RunSummaries {
         .put("statistics", fixed.origin() == null ? null : fixed.origin().statistics())
         .put("submittedAt", fixed.submittedAt())
         .putPOJO("settings", settings);
+  }
+
+  /** Adds what a list shows of a decoded result. */
+  static ObjectNode withResult(Run run) {
+    ObjectNode summary = full(run);
+    if (run.trains() || Files.notExists(run.result())) {
+      return summary;
+    }
+    try {
+      JsonNode result = Documents.read(run.result(), JsonNode.class);
+      if (result.path("auc").isNumber()) {
+        summary.set("pooledAuc", result.get("auc"));
+      }
+      if (result.hasNonNull("title")) {
+        summary.set("resultTitle", result.get("title"));
+      }
+      if (result.hasNonNull("error")) {
+        summary.set("resultError", result.get("error"));
+      }
+    } catch (IOException e) {
+      summary.put("resultError", "the run's %s cannot be read".formatted(Run.RESULT));
+      summary.put("resultRemedy", "The operator can delete that file to have it decoded again.");
+    }
+    return summary;
   }
 
   /** Returns the rows by id. A damaged run has none. */
@@ -97,7 +123,7 @@ final class RunSummaries {
     }
     Run run = Run.read(folder);
     ObjectNode row =
-        full(run).remove(List.of("settings", "flink", "downloadedBytes", "provenance"));
+        withResult(run).remove(List.of("settings", "flink", "downloadedBytes", "provenance"));
     // Hundreds of sites in each of a thousand runs would be sent with every poll.
     row.putPOJO(
         "sites",
@@ -105,11 +131,9 @@ final class RunSummaries {
             .filter(
                 site -> !site.getValue().is(Kind.RUNNING, Kind.FINISHED, Kind.STOPPED, Kind.READY))
             .collect(Collectors.toMap(Map.Entry::getKey, Map.Entry::getValue)));
-    if (hasResult && run.definition().task().equals(RunDefinition.EVALUATION)) {
-      JsonNode auc = Documents.read(run.result(), JsonNode.class).path("auc");
-      if (auc.isNumber()) {
-        row.set("pooledAuc", auc);
-      }
+    if (!hasResult && run.definition().task().equals(RunDefinition.ANALYSIS)) {
+      // Only its result tells whether the fit has succeeded.
+      decoder.prepare(run);
     }
     row.putIfAbsent("version", row.nullNode());
     row.putIfAbsent("score", row.nullNode());
