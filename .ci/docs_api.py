@@ -197,9 +197,7 @@ def page() -> str:
                           allow_inspection=False)
     if missing := set(package.exports).difference(*SECTIONS.values()):
         raise Undescribed(f"add {', '.join(sorted(missing))} to SECTIONS in .ci/docs_api.py")
-    index = [f"| {topic} | {', '.join(link(title_of(path)) for path in paths)} |"
-             for topic, paths in SECTIONS.items()]
-    parts = [INTRODUCTION, "\n".join(["| Topic | Names |", "|---|---|", *index])]
+    parts = [INTRODUCTION]
     first: dict[Entry, str] = {}
     for topic, paths in SECTIONS.items():
         parts.append(f"## {topic}")

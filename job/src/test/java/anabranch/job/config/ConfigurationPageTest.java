@@ -10,6 +10,7 @@ import java.nio.file.Path;
 import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
 /**
@@ -58,8 +59,11 @@ class ConfigurationPageTest {
 
   private static String row(ConfigKey<?> key) {
     assertThat(key.reason()).as("description of %s", key.path()).doesNotContain("%s");
-    // The default of a Boolean key shows its values.
-    String values = values(key).equals("true or false") ? "" : " Values: " + values(key);
+    String shown = fallback(key) + key.reason();
+    boolean isEvident =
+        values(key).equals("true or false")
+            || Stream.of(values(key).split(", | or ")).allMatch(v -> shown.contains("`" + v + "`"));
+    String values = isEvident ? "" : " Values: " + values(key);
     return "- `%s` (%s): %s%s\n".formatted(key.path(), fallback(key), key.reason(), values);
   }
 
