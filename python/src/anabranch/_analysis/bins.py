@@ -7,10 +7,11 @@ from collections.abc import Iterable, Iterator
 
 import numpy as np
 
-from anabranch._analysis.definition import DEFAULT_MIN_CELL, Analysis
+from anabranch._analysis.definition import Analysis
 from anabranch._analysis.program import Program, Request, counts
 from anabranch._analysis.rows import Rows
 from anabranch._base.vectors import Array
+from anabranch._totals.small_cells import DEFAULT_MIN_CELL
 
 MISSING = 256  # the bin of a missing value
 KEY_BITS, STEP_BITS = 32, 4

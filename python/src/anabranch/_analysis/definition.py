@@ -16,6 +16,7 @@ from anabranch._tables.column_spec import MAX_BINS, category_names
 from anabranch._tables.keys import MAX_COLUMNS, REQUIRED, Keys, as_float, as_name, as_names, number_in, one_of
 from anabranch._tables.preparation import NONE, SITE, Preparation, require_among
 from anabranch._tables.tables import caseless, normalized
+from anabranch._totals.small_cells import DEFAULT_MIN_CELL
 from anabranch.errors import AnabranchError
 
 GLM, COX, KAPLAN_MEIER, BOOSTING, TABLE_ONE, APP = KINDS = (
@@ -24,7 +25,7 @@ SHARED_COX, EVALUATION = "cox-shared", "evaluation"
 PERMISSIONS = GLM, COX, SHARED_COX, KAPLAN_MEIER, BOOSTING, TABLE_ONE, EVALUATION  # that a site opts in to
 FAMILIES = "binomial", "poisson", "gaussian", "gamma"
 BINARY, MULTICLASS, REGRESSION = OBJECTIVES = "binary:logistic", "multi:softprob", "reg:squarederror"
-DEFAULT_MIN_CELL, DEFAULT_DEPTH, DEFAULT_BINS = 5, 4, 64
+DEFAULT_DEPTH, DEFAULT_BINS = 4, 64
 MAX_TIMES, MAX_CLASSES = 20_000, 100
 ALIASES = {"features": "terms", "n_estimators": "num_boost_round", "learning_rate": "eta",
            "reg_lambda": "lambda", "reg_alpha": "alpha", "min_split_loss": "gamma"}

@@ -8,10 +8,9 @@ from collections.abc import Iterable, Sequence
 
 import numpy as np
 
-from anabranch._analysis.definition import DEFAULT_MIN_CELL
 from anabranch._base.shareable import RefusalError
 from anabranch._base.vectors import Array
-from anabranch._totals.small_cells import is_small
+from anabranch._totals.small_cells import DEFAULT_MIN_CELL, is_small
 
 ROWS_PER_COEFFICIENT = 3
 MAX_NAMES = 8  # in a refusal

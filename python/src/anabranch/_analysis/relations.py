@@ -13,11 +13,11 @@ from typing import NamedTuple
 import numpy as np
 
 from anabranch._analysis import residues
-from anabranch._analysis.definition import DEFAULT_MIN_CELL
 from anabranch._analysis.isolation import Column, chunks, isolated
 from anabranch._analysis.program import Program, Request, counts
 from anabranch._analysis.residues import PRIME
 from anabranch._base.vectors import Array
+from anabranch._totals.small_cells import DEFAULT_MIN_CELL
 
 MOST_STEPS, MOST_FREQUENT = 12, 40
 # Is given the sizes of some groups, and a function that names the columns which set one of them apart.

@@ -12,9 +12,10 @@ from anabranch._analysis.prediction import FittedModel
 from anabranch._data.metrics import auc, explained
 from anabranch._loop.score import Score
 from anabranch._tables.tables import TableError
-from anabranch._totals.evaluation import DEFAULT_MIN_CELL, OutcomeSender
+from anabranch._totals.evaluation import OutcomeSender
 from anabranch._totals.exchange import client_for, of_totals
 from anabranch._totals.outcomes import LIMIT_METRICS, Outcomes
+from anabranch._totals.small_cells import DEFAULT_MIN_CELL
 from anabranch._transport.console import Console
 from anabranch.invitation import Invitation
 from anabranch.privacy.floor import PrivacyFloor

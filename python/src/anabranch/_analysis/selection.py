@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import numpy as np
 
-from anabranch._analysis.definition import DEFAULT_MIN_CELL, Analysis
+from anabranch._analysis.definition import Analysis
 from anabranch._analysis.limits import Limits
 from anabranch._analysis.program import Program, Request, counts
 from anabranch._analysis.rows import Rows
@@ -13,7 +13,7 @@ from anabranch._base.documents import Document
 from anabranch._base.shareable import RefusalError
 from anabranch._tables.derivations import LOG, RATIO
 from anabranch._totals import flow
-from anabranch._totals.small_cells import is_small
+from anabranch._totals.small_cells import DEFAULT_MIN_CELL, is_small
 
 DOMINANCE = 10  # times the norm of all but the few largest values
 

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from anabranch._analysis.definition import DEFAULT_MIN_CELL, Analysis
+from anabranch._analysis.definition import Analysis
 from anabranch._analysis.design import CHUNK_VALUES, ROW_BITS
 from anabranch._analysis.limits import Limits
 from anabranch._analysis.program import FitError, Program, Request, counts
@@ -17,10 +17,16 @@ from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
 from anabranch._totals.layout_sums import SITE_BITS
 from anabranch._totals.quantiles import CUTS, FIRST_CUTS, QuantileSearch
-from anabranch._totals.small_cells import GroupedRanks, is_small, rounded_ranks, without_small_categories
+from anabranch._totals.small_cells import (
+    DEFAULT_MIN_CELL,
+    GroupedRanks,
+    is_small,
+    rounded_ranks,
+    without_small_categories,
+)
 from anabranch._totals.statistics import FEWEST_VALUES, left_out, needs_rounding, shows_few
 from anabranch._totals.statistics_rounds import VALUE_BITS
-from anabranch._totals.table_scan import UNIT_BITS, Moments
+from anabranch._totals.table_scan import Moments, mean_and_variance
 from anabranch.errors import AnabranchError
 from anabranch.privacy.exact_sums import Part
 
@@ -110,9 +116,11 @@ def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]
                          for name, total in zip(tables, counted, strict=True)}
     for name, *totals, found, sites in zip(cells, *(each.reshape(shape).tolist() for each in (
             numbers, sums, squares)), quartiles, grouped, strict=True):
-        moments = [*zip(*totals, strict=True), tuple(map(sum, totals))]
-        columns[name] = {"moments": [_moments(*each) for each in moments], "quartiles": found,
-                         "grouped": sites}
+        moments = [(own[0], *mean_and_variance(*own))
+                   for own in [*zip(*totals, strict=True), tuple(map(sum, totals))]]
+        columns[name] = {"moments": [[count, mean, variance and math.sqrt(variance)]
+                                     for count, mean, variance in moments],
+                         "quartiles": found, "grouped": sites}
     for name, sites, own in zip(names, flags[1:].tolist(), present, strict=True):
         columns[name] |= {"reduced": sites, "present": own}
     return {"nobs": sum(sizes), "dropped": dropped, "sizes": sizes, "left_out": int(flags[0]),
@@ -159,12 +167,6 @@ def _shown(values: Array, is_categorical: bool, cell: int) -> int:
         return len(_Cell(values, max(cell, FEWEST_VALUES), cell).values)
     own = np.bincount(values[~np.isnan(values)].astype(np.intp), minlength=1)
     return int(without_small_categories(own, len(values), cell).sum())
-
-
-def _moments(count: int, total: int, squares: int) -> list[float | None]:
-    spread = max(0, count * squares - total**2)
-    return [count, total / (count << UNIT_BITS) if count else None,
-            math.sqrt(spread / (count * (count - 1) << 2 * UNIT_BITS)) if count > 1 else None]
 
 
 def _quartiles(cells: Sequence[Sequence[_Cell]], numbers: Sequence[Sequence[int]]

@@ -9,13 +9,14 @@ from collections.abc import Iterator, Sequence
 
 import numpy as np
 
-from anabranch._analysis.definition import DEFAULT_MIN_CELL, Analysis
+from anabranch._analysis.definition import Analysis
 from anabranch._analysis.distributions import chi2_tail, f_tail
 from anabranch._analysis.forest_plot import p_text
 from anabranch._analysis.limits import listed
 from anabranch._analysis.table_one import groups_of
 from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
+from anabranch._totals.small_cells import DEFAULT_MIN_CELL
 
 ALL = "all"
 FEWEST_EXPECTED = 5

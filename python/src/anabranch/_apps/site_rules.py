@@ -14,8 +14,8 @@ from anabranch._apps.site_config import SiteConfig
 from anabranch._base.documents import Document
 from anabranch._base.shareable import RefusalError
 from anabranch._tables.preparation import NONE, SITE, Preparation
-from anabranch._totals.evaluation import DEFAULT_MIN_CELL
 from anabranch._totals.prepared_query import preparation_of, read_query
+from anabranch._totals.small_cells import DEFAULT_MIN_CELL
 from anabranch.errors import AnabranchError
 from anabranch.privacy._schemes import SCHEMES
 

@@ -17,6 +17,7 @@ from anabranch._analysis.prediction import FittedModel
 from anabranch._apps.permissions import STATISTICS
 from anabranch._apps.site_rules import ANALYSIS
 from anabranch._base.documents import Document
+from anabranch._tables.derivations import number_text
 from anabranch._tables.preparation import Preparation
 from anabranch._totals.prepared_query import preparation_of, read_query
 from anabranch._totals.query import Query
@@ -103,7 +104,7 @@ def _statistics(query: Query) -> Iterator[str]:
     for column in fields.pop("columns"):
         name, categories, low, high, bins = map(column.pop, ("name", "categories", "low", "high", "bins"))
         names.append(_name(name) + (f" ({listed(categories)})" if categories else ""))
-        span = "a range that follows from the data" if low is None else f"{_number(low)} to {_number(high)}"
+        span = "a range that follows from the data" if low is None else f"{number_text(low)} to {number_text(high)}"
         details.append(f"{_name(name)}: " + "; ".join([
             "the number of rows in each category, and of missing values" if categories else
             f"counts, mean, standard deviation, quantiles, and a histogram of {bins} bins over {span}",
@@ -126,11 +127,7 @@ def _times(times: list[float]) -> str:
     count = next((index for index in range(2, len(exact))
                   if exact[index] - exact[index - 1] != exact[1] - exact[0]), len(exact))
     if count < 4:
-        return ", ".join(map(_number, times))
-    step = _number(float(exact[1] - exact[0]))
-    return ", ".join([f"{_number(times[0])} to {_number(times[count - 1])} in steps of {step}",
-                      *map(_number, times[count:])])
-
-
-def _number(value: float) -> str:
-    return str(value).removesuffix(".0")
+        return ", ".join(map(number_text, times))
+    step = number_text(float(exact[1] - exact[0]))
+    return ", ".join([f"{number_text(times[0])} to {number_text(times[count - 1])} in steps of {step}",
+                      *map(number_text, times[count:])])

@@ -25,6 +25,7 @@ from anabranch._site.training import Training
 from anabranch._totals.digits import ABSTAINS, CONTRIBUTORS, FEWEST_MASKED, Totals
 from anabranch._totals.exchange import TotalsTrainer, of_totals, without_totals
 from anabranch._totals.outcomes import LAYOUT, LIMIT_METRICS, MISCOUNTED, WITHHELD, Outcomes
+from anabranch._totals.small_cells import DEFAULT_MIN_CELL
 from anabranch._totals.sums_client import SumsClient
 from anabranch._transport.topics import Topics
 from anabranch._wire.records import Fields
@@ -35,7 +36,6 @@ from anabranch.privacy._disclosure import HELD_OUT_ROWS
 from anabranch.privacy.floor import PrivacyFloor
 
 PERMISSION = "scoreHistogram"  # among a site's permitted metrics
-DEFAULT_MIN_CELL = 5
 
 
 def evaluate(invitation: Invitation, model: Any, folder: pathlib.Path, floor: PrivacyFloor,

@@ -9,6 +9,8 @@ import numpy as np
 
 from anabranch._base.vectors import Array
 
+DEFAULT_MIN_CELL = 5
+
 
 def is_small(counts: Array | int, least: int) -> Array:
     return np.asarray((counts > 0) & (counts < least))

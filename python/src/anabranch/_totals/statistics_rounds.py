@@ -19,7 +19,7 @@ from anabranch._totals.digits import COUNT_BITS, FLAG, Field, Layout, Totals
 from anabranch._totals.prepared_query import preparation_of
 from anabranch._totals.quantiles import CUTS, FIRST_CUTS, QuantileSearch
 from anabranch._totals.query import Column, Query
-from anabranch._totals.table_scan import UNIT_BITS
+from anabranch._totals.table_scan import UNIT_BITS, mean_and_variance
 
 VALUE_BITS = UNIT_BITS + 100  # 2^100 exceeds MAX_MAGNITUDE
 DEVIATIONS = 4  # that automatic bins cover on each side of the mean, at least
@@ -98,11 +98,9 @@ class Progress:
 
 
 def moments(totals: Totals, name: str) -> tuple[int, float | None, float | None]:
-    """The count, the mean and the sample variance. The subtraction is exact, whatever the mean."""
+    """The count, the mean and the sample variance."""
     (count,), (total,), (squares,) = (totals[f"{name}: {part}"] for part in ("count", "sum", "squares"))
-    spread = max(0, count * squares - total**2)
-    return (count, total / (count << UNIT_BITS) if count > 0 else None,
-            spread / (count * (count - 1) << 2 * UNIT_BITS) if count > 1 else None)
+    return count, *mean_and_variance(count, total, squares)
 
 
 def edges_of(column: Column, first: Totals) -> Array:

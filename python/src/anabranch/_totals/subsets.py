@@ -23,11 +23,10 @@ from anabranch._tables.derivations import PRESENCE, Source
 from anabranch._tables.preparation import NONE, Preparation
 from anabranch._tables.prepared_table import read_sources
 from anabranch._tables.tables import TableError
-from anabranch._totals.small_cells import is_small
+from anabranch._totals.small_cells import DEFAULT_MIN_CELL, is_small
 from anabranch.errors import AnabranchError
 
 FILE = "subsets.json"
-DEFAULT_LIMIT = 5
 AT_ONCE = 10  # earlier subsets in one pass over the table
 _OTHER_CRITERIA = "change the criteria, or run without this site"
 
@@ -44,7 +43,7 @@ class SubsetRule:
                  dataset: str = "", memory: pathlib.Path | None = None) -> None:
         self._source, self._memory = source, memory
         self._subset, self._required = preparation.for_columns(()), preparation.sources(required)
-        self.least = limit or DEFAULT_LIMIT
+        self.least = limit or DEFAULT_MIN_CELL
         self._checked: list[Document] = []
         self._is_remembered = not memory
         self._table = {"dataset": dataset, "path": os.path.realpath(source)} if memory else {}

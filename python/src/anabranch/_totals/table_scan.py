@@ -103,3 +103,10 @@ def scan(source: Any, counters: Mapping[str, Ranks | CategoryCounts]) -> int:
         for counter, values in zip(counters.values(), chunk, strict=True):
             counter.add(values)
     return rows
+
+
+def mean_and_variance(count: int, total: int, squares: int) -> tuple[float | None, float | None]:
+    """From the sums of `Moments`. The subtraction is exact, whatever the mean."""
+    spread = max(0, count * squares - total**2)
+    return (total / (count << UNIT_BITS) if count > 0 else None,
+            spread / (count * (count - 1) << 2 * UNIT_BITS) if count > 1 else None)

@@ -4,11 +4,11 @@
 from __future__ import annotations
 
 import functools
-import math
 from typing import NamedTuple
 
 import numpy as np
 
+from anabranch._base.primes import prime
 from anabranch.codec._directions import Integers
 
 FINE_LEVELS = 31  # the largest multiple of the step that a site sends for a small tensor
@@ -33,13 +33,8 @@ def lanes_of(sites: int, projection_bits: int) -> Lanes:
     return min((each for each in widths if each.fine), key=lambda each: each.bits / each.coarse)
 
 
-@functools.cache
-def _prime(bits: int) -> int:
-    return next(n for n in range(2**bits - 1, 1, -2) if all(n % d for d in range(3, math.isqrt(n) + 1, 2)))
-
-
 def _digits(bits: int, limit: int) -> int:
-    return sum((2 * limit + 1)**digits <= _prime(bits) for digits in range(1, bits))
+    return sum((2 * limit + 1)**digits <= prime(bits) for digits in range(1, bits))
 
 
 def words_for(values: int, digits: int) -> int:

@@ -2,7 +2,6 @@
 """Masks that any t of c openers can take off a sum, and off nothing less."""
 from __future__ import annotations
 
-import functools
 import hashlib
 import hmac
 import math
@@ -10,19 +9,13 @@ from typing import Iterable, Mapping
 
 import numpy as np
 
+from anabranch._base.primes import prime as prime
 from anabranch.privacy.envelope import ExchangeKey
 from anabranch.privacy.hidden import RUN, Numbers
 from anabranch.privacy.keys import KeyStream, derive
 from anabranch._wire.records import Fields, Records
 
 HEADROOM = 8  # honest sums fill a quarter of the range
-
-
-@functools.cache
-def prime(bits: int, word: int = 0) -> int:
-    """The modulus: the greatest prime below 2^bits. Each further word of a wide number has the next lower."""
-    above = prime(bits, word - 1) if word > 1 else 2**bits
-    return next(n for n in range(above - 1, 1, -1) if all(n % d for d in range(2, math.isqrt(n) + 1)))
 
 
 def bound(bits: int, contributors: int) -> int:
