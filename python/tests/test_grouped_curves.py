@@ -214,3 +214,13 @@ def test_the_note_on_a_shared_baseline_names_the_sites_that_grouped():
     outcome, _ = sums_of(sites := trials(9, (200, 300)), given, {"site-0": Limits(5), "site-1": Limits()})
     notes = report(defined(given), outcome | {"grouped": ["site-0"]}, list(sites))["notes"]
     assert notes[0].startswith("site-0 grouped adjacent times")
+
+
+def test_a_curve_repeats_no_row_and_warns_if_its_events_may_be_rounded_to_none():
+    found = fitted(trials(3, (20, 40, 60, 80), lifetime=3000), BY_ARM, Limits(5))
+    flat = curve_of(found, "a")
+    assert not flat["events"].any() and any("'a' has no events in the result, but can have up to 8" in note
+                                            for note in found.notes)
+    between = flat[:-1].query("censored == 0").drop(columns="group")
+    assert len(between) > 1 and not between.duplicated().any() and flat.index[-1] == 400
+    assert not any("'b' has no events" in note for note in found.notes)

@@ -46,8 +46,9 @@ class Bounds:
             "until": float(grid[last]), "earliest median": _median(early, lowest),
             "latest median": _median(grid, highest),
             "events": [int(each[1, index, -1]) for each in (self._fewest, self._most)]}
-        return [row | {"exact_min": low, "exact_max": high}
-                for row, low, high in zip(curve, lows.tolist(), highs.tolist(), strict=True)]
+        return _without_repetitions([
+            row | {"exact_min": low, "exact_max": high}
+            for row, low, high in zip(curve, lows.tolist(), highs.tolist(), strict=True)])
 
     def facts(self) -> list[list[str]]:
         found = []
@@ -74,12 +75,22 @@ class Bounds:
         if absent := sum(limits["absent"]):
             found.append("a site leaves out a group in which it has fewer rows than its privacy.min_cell, so "
                          f"up to {absent:,} rows may be missing: merge groups to include them")
+        for group, events in zip(self._fit["groups"], self._fit["events"], strict=True):
+            if not any(events) and (most := self.by_group.get(group, {}).get("events", [0, 0])[1]):
+                found.append(f"{group!r} has no events in the result, but can have up to {most:,}, because "
+                             "sites round a few events to none: do not report its curve or interval")
         margins = (self._most - self._fewest)[1].max(axis=1) / 2
         is_small = np.sum(self._fit["events"], axis=1) < EVENTS_PER_MARGIN * margins
         if small := [repr(group) for group, own in zip(self._fit["groups"], is_small, strict=True) if own]:
             found.append(f"the grouping is coarse for the few events of {', '.join(small)}. {inference} can "
                          "therefore overstate the evidence: compare groups with a Cox regression")
         return found
+
+
+def _without_repetitions(curve: list[Document]) -> list[Document]:
+    """Leaves out the rows between the counts that differ from the row before only in their time."""
+    return [row for before, row in zip([{}, *curve], curve, strict=False)
+            if row["events"] or row["censored"] or row is curve[-1] or row != before | {"time": row["time"]}]
 
 
 def _rounded_up(error: float) -> float:
