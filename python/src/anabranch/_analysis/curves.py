@@ -9,7 +9,7 @@ import numpy as np
 
 from anabranch._analysis import curve_bounds
 from anabranch._analysis.definition import Analysis
-from anabranch._analysis.distributions import chi2_tail, critical_value
+from anabranch._analysis.distributions import LEAST_P, chi2_tail, critical_value
 from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
 
@@ -37,7 +37,8 @@ def report(analysis: Analysis, fit: Document, grouped_sites: Sequence[str] = ())
                             for key in ("time", "survival", "low", "high")}})
     test, facts = _log_rank(at_risk, events), []
     if test:
-        facts.append(["log-rank test", "chi2 {statistic:.4g} with {df} df, p = {pvalue:.4g}".format(**test)])
+        pvalue = f"= {test['pvalue']:.4g}" if test["pvalue"] else f"< {LEAST_P:g}"
+        facts.append(["log-rank test", f"chi2 {test['statistic']:.4g} with {test['df']} df, p {pvalue}"])
     notes = []
     if fit.get("rounded", True):  # version 1 does not tell whether any time was off the grid
         steps = dict(zip(analysis["times"], np.diff(analysis["times"], prepend=0).tolist(), strict=True))

@@ -11,6 +11,7 @@ import numpy as np
 from anabranch.errors import AnabranchError
 
 MAX_TERMS = 10_000
+LEAST_P = 1e-300  # a p-value that has underflowed is below this
 
 
 def two_sided(statistic: float, df: int | None = None) -> float:

@@ -8,20 +8,16 @@ from typing import Any
 import numpy as np
 
 from anabranch._analysis.definition import COX, Analysis
-from anabranch._analysis.design import with_terms
 from anabranch._analysis.distributions import chi2_tail
 from anabranch._analysis.reports import analysis_of
-from anabranch._analysis.site_effects import wald
+from anabranch._analysis.site_effects import wald_by_term
 from anabranch._base.documents import Document
 from anabranch._tables.derivations import SPLINE
 from anabranch.errors import AnabranchError
 
 
 def of_terms(document: Document) -> list[Document]:
-    fit, terms = document["fit"], [term for term, _ in with_terms(analysis_of(document))]
-    rows = np.eye(len(fit["names"]))[len(fit["names"]) - len(terms):]
-    return [{"term": ":".join(term), **wald(rows[[each == term for each in terms]], fit, document.get("df"))}
-            for term in dict.fromkeys(terms)]
+    return wald_by_term(analysis_of(document), document["fit"], document.get("df"))
 
 
 def likelihood_ratio(full: Document, restricted: Document) -> tuple[float, float, int]:

@@ -13,8 +13,9 @@ from anabranch._analysis import curves, roll_call, site_effects, table_one_repor
 from anabranch._analysis.bins import feature_names
 from anabranch._analysis.boosting import METRICS
 from anabranch._analysis.definition import APP, BOOSTING, COX, GLM, KAPLAN_MEIER, TABLE_ONE, Analysis
-from anabranch._analysis.distributions import chi2_tail, critical_value, two_sided
+from anabranch._analysis.distributions import LEAST_P, chi2_tail, critical_value, two_sided
 from anabranch._base.documents import Document
+from anabranch._base.tabulation import Lines, lines_of
 from anabranch._tables.preparation import SITE
 from anabranch._totals import flow
 from anabranch.errors import AnabranchError
@@ -23,6 +24,7 @@ RATIOS = {"binomial": "odds ratio", "poisson": "rate ratio", "gamma": "ratio of 
 # The further tables that a result can have, by their keys.
 SECTIONS = {"site_effects": "Effects by site", "heterogeneity": "Tests of heterogeneity between the sites",
             "proportional_hazards": "Tests of proportional hazards", "flow": "Flow of rows"}
+P_VALUES = "P>|z|", "P>|t|", "pvalue"
 LARGE_SHIFT = 0.25  # in standard errors; the true shift can be twice its estimate
 
 
@@ -57,6 +59,7 @@ def report(analysis: Analysis, outcome: Document, sites: Sequence[str]) -> Docum
            else _REPORTS[analysis.kind](analysis, fit))
     if analysis.kind in (GLM, COX):
         own |= _by_site(analysis, fit, own, len(known["sites"]))
+        own["term_tests"] = site_effects.wald_by_term(analysis, fit, own["df"])
     return known | {"fit": fit} | own | {"notes": known["notes"] + own.get("notes", [])}
 
 
@@ -74,6 +77,11 @@ def _by_site(analysis: Analysis, fit: Document, own: Document, sites: int) -> Do
         remedy = "use baseline: stratified" if analysis.kind == COX else f'add "{SITE}" to the terms'
         found["facts"] = [*own["facts"], ["adjusted for the site", f"no: {remedy}"]]
     return found
+
+
+def printed_lines(rows: Sequence[Document]) -> Lines:
+    """A p-value is 0 only because it has underflowed."""
+    return lines_of([row | {key: f"<{LEAST_P:g}" for key in P_VALUES if row.get(key) == 0} for row in rows])
 
 
 def analysis_of(document: Document) -> Analysis:

@@ -17,7 +17,13 @@ from anabranch._analysis.curves import median
 from anabranch._analysis.definition import APP, BOOSTING, KAPLAN_MEIER, MULTICLASS, TABLE_ONE, Analysis
 from anabranch._analysis.distributions import critical_value
 from anabranch._analysis.prediction import FittedModel
-from anabranch._analysis.reports import SECTIONS, analysis_of, require_result, with_current_notes
+from anabranch._analysis.reports import (
+    SECTIONS,
+    analysis_of,
+    printed_lines,
+    require_result,
+    with_current_notes,
+)
 from anabranch._base.documents import Document
 from anabranch._base.optional import optional
 from anabranch._base.printable import printable
@@ -77,9 +83,9 @@ class AnalysisResult:
         document = self._document
         return _Text("\n".join([
             printable(document["title"]), *aligned([["sites", ", ".join(self.sites)], *document["facts"]]),
-            "", *aligned(lines_of(document.get("overview") or document["table"])),
+            "", *aligned(printed_lines(document.get("overview") or document["table"])),
             *(line for name, title in SECTIONS.items() if name in document
-              for line in ("", title, *aligned(lines_of(document[name])))),
+              for line in ("", title, *aligned(printed_lines(document[name])))),
             *(f"\nWarning: {printable(note)}" for note in self.notes)]))
 
     def __repr__(self) -> str:

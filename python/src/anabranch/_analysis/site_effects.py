@@ -8,7 +8,7 @@ from collections.abc import Iterator
 import numpy as np
 
 from anabranch._analysis.definition import Analysis
-from anabranch._analysis.design import regressors
+from anabranch._analysis.design import regressors, with_terms
 from anabranch._analysis.distributions import chi2_tail, f_tail
 from anabranch._analysis.rows import Rows
 from anabranch._base.documents import Document
@@ -26,6 +26,13 @@ def wald(contrasts: Array, fit: Document, df: int | None) -> Document:
     statistic = float(values / scales @ np.linalg.solve(correlation, values / scales)) / (size if df else 1)
     return {"statistic": statistic, "df": size,
             "pvalue": f_tail(statistic, size, df) if df else chi2_tail(statistic, size)}
+
+
+def wald_by_term(analysis: Analysis, fit: Document, df: int | None) -> list[Document]:
+    terms = [term for term, _ in with_terms(analysis)]
+    rows = np.eye(len(fit["names"]))[len(fit["names"]) - len(terms):]
+    return [{"term": ":".join(term), **wald(rows[[each == term for each in terms]], fit, df)}
+            for term in dict.fromkeys(terms)]
 
 
 def of(analysis: Analysis, fit: Document, df: int | None) -> tuple[Document, list[Document]]:
