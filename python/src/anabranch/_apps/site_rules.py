@@ -39,6 +39,10 @@ class Use:
     analysis: Analysis | None = None
     preparation: Preparation = NONE
 
+    @property
+    def shows_site_totals(self) -> bool:
+        return bool(self.analysis and self.analysis.is_by_site and self.kind != EVALUATION)
+
     @staticmethod
     def of(task: str, given: Document | None, has_app: bool) -> Use:
         """Raises AnabranchError if the run's input cannot be read."""
@@ -207,7 +211,9 @@ def _not_opted_in(config: SiteConfig, use: Use) -> RefusalError | None:
     key, listed = _opt_in(config, use.kind, use.dataset)
     if listed is None or not (others := lacking(use.columns, listed)):
         return None
-    return RefusalError(f"{key} in site.yaml lacks {_listed(others)}", _ask_for(others))
+    remedy = (_ask_for(others) if listed
+              else f"ask the site to permit {use.kind} on {_named(others)}, or leave this site out")
+    return RefusalError(f"{key} in site.yaml lacks {_listed(others)}", remedy)
 
 
 def _not_prepared(config: SiteConfig, use: Use) -> RefusalError | None:
@@ -216,8 +222,9 @@ def _not_prepared(config: SiteConfig, use: Use) -> RefusalError | None:
     for section, names in ("derive", preparation.derived), ("where", preparation.selecting):
         if others := lacking(preparation.sources(names), config.prepared[section].get(str(use.dataset), ())):
             return RefusalError(f"{section}.{use.dataset} in site.yaml lacks {_listed(others)}",
-                                _ask_for(others))
-    if use.analysis and use.analysis.is_by_site and use.kind != EVALUATION and not config.allows_site_totals:
+                                f"ask the site to permit {_named(others)} under {section}, or change "
+                                f"{section}")
+    if use.shows_site_totals and not config.allows_site_totals:
         return RefusalError(f"{SITE} shows the site's own totals, which it has not permitted "
                             "(privacy.allow_site_totals)", f"ask the site to permit that, or remove {SITE}")
     return None
@@ -243,7 +250,10 @@ def _listed(names: Sequence[str]) -> str:
     return text if len(text) <= MAX_LISTED else f"{text[:MAX_LISTED]}... ({len(names)} in all)"
 
 
-def _ask_for(columns: Sequence[str]) -> str:
+def _named(columns: Sequence[str]) -> str:
     names = " and ".join(columns) if len(columns) == 2 else ", ".join(columns)
-    return (f"ask the site to permit {names if len(names) <= MAX_LISTED else 'these columns'}, or leave "
-            f"{'them' if columns[1:] else 'it'} out")
+    return names if len(names) <= MAX_LISTED else "these columns"
+
+
+def _ask_for(columns: Sequence[str]) -> str:
+    return f"ask the site to permit {_named(columns)}, or leave {'them' if columns[1:] else 'it'} out"
