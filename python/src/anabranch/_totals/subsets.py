@@ -3,11 +3,12 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import operator
 import os
 import pathlib
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 import numpy as np
@@ -16,7 +17,7 @@ from anabranch._base import documents
 from anabranch._base.documents import Document
 from anabranch._base.file_lock import holding
 from anabranch._base.presence import exists
-from anabranch._base.shareable import RefusalError
+from anabranch._base.shareable import RefusalError, ShareableError
 from anabranch._base.vectors import Array
 from anabranch._tables.columns import open_table
 from anabranch._tables.derivations import PRESENCE, Source
@@ -29,6 +30,16 @@ from anabranch.errors import AnabranchError
 FILE = "subsets.json"
 AT_ONCE = 10  # earlier subsets in one pass over the table
 _OTHER_CRITERIA = "change the criteria, or run without this site"
+
+
+@contextlib.contextmanager
+def _recording(file: pathlib.Path) -> Iterator[None]:
+    """The cause makes the site try again, as after any disk error."""
+    try:
+        yield
+    except (OSError, AnabranchError) as problem:
+        raise ShareableError(f"the site cannot record the subset in {FILE}, so it does not answer yet",
+                             f"make room in {file.parent}, or give this user access") from problem
 
 
 class SubsetRule:
@@ -70,7 +81,9 @@ class SubsetRule:
         """Call this before anything about the subset is sent. Another run may have answered since `check`."""
         if self._is_remembered or not self._memory:
             return
-        with holding(self._memory.with_suffix(".lock")):
+        with contextlib.ExitStack() as lock:
+            with _recording(self._memory):
+                lock.enter_context(holding(self._memory.with_suffix(".lock")))
             stored = self._stored()
             if stored["subsets"] != self._checked:
                 self._check(stored)
@@ -78,7 +91,8 @@ class SubsetRule:
                    "used": [self._used] * bool(self._required)}
             if news := {key: stored[key] + each for key, each in own.items()
                         if each and each[0] not in stored[key]}:
-                documents.write(self._memory, stored | news)
+                with _recording(self._memory):
+                    documents.write(self._memory, stored | news)
         self._is_remembered = True
 
     def _stored(self) -> Document:
