@@ -83,8 +83,8 @@ class SiteStatistics:
 
     @property
     def shared_rows(self) -> int | None:
-        """None if the site's limits keep the number of its rows out of its totals."""
-        return self._rows if self._rows >= self._least else None
+        """None if the site's limits keep that number out of its totals, or if it is the size of a subset."""
+        return self._rows if self._rows >= self._least and not self._flow else None
 
     def _cuts(self, column: Column, earlier: list[Totals]) -> Array:
         asked = Progress(column, earlier, self._query.layout).asked
