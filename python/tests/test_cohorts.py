@@ -2,20 +2,23 @@
 """`derive` and `where`, compared with pandas and statsmodels on the pooled rows."""
 
 import dataclasses
+import pathlib
 import warnings
 
 import numpy as np
 import pytest
-from analysis_sites import CATEGORIES, fitted, pd, tables
+from analysis_sites import CATEGORIES, added, fitted, pd, tables
 
-from anabranch import AnabranchError, AnabranchWarning
-from anabranch._analysis import kinds, versions
+from anabranch import AnabranchError, AnabranchWarning, PrivacyFloor
+from anabranch._analysis import kinds, scoring, versions
 from anabranch._analysis.definition import Analysis
 from anabranch._analysis.limits import NO_LIMITS, Limits
 from anabranch._analysis.prediction import FittedModel
+from anabranch._analysis.program import Request
 from anabranch._analysis.site import AnalysisSite
 from anabranch._apps.analyses import read_analysis
 from anabranch._tables.table_format import declared
+from anabranch._totals import layout_sums
 from anabranch._totals.prepared_query import query_of, read_query
 from anabranch._totals.query import Query
 from anabranch._totals.statistics import SiteStatistics, layout_of
@@ -231,6 +234,49 @@ def test_statistics_describe_the_subset():
     assert [each["remaining"] for each in result["flow"]][::2] == [sum(SIZES.values()), len(rows)]
     with pytest.raises(AnabranchError, match="newer release"):  # as release 0.4 reads it
         Query.read(dataclasses.asdict(query))
+
+
+def evaluated(sites, floors):
+    """Returns the flow of an evaluation with its notes, and what each site has sent for it."""
+    given = Analysis.of({"kind": "glm", "family": "binomial", "outcome": "died", "terms": ["sex"],
+                         "categories": {"sex": CATEGORIES["sex"]}, "where": WHERE})
+    model, totals = FittedModel.of(given, {"params": [0.1, 0.2]}), []
+    scorers = [scoring.ModelScorer(name, pathlib.Path(), model, model.rows(rows),
+                                   floors.get(name, PrivacyFloor()), None, False, True)
+               for name, rows in sites.items()]
+    layout, sums = scoring.layout_of(model), []
+    for step in range(2):
+        own = [each.totals(totals) for each in scorers]
+        sums.append(added([Request("", layout_sums.encode(each._layout, step, values, place, len(own)))
+                           for place, (each, values) in enumerate(zip(scorers, own, strict=True))]))
+        totals = layout_sums.decode(layout, sums)
+    return *scoring.flow_report(model, totals[-1]), [each["flow"] for each in own]
+
+
+def test_an_evaluation_counts_the_excluded_rows_of_the_sites_that_send_totals():
+    sites = tables(9, {"silent": 400, "a": 900, "b": 1500})
+    flow, notes, sent = evaluated(sites, {"silent": PrivacyFloor(metrics=["heldOutAuc"])})
+    rows = pooled({name: sites[name] for name in "ab"})
+    adults = rows[(rows.age >= 48) & (rows.age < 95)]
+    selected = adults[adults.ward != "medical"]
+    assert [each["remaining"] for each in flow] == [len(rows), len(adults), len(selected),
+                                                    selected.sex.count()]
+    assert not notes and not any(sent[0])
+
+
+def test_the_flow_of_an_evaluation_has_no_small_count():
+    rows = pd.DataFrame({"age": 60, "sex": "F", "ward": ["burns", "medical"] * 150, "died": [0, 0, 1] * 100})
+    rows.loc[[0, 2], "age"], rows.loc[4, "sex"] = 20, None
+    flow, notes, sent = evaluated({"a": rows}, {})
+    assert sent[0][:3] == [0, 153, 0] and flow[-1]["remaining"] == 147 and "under another one" in notes[0]
+
+
+def test_a_result_stores_its_tests_of_terms_and_prints_no_p_value_as_0():
+    sites = {name: rows.assign(twin=rows.cost + rows.visits) for name, rows in tables(2, SIZES).items()}
+    result = fitted(sites, {"kind": "glm", "family": "gaussian", "outcome": "twin", "terms": ["cost", "ward"],
+                            "categories": {"ward": CATEGORIES["ward"]}})
+    assert pd.DataFrame(result._document["term_tests"]).set_index("term").equals(result.wald_test_terms())
+    assert result.pvalues["cost"] == 0 and "<1e-300" in result.summary()
 
 
 def test_a_site_without_selected_rows_applies_min_rows_to_its_table():

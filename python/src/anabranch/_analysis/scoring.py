@@ -4,26 +4,46 @@
 from __future__ import annotations
 
 import pathlib
-from typing import Any
 
 import numpy as np
 
 from anabranch._analysis.prediction import FittedModel
+from anabranch._analysis.rows import Rows
+from anabranch._base.documents import Document
 from anabranch._data.metrics import auc, explained
 from anabranch._loop.score import Score
 from anabranch._tables.tables import TableError
+from anabranch._totals import flow
+from anabranch._totals.digits import Layout, Totals
 from anabranch._totals.evaluation import OutcomeSender
 from anabranch._totals.exchange import client_for, of_totals
-from anabranch._totals.outcomes import LIMIT_METRICS, Outcomes
+from anabranch._totals.outcomes import LIMIT_METRICS, Outcomes, with_flow
 from anabranch._totals.small_cells import DEFAULT_MIN_CELL
 from anabranch._transport.console import Console
 from anabranch.invitation import Invitation
 from anabranch.privacy.floor import PrivacyFloor
 
+FLOW_FEATURE = "evaluation-flow"  # in a site's report
 
-def scored(model: FittedModel, source: Any, max_memory: int | None = None, site: str = ""
-           ) -> tuple[Outcomes, Score]:
-    rows = model.rows(source, max_memory, site)
+
+def counts_flow(given: Document | None) -> bool:
+    """Whether a run's input asks for the excluded rows. It does only if all parties have the feature."""
+    return (given or {}).get("flow") is True
+
+
+def layout_of(model: FittedModel) -> Layout:
+    """That of a run that counts the flow. The incomplete rows follow those that the criteria exclude."""
+    return with_flow(flow.length(model.analysis.preparation) + 1)
+
+
+def flow_report(model: FittedModel, totals: Totals) -> tuple[list[Document], list[str]]:
+    """Returns the rows of the table, and the notes. totals: of the last round"""
+    preparation, counts = model.analysis.preparation, list(totals["flow"])
+    incomplete = counts.pop(len(preparation.criteria))
+    return flow.report(preparation, counts, totals["rows"][0], incomplete)
+
+
+def scored(model: FittedModel, rows: Rows) -> tuple[Outcomes, Score]:
     if not len(rows):
         raise TableError("the table has no complete row" + " that meets the model's criteria"
                          * any(rows.excluded))
@@ -40,10 +60,11 @@ def scored(model: FittedModel, source: Any, max_memory: int | None = None, site:
 
 
 class ModelScorer(OutcomeSender):
-    def __init__(self, site: str, folder: pathlib.Path, outcomes: Outcomes, score: Score, floor: PrivacyFloor,
-                 min_cell: int | None, needs_masks: bool) -> None:
-        least = min_cell or max(floor.min_rows, DEFAULT_MIN_CELL)
-        super().__init__(site, folder, floor, least, needs_masks, print)
+    def __init__(self, site: str, folder: pathlib.Path, model: FittedModel, rows: Rows, floor: PrivacyFloor,
+                 min_cell: int | None, needs_masks: bool, sends_flow: bool) -> None:
+        least, (outcomes, score) = min_cell or max(floor.min_rows, DEFAULT_MIN_CELL), scored(model, rows)
+        counts = flow.shared([*rows.excluded, rows.dropped], rows.listed, least) if sends_flow else ()
+        super().__init__(site, folder, floor, least, needs_masks, print, counts)
         self._folder, self._outcomes, self._scores = folder, outcomes._replace(least=least), score.metrics()
 
     def take_part(self, invitation: Invitation, console: Console) -> None:

@@ -89,6 +89,10 @@ def print_analysis(document: Document, style: str) -> None:
 
 
 def print_evaluations(results: Sequence[Document], style: str) -> None:
-    more = ("roc", "calibration", "grouped", "withheld", "max_error") if style == "json" else ()
+    more = ("roc", "calibration", "grouped", "withheld", "max_error", "flow") if style == "json" else ()
     print_rows([dict(each["row"]) | {name: each[name] for name in more if name in each} for each in results],
                style)
+    for each in results:
+        if style == "table" and "flow" in each:
+            print(f"\nFlow of rows for model {dict(each['row'])['model']}")
+            print_rows(each["flow"], style)

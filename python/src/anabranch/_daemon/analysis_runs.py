@@ -16,15 +16,15 @@ from anabranch._analysis.own_analysis import Analyze
 from anabranch._analysis.prediction import FittedModel
 from anabranch._analysis.reports import report
 from anabranch._analysis.results import result_from
-from anabranch._analysis.scoring import ModelScorer, scored
+from anabranch._analysis.scoring import ModelScorer, counts_flow
 from anabranch._analysis.site import AnalysisSite
 from anabranch._base import documents
 from anabranch._base.documents import Document
 from anabranch._base.shareable import RefusalError, ShareableError
 from anabranch._daemon import provenance
 from anabranch._tables.preparation import Preparation
+from anabranch._totals.console import TotalsConsole
 from anabranch._totals.subsets import SubsetRule
-from anabranch._transport.console import Console
 from anabranch.invitation import Invitation
 from anabranch.privacy.floor import PrivacyFloor
 
@@ -70,10 +70,12 @@ def analyze(invitation: Invitation, folder: pathlib.Path, task: Document, paths:
     limits = Limits(task["min_cell"], is_masked, task.get("min_pooled_cell"))
     site = AnalysisSite(analysis, rows, limits, floor.min_rows, generator, require_budget,
                         _subsets(task, paths, analysis, analysis.dataset), limit)
-    is_secret = (is_masked or analysis.kind == KAPLAN_MEIER and site.is_grouped
+    # The size of a subset may leave only once the site has remembered that subset.
+    is_secret = (is_masked or analysis.preparation.criteria
+                 or analysis.kind == KAPLAN_MEIER and site.is_grouped
                  or len(rows) < (limits.min_cell or limits.min_pooled or 1))
     provenance.note_inputs(folder, [analysis.dataset], read_at, None if is_secret else len(rows))
-    outcome = site.take_part(invitation, folder / "state", floor, Console())
+    outcome = site.take_part(invitation, folder / "state", floor, TotalsConsole())
     document = report(analysis, outcome, site.cohort)
     documents.write(folder / "result.json", document)
     if "error" in document:
@@ -88,9 +90,9 @@ def evaluate(invitation: Invitation, folder: pathlib.Path, task: Document, paths
     model = FittedModel.read(task["input"])
     subsets = _subsets(task, paths, model.analysis, dataset)
     subsets.check()
-    found = scored(model, paths[dataset], task["max_memory"], str(invitation.client))
+    site = str(invitation.client)
+    scorer = ModelScorer(site, folder / "state", model, model.rows(paths[dataset], task["max_memory"], site),
+                         floor, task["min_cell"], task["needs_masks"], counts_flow(task["input"]))
     subsets.remember()
     provenance.note_inputs(folder, [dataset], read_at)
-    scorer = ModelScorer(str(invitation.client), folder / "state", *found, floor, task["min_cell"],
-                         task["needs_masks"])
-    scorer.take_part(invitation, Console())
+    scorer.take_part(invitation, TotalsConsole())

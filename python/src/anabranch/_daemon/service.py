@@ -10,6 +10,7 @@ import time
 from collections.abc import Iterator
 from typing import NoReturn
 
+from anabranch._analysis.scoring import FLOW_FEATURE
 from anabranch._analysis.versions import FEATURES as ANALYSES_FEATURES
 from anabranch._apps import signatures
 from anabranch._apps.site_config import SiteConfig
@@ -74,7 +75,8 @@ class _Loop:
         self._settings, self._folder, self._mailbox, self._supervisor = settings, folder, mailbox, supervisor
         self._backoff, self._provenance = Backoff(), provenance
         features = [LAYOUT_FEATURE, _shared_low_rank.NAME, _shared_low_rank.LAYOUT_FEATURE, SUMS_FEATURE,
-                    _shared_low_rank.GRID_NAME, MASKS_FEATURE, STREAMED_FEATURE, *ANALYSES_FEATURES]
+                    _shared_low_rank.GRID_NAME, MASKS_FEATURE, STREAMED_FEATURE, *ANALYSES_FEATURES,
+                    FLOW_FEATURE]
         self._identity = {"key": own_key, "features": features,
                           "release": installed_version(),
                           "heartbeatSeconds": HEARTBEAT_SECONDS}

@@ -33,12 +33,12 @@ from anabranch._model.model import model_of
 from anabranch._model.wrappers import unwrap
 from anabranch._site.client import downloaded, restarted_after
 from anabranch._tables.table_format import declare
+from anabranch._totals.console import TotalsConsole
 from anabranch._totals.evaluation import evaluate
 from anabranch._totals.exchange import contribute
 from anabranch._totals.prepared_query import preparation_of, read_query
 from anabranch._totals.statistics import SiteStatistics, layout_of
 from anabranch._transport import token_source
-from anabranch._transport.console import Console
 from anabranch._wire.signing_key import read_signing_key
 from anabranch.errors import AnabranchError
 from anabranch.invitation import Invitation
@@ -116,7 +116,7 @@ def _take_part(folder: pathlib.Path, task: documents.Document, saves: bool) -> s
         own = SiteStatistics(paths[query.dataset], query, floor.min_rows, task["min_cell"] or 1, subsets)
         provenance.note_inputs(folder, [query.dataset], read_at,
                                None if floor.protection == "masked" else own.shared_rows)
-        contribute(invitation, state, layout_of(query), own, floor, Console())
+        contribute(invitation, state, layout_of(query), own, floor, TotalsConsole())
         return "the statistics are complete"
     sys.argv[1:] = []  # some libraries parse it
     if task["task"] == "analysis":

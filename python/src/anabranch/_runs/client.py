@@ -295,7 +295,8 @@ class Runs:
         """Waits for evaluation runs, and returns a pandas DataFrame of models by sites.
 
         Its `attrs` have the points of the "roc" and "calibration" curves, in a list with one for each row.
-        "grouped", "withheld" and "max_error" describe the effect of the sites' limits in the same way.
+        "grouped", "withheld" and "max_error" describe the effect of the sites' limits in the same way, and
+        "flow" has the rows that the criteria of a fitted model exclude, or None.
 
         Args:
             runs: One or more runs, or their ids.
@@ -305,7 +306,7 @@ class Runs:
         frame = optional("pandas", "tables").DataFrame([dict(each["row"]) for each in results])
         frame.attrs.update({curve: [each[curve] for each in results] for curve in ("roc", "calibration")})
         frame.attrs.update({name: [each.get(name) for each in results]  # results of release 0.3 lack these
-                            for name in ("grouped", "withheld", "max_error")})
+                            for name in ("grouped", "withheld", "max_error", "flow")})
         return frame.set_index("model") if results else frame
 
     def _result(self, run: Run | int, task: str) -> Document:

@@ -8,7 +8,7 @@ import math
 import pathlib
 from collections.abc import Iterable, Sequence
 
-from anabranch._analysis.reports import SECTIONS, with_current_notes
+from anabranch._analysis.reports import SECTIONS, printed_lines, with_current_notes
 from anabranch._apps.archive import is_app
 from anabranch._base import documents
 from anabranch._base.documents import Document
@@ -152,15 +152,17 @@ def _result(run: Run, result: Document) -> list[str]:
     if run.task == "analysis":
         result = with_current_notes(result)
         parts = [_note(result["title"]), _pairs(result["facts"]),
-                 _table(lines_of(result.get("overview") or result["table"])),
+                 _table(printed_lines(result.get("overview") or result["table"])),
                  *(part for name, title in SECTIONS.items() if name in result
-                   for part in (_note(title), _table(lines_of(result[name]))))]
+                   for part in (_note(title), _table(printed_lines(result[name]))))]
     elif run.task == "evaluation":
         parts = [_pairs(result["row"])]
     else:
         shown = "column", "count", "missing", "mean", "std", "50%"
         parts = [_table(lines_of([{key: column[key] for key in shown if key in column}
                                   for column in result["columns"]]))]
+    if run.task != "analysis" and "flow" in result:
+        parts += [_note(SECTIONS["flow"]), _table(lines_of(result["flow"]))]
     return [*parts, *map(_note, result.get("notes", ()))]
 
 

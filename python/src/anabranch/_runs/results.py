@@ -6,7 +6,10 @@ from __future__ import annotations
 import contextlib
 import statistics
 
+from anabranch._analysis import scoring
+from anabranch._analysis.prediction import FittedModel
 from anabranch._analysis.reports import with_current_notes
+from anabranch._apps.archive import is_app
 from anabranch._base import documents
 from anabranch._base.documents import Document
 from anabranch._base.presence import exists
@@ -57,7 +60,8 @@ def _of_totals(run: Run, task: str) -> Document:
     rounds = [{each["clientId"]: metrics_of(each) for each in report["contributions"]} for report in reports]
     asked = documents.read(run._file("input.json")) if task == "statistics" else {}
     query = read_query(asked) if asked else None
-    layout = layout_of(query) if query else outcomes.LAYOUT
+    model = _model_with_flow(run)
+    layout = layout_of(query) if query else scoring.layout_of(model) if model else outcomes.LAYOUT
     if not layout.is_complete(totals := totals_of(run, layout)):
         raise AnabranchError(f"run {run.id} was ended before its totals were complete: submit it again")
     if query:
@@ -71,11 +75,23 @@ def _of_totals(run: Run, task: str) -> Document:
                                    f"rest: {', '.join(sorted(others))}")
     else:
         result = _evaluation(run, totals, rounds[-1])
+        if model:
+            result["flow"], notes = scoring.flow_report(model, totals[-1])
+            notes += ["the flow of rows lacks those that sites have withheld"] * bool(result["withheld"])
+            result["notes"] += [f"in run {run.id}, {note}" for note in notes]
     if absent := sorted(run.sites.keys() - set(result["sites"])):
         result["notes"].append(f"run {run.id} lacks the data of {', '.join(absent)}")
     if run.effective_settings["protection.kind"] == "masked":
         result["notes"] += _barely_masked(run, result, totals)
     return result
+
+
+def _model_with_flow(run: Run) -> FittedModel | None:
+    """The model of an evaluation that has counted the rows that its criteria exclude."""
+    if run.task != "evaluation" or is_app(run.code):
+        return None
+    given = documents.read(run._file("input.json"))
+    return FittedModel.read(given) if scoring.counts_flow(given) else None
 
 
 def _barely_masked(run: Run, result: Document, totals: list[Totals]) -> list[str]:

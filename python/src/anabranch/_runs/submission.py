@@ -17,6 +17,7 @@ from anabranch._analysis.definition import Analysis
 from anabranch._analysis.limits import NO_LIMITS
 from anabranch._analysis.prediction import FittedModel
 from anabranch._analysis.rows import Rows
+from anabranch._analysis.scoring import FLOW_FEATURE
 from anabranch._analysis.site import settings_of_analysis
 from anabranch._apps.analyses import generator_of
 from anabranch._apps.archive import Archive
@@ -28,7 +29,7 @@ from anabranch._base.factory import built
 from anabranch._base.presence import exists
 from anabranch._base.randomness import seeded
 from anabranch._model.model import model_of
-from anabranch._runs.features import Features
+from anabranch._runs.features import SERVER, Features
 from anabranch._runs.manager import Manager
 from anabranch._runs.remote import Remote
 from anabranch._runs.run import Run, read_run
@@ -130,6 +131,11 @@ class Submission:
     def statistics(self, query: Query, settings: Mapping[str, object]) -> int:
         features = self._features("statistics", settings_for(layout_of(query), settings))
         versions.require_newest(list(preparation_of(query).fields()), features.lacking(versions.FEATURE_4))
+        unseen = [site for site, own in features.sites.items() if own is None]
+        if unseen and preparation_of(query):  # release 0.4 neither answers such a query nor refuses it
+            warnings.warn(f"{', '.join(unseen)} has never been online. A site of release 0.4 or older does "
+                          "not know derive or where, and says that it cannot prepare the run until it is "
+                          "upgraded", AnabranchWarning, stacklevel=3)
         if older := features.without(LAYOUT_FEATURE):
             warnings.warn(f"release 0.3 runs at {', '.join(older)}, so {OLD_LAYOUT}", AnabranchWarning,
                           stacklevel=3)
@@ -176,6 +182,14 @@ class Submission:
         if model.analysis.version > 1 and (older := features.without(versions.FEATURE)):
             raise AnabranchError(f"release 0.4 runs at {', '.join(older)}, and codes the products of run "
                                  f"{label} differently: upgrade there, or choose other sites")
+        if model.analysis.preparation.criteria:
+            parties = features.sites | {SERVER: features.others.get(SERVER)}
+            if older := [name for name, known in parties.items() if FLOW_FEATURE not in (known or ())]:
+                warnings.warn(f"the evaluation cannot count the rows that the criteria of run {label} "
+                              f"exclude, because {', '.join(older)} may have an older release",
+                              AnabranchWarning, stacklevel=3)
+            else:
+                given["flow"] = True
         streams = features.can_stream and can_stream(outcomes.LAYOUT, settings)
         own = settings_for(outcomes.LAYOUT, settings, streams)
         with self._created("evaluation", model.analysis.kind, own, given, origin=label) as (run, where):

@@ -8,7 +8,7 @@ import functools
 import math
 import pathlib
 import warnings
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 import numpy as np
@@ -24,7 +24,7 @@ from anabranch._site.state import State
 from anabranch._site.training import Training
 from anabranch._totals.digits import ABSTAINS, CONTRIBUTORS, FEWEST_MASKED, Totals
 from anabranch._totals.exchange import TotalsTrainer, of_totals, without_totals
-from anabranch._totals.outcomes import LAYOUT, LIMIT_METRICS, MISCOUNTED, WITHHELD, Outcomes
+from anabranch._totals.outcomes import LAYOUT, LIMIT_METRICS, MISCOUNTED, WITHHELD, Outcomes, with_flow
 from anabranch._totals.small_cells import DEFAULT_MIN_CELL
 from anabranch._totals.sums_client import SumsClient
 from anabranch._transport.topics import Topics
@@ -82,11 +82,16 @@ def without_small_counts(function: Callable[..., Any], least: int) -> Callable[.
 
 
 class OutcomeSender(TotalsTrainer):
-    """Sends `_outcomes` and `_scores` within the site's limits. least: its minimum for a cell"""
+    """Sends `_outcomes` and `_scores` within the site's limits.
+
+    least: its minimum for a cell
+    flow: its counts of excluded rows, if the run asks for them
+    """
 
     def __init__(self, site: str, folder: pathlib.Path, floor: PrivacyFloor, least: int, needs_masks: bool,
-                 warn: Callable[[str], None]) -> None:
-        super().__init__(site, folder, LAYOUT, self.totals)
+                 warn: Callable[[str], None], flow: Sequence[int] = ()) -> None:
+        super().__init__(site, folder, with_flow(len(flow)) if flow else LAYOUT, self.totals)
+        self._flow = flow
         self._floor, self._least, self._needs_masks, self._warn = floor, least, needs_masks, warn
         self._scores: dict[str, float] | None = None
         self._outcomes = Outcomes(0)
@@ -103,9 +108,13 @@ class OutcomeSender(TotalsTrainer):
         return self._has_too_few_rows() or not is_permitted or is_exposed
 
     def totals(self, earlier: list[Totals]) -> Totals:
-        if self._withholds_totals(earlier):
-            return Outcomes(0).totals(earlier) | {ABSTAINS: [True]}
-        return self._outcomes.totals(earlier)
+        withholds = self._withholds_totals(earlier)
+        totals = (Outcomes(0) if withholds else self._outcomes).totals(earlier)
+        if withholds:
+            totals[ABSTAINS] = [True]
+        if earlier and self._flow:
+            totals["flow"] = [0 if withholds else count for count in self._flow]
+        return totals
 
     def metrics(self, earlier: list[Totals]) -> dict[str, float]:
         if not earlier:

@@ -27,6 +27,13 @@ LAYOUT = Layout([
     {"negative": Field(FINE_BINS), "positive": Field(FINE_BINS), "rows": Field(1), "logits": Field(1),
      "correct": Field(1), "labelled": Field(1)}])
 
+
+
+def with_flow(length: int) -> Layout:
+    """The layout for a model with criteria. The second round also counts the rows that they exclude."""
+    return Layout([LAYOUT.fields[0], {**LAYOUT.fields[1], "flow": Field(length)}])
+
+
 # Metrics by which a site says what its limits have changed. They leave the layout as release 0.3 has it,
 # whose operator sees them as columns. The first three exceed the number of rows that are affected.
 GROUPED = "groupedRows"  # on the wrong side of any one threshold
