@@ -279,6 +279,16 @@ def test_the_review_shows_the_question_the_people_and_the_protection(hospital):
         assert printed.replace("\n", "").isprintable() and "x\\n  permitted\\x1b[2J\\u202e" in printed
 
 
+def test_the_review_does_not_promise_only_a_sum_if_the_analysis_has_the_site(hospital):
+    hospital.configure(permission(columns="all"), more="privacy.allow_site_totals: true")
+    for terms in ["age"], ["age", "@site"]:
+        asked = Analysis.of({"kind": "glm", "family": "binomial", "outcome": "died", "terms": terms})
+        hospital.ask("analysis", asked.run_input(), protection="masked")
+    pooled, by_site = hospital.review().split("Run ")[1:]
+    assert "only the sum" in pooled and "own totals" not in pooled
+    assert "only the sum" not in by_site and "own totals" in by_site
+
+
 @pytest.mark.parametrize("members", [
     {}, {"readers": None, "encoding": None}, {"readers": "alice", "encoding": ["a"]},
     {"readers": ["alice", {"name": "bob"}], "encoding": {"encoding.preset": {}}}])

@@ -1,22 +1,30 @@
 # SPDX-License-Identifier: Apache-2.0
 """What a site permits of `where`, `derive` and "@site"."""
 
+import errno
 import itertools
+import os
 import pathlib
 import shutil
+from unittest import mock
 
 import numpy as np
 import pytest
 from analysis_sites import fitted, pd, tables
 
-from anabranch import AnabranchError
+from anabranch import AnabranchError, PrivacyFloor
 from anabranch._analysis.definition import Analysis
 from anabranch._analysis.limits import Limits
+from anabranch._analysis.site import AnalysisSite
 from anabranch._apps.site_config import SiteConfig
 from anabranch._apps.site_rules import ANALYSIS, objection
+from anabranch._base import documents
 from anabranch._base.shareable import RefusalError
+from anabranch._daemon import analysis_runs, failure, provenance
 from anabranch._daemon.question_text import words_of
 from anabranch._tables.preparation import Preparation
+from anabranch._totals.prepared_query import query_of
+from anabranch._totals.statistics import SiteStatistics
 from anabranch._totals.subsets import FILE, SubsetRule
 
 FIXTURE = pathlib.Path(__file__).parent / "fixtures/subsets-1"
@@ -109,6 +117,38 @@ def test_a_damaged_memory_answers_nothing(folder):
         rule(folder, {"age": {"min": 50}}).check()
 
 
+def full_disk(*_):
+    raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+
+
+@pytest.mark.parametrize("fails", ["anabranch._base._durable.sync_file", "anabranch._totals.subsets.holding"])
+def test_a_full_disk_answers_nothing_and_forgets_nothing(folder, fails):
+    assert answers(folder, {"age": {"min": 20}})
+    before, where = (folder / FILE).read_bytes(), {"age": {"min": 50}}
+    site = SiteStatistics(folder / "rows.csv", query_of("train", "age", None, None, where),
+                          subsets=rule(folder, where))
+    for _ in range(2):
+        with mock.patch(fails, full_disk), pytest.raises(AnabranchError) as raised:
+            site([])
+    assert failure.report(raised.value, folder, False) == {"temporary": True, "detail": (
+        "the site cannot record the subset in subsets.json, so it does not answer yet: "
+        + os.strerror(errno.ENOSPC))}
+    assert (folder / FILE).read_bytes() == before and not list(folder.glob("*.unfinished"))
+
+    assert site([])["rows"] == [50]
+    assert not answers(folder, {"age": {"min": 21}}) and not answers(folder, {"age": {"min": 51}})
+
+
+@pytest.mark.parametrize(("where", "rows"), [(None, 100), ({"age": {"min": 50}}, None)])
+def test_provenance_lacks_the_size_of_a_subset_that_may_never_be_remembered(folder, where, rows):
+    paths, analysis = {"train": folder / "rows.csv"}, {"kind": "table1", "columns": "age", "where": where}
+    task = {"input": Analysis.of(analysis).run_input(), "max_memory": None, "min_cell": None}
+    with mock.patch.object(AnalysisSite, "take_part", full_disk), pytest.raises(OSError):
+        analysis_runs.analyze(None, folder, task, paths, PrivacyFloor(), None)
+    assert documents.read(folder / provenance.INPUTS)["rows"] == rows
+    assert SiteStatistics(paths["train"], query_of("train", "age", None, None, where)).shared_rows == rows
+
+
 @pytest.mark.parametrize("limits", [Limits(), Limits(is_masked=False), Limits(5)])
 def test_the_flow_has_no_small_count(limits):
     sites = tables(1, {"a": 200, "b": 300, "c": 400})
@@ -162,5 +202,41 @@ def test_a_site_opts_in_by_the_columns_of_its_table(tmp_path, count, cause):
 
 def test_a_site_can_read_all_of_it_before_it_approves():
     words = words_of(ANALYSIS, ASKED)
-    assert {'computes x: {"log": "lab"}', 'uses only the rows that meet y: {"in": [">=18"]}'} <= set(words)
+    assert {"computes x as the natural logarithm of lab",
+            "uses only the rows in which y is one of >=18"} <= set(words)
     assert any("this site's own totals" in line for line in words)
+
+
+@pytest.mark.parametrize(("derivation", "sentence"), [
+    ({"scale": "a", "subtract": -60, "divide": 2.5}, "a, minus -60, divided by 2.5"),
+    ({"scale": "a", "multiply": 3}, "a, times 3"), ({"sum": ["a", "b, c"]}, 'the sum of a, "b, c"'),
+    ({"difference": ["a", "b"]}, "a minus b"), ({"ratio": ["a", "b"]}, "a divided by b"),
+    ({"days": ["a", "b"]}, "the days from a to b"),
+    ({"spline": "a", "knots": [1, 2, 3.5]}, "a natural cubic spline of a with the knots 1, 2, 3.5"),
+    ({"cut": "a", "at": [5, 7]}, "the interval of a between the cut points 5, 7, named <5, 5 to <7, >=7"),
+    ({"recode": "a", "to": {"x": [1, "2); y"], "y": 3}, "other": "z"},
+     'a recoded: x for (1, "2); y"); y for (3); z for all other values')])
+def test_a_derived_column_is_shown_as_a_sentence(derivation, sentence):
+    asked = Analysis.of(GLM | {"terms": ["new"], "derive": {"new": derivation}}).run_input()
+    assert f"computes new as {sentence}" in words_of(ANALYSIS, asked)
+
+
+@pytest.mark.parametrize(("criterion", "sentence"), [
+    ({"min": 18, "below": 65.5}, "at least 18 and below 65.5"), ({"missing": False}, "known"),
+    ({"above": "2020-01-31", "max": "2021-01-01"}, "above 2020-01-31 and at most 2021-01-01"),
+    ({"not_in": ["icu", "a, b"], "missing": True}, 'missing, or none of icu, "a, b"'),
+    ({"missing": True}, "missing"), ({"in": "icu", "missing": False}, "one of icu")])
+def test_a_criterion_is_shown_as_a_sentence(criterion, sentence):
+    asked = Analysis.of(GLM | {"terms": ["x"], "where": {"a": criterion}}).run_input()
+    assert f"uses only the rows in which a is {sentence}" in words_of(ANALYSIS, asked)
+
+
+@pytest.mark.parametrize(("opt_ins", "remedy"), [
+    (["analyses: {train: {cox: [cost, lab, age]}}"],
+     "ask the site to permit glm on cost, lab, age, or leave this site out"),
+    (["analyses: {train: {glm: [cost, age]}}"], "ask the site to permit lab, or leave it out"),
+    (OPT_INS[:2], "ask the site to permit age under where, or change where")])
+def test_the_remedy_names_what_the_site_has_not_permitted(tmp_path, opt_ins, remedy):
+    (tmp_path / "site.yaml").write_text("\n".join(["data: {train: rows.csv}", *opt_ins]))
+    config = SiteConfig.read(tmp_path / "site.yaml")
+    assert objection(config, ANALYSIS, ASKED, None, "masked").remedy == remedy

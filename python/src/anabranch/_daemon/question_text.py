@@ -14,10 +14,12 @@ from typing import Any
 
 from anabranch._analysis.definition import EVALUATION, TABLE_ONE, Analysis
 from anabranch._analysis.prediction import FittedModel
+from anabranch._analysis.scoring import counts_flow
 from anabranch._apps.permissions import STATISTICS
 from anabranch._apps.site_rules import ANALYSIS
 from anabranch._base.documents import Document
-from anabranch._tables.derivations import number_text
+from anabranch._tables.criteria import Criterion
+from anabranch._tables.derivations import RECODE, SCALE, Derivation, number_text
 from anabranch._tables.preparation import Preparation
 from anabranch._totals.prepared_query import preparation_of, read_query
 from anabranch._totals.query import Query
@@ -38,6 +40,13 @@ WORDS = {
     "params": "coefficients", "base_score": "prediction before the first tree", "trees": "number of trees"}
 TABLE_WORDS = {"columns": "summarizes", "group": "for each value of"}
 _PREPARED = "derive", "where"
+FUNCTIONS = {
+    "log": "the natural logarithm of {0}", "sum": "the sum of {names}", "difference": "{0} minus {1}",
+    "ratio": "{0} divided by {1}", "days": "the days from {0} to {1}",
+    "cut": "the interval of {0} between the cut points {points}, named {labels}",
+    "spline": "a natural cubic spline of {0} with the knots {points}"}
+SCALING = {"subtract": "minus", "multiply": "times", "divide": "divided by"}
+BOUNDS = {"min": "at least", "above": "above", "max": "at most", "below": "below"}
 MEANINGS = {
     "kind": {"glm": "a regression", "cox": "a Cox regression of survival", "kaplan-meier": "survival curves",
              "boosting": "boosted decision trees", "table1": "counts, means and quartiles by group",
@@ -59,10 +68,12 @@ def words_of(task: str, given: Document | None) -> list[str]:
     if task == STATISTICS:
         return list(_statistics(read_query(given)))
     if task == ANALYSIS:
-        return list(_analysis(Analysis.read(given)))
+        analysis = Analysis.read(given)
+        return [*_analysis(analysis), *["@site shows this site's own totals"] * analysis.is_by_site]
     model = FittedModel.read(given)
     fit = {key: len(value) if key == "trees" else value for key, value in model.fit.items()}
     return ["scores the predictions of a fitted model against the outcome",
+            *["counts the rows that each criterion excludes"] * counts_flow(given),
             *_lines({"dataset": (given or {}).get("dataset")}), "the model:",
             *(f"  {line}" for line in (*_analysis(model.analysis), *_lines(fit)))]
 
@@ -84,19 +95,39 @@ def _analysis(analysis: Analysis) -> Iterator[str]:
         fields = {TABLE_WORDS.get(key, key): value for key, value in fields.items()}
     yield from _lines({key: value for key, value in fields.items() if key not in _PREPARED})
     yield from _preparation(analysis.preparation)
-    if analysis.is_by_site:
-        yield "@site shows this site's own totals, also under secure aggregation"
     yield from (f"categories of {_name(name)}: {listed(values)}" for name, values in categories.items())
     yield from _lines({each.name: getattr(analysis, each.name) for each in dataclasses.fields(analysis)
                        if each.name not in (*fields, "categories", "options", "preparation")})
 
 
 def _preparation(preparation: Preparation) -> Iterator[str]:
-    """The keys are JSON, so that no name or value can pass for several."""
-    derived, selected = (preparation.fields().get(key, {}) for key in _PREPARED)
-    for start, entries in ("computes", derived), ("uses only the rows that meet", selected):
-        for name, keys in entries.items():
-            yield f"{start} {_name(name)}: {json.dumps(keys, ensure_ascii=False)}"
+    for name, derivation in preparation.derived.items():
+        yield f"computes {_name(name)} as {_derivation(derivation)}"
+    for criterion in preparation.criteria:
+        yield f"uses only the rows in which {_name(criterion.column)} is {_criterion(criterion)}"
+
+
+def _derivation(derivation: Derivation) -> str:
+    fields, names = derivation.fields, [_name(each.name) for each in derivation.inputs]
+    if derivation.function == SCALE:
+        return ", ".join([names[0], *(f"{words} {number_text(fields[key])}"
+                                      for key, words in SCALING.items() if key in fields)])
+    if derivation.function == RECODE:
+        rules = [f"{_name(new)} for ({listed(old)})" for new, old in fields["to"].items()]
+        rules += [f"{_name(fields['other'])} for all other values"] if "other" in fields else []
+        return f"{names[0]} recoded: {'; '.join(rules)}"
+    points = ", ".join(map(number_text, fields.get("at") or fields.get("knots", ())))
+    return FUNCTIONS[derivation.function].format(*names, names=", ".join(names), points=points,
+                                                 labels=listed(derivation.labels or ()))
+
+
+def _criterion(criterion: Criterion) -> str:
+    fields = criterion.fields
+    text = " and ".join(f"{words} {number_text(fields[key])}"
+                        for key, words in BOUNDS.items() if key in fields)
+    if criterion.values:
+        text = f"{'one' if 'in' in fields else 'none'} of {listed(criterion.values)}"
+    return ", or ".join(filter(None, ["missing" if fields.get("missing") else "", text])) or "known"
 
 
 def _statistics(query: Query) -> Iterator[str]:
@@ -104,7 +135,8 @@ def _statistics(query: Query) -> Iterator[str]:
     for column in fields.pop("columns"):
         name, categories, low, high, bins = map(column.pop, ("name", "categories", "low", "high", "bins"))
         names.append(_name(name) + (f" ({listed(categories)})" if categories else ""))
-        span = "a range that follows from the data" if low is None else f"{number_text(low)} to {number_text(high)}"
+        span = ("a range that follows from the data" if low is None
+                else f"{number_text(low)} to {number_text(high)}")
         details.append(f"{_name(name)}: " + "; ".join([
             "the number of rows in each category, and of missing values" if categories else
             f"counts, mean, standard deviation, quantiles, and a histogram of {bins} bins over {span}",

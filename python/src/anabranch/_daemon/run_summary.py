@@ -28,11 +28,12 @@ def summary(offer: Offer, config: SiteConfig, folder: SiteFolder) -> Iterator[st
     given, obstacle = folder.input(offer.input) if offer.input else None, objection(offer, config, folder)
     is_refused = obstacle is not None and obstacle.state == "refused"
     permission = None if is_refused else permission_for(offer, given, config, folder)
-    kind = offer.task
+    kind, is_by_site = offer.task, False
     if is_question(offer.task, offer.has_app):
         try:
             use = Use.of(offer.task, given, offer.has_app)
             lines, kind = [f"reads {_dataset(str(use.dataset), config)}", *words_of(kind, given)], use.kind
+            is_by_site = use.shows_site_totals
         except AnabranchError:
             lines, obstacle = [UNREADABLE], obstacle if given else None
     elif offer.task not in TASKS or config.permissions and not permission:
@@ -47,6 +48,8 @@ def summary(offer: Offer, config: SiteConfig, folder: SiteFolder) -> Iterator[st
     else:
         yield f"Run {folder.name_of(offer)}: {kind}, without an app"
     meaning = PROTECTIONS.get(offer.protection, "unknown to this release") + in_words(offer.scheme)
+    if is_by_site and offer.protection == "masked":
+        meaning = f"the sums are masked{in_words(offer.scheme)}, but that does not hide the totals by @site"
     lines += [f"submitted by {offer.submitter}", readers_text(offer.readers),
               f"protection.kind={offer.protection}, noise.by={offer.noise}: {meaning}"]
     lines += [_encoding(offer)] if offer.task == TRAINING else []
