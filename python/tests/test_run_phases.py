@@ -79,6 +79,12 @@ def test_a_refused_run_says_so_with_the_remedy_first(store, tmp_path, capsys):
     assert f"run 10 refused: {explained}\n" in capsys.readouterr().err
 
 
+def test_resume_does_not_repeat_the_refusal(store, monkeypatch):
+    store.change("10/status.json", state="QUEUED", phase="queued", reason="", sites=REFUSED["sites"])
+    monkeypatch.setattr("anabranch.Runs.resume", lambda runs, run, **_: runs.show(run))
+    assert "too few rows" in store.command("list") and "too few rows" not in store.command("resume", 10)
+
+
 def test_the_result_of_a_refused_run_is_an_error_with_the_remedy_first(store):
     store.change("2/status.json", **REFUSED)
     with pytest.raises(AnabranchError, match=rf"^run 2 has no result \(refused\): {REMEDY}; cause: north"):

@@ -1,15 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
 """Stored exact sums: a masked GLM (run 1), its evaluation (2), masked trees (3) and survival curves (4)."""
 
+import contextlib
 import json
 import pathlib
+import re
 import shutil
+import tarfile
 
 import pytest
 
 import anabranch
 from anabranch._commands.run_command import run as run_command
 from anabranch._runs.results import result_of
+from anabranch._runs.run import read_run
 
 FIXTURE = pathlib.Path(__file__).parent / "fixtures/sums-1"
 
@@ -33,11 +37,40 @@ def test_the_evaluation_decodes_as_it_did(state):
     assert dict(found["row"][1:]) == pytest.approx(dict(stored(2)["row"][1:]), rel=1e-12)
 
 
+def test_an_evaluation_with_a_flow_decodes_as_it_did(tmp_path):
+    with tarfile.open(FIXTURE.with_name("evaluation-flow.tar.xz")) as archive:
+        archive.extractall(tmp_path, filter="data")
+    before = json.loads((tmp_path / "result.json").read_text())
+    (tmp_path / "result.json").unlink()
+    found = result_of(read_run(tmp_path), "evaluation")
+    assert found["flow"] == before["flow"] and found["flow"][0]["remaining"] == 1300
+    assert found["auc"] == pytest.approx(before["auc"], rel=1e-12)
+
+
 def test_sums_of_another_run_are_refused(state):
     for name in "sums.bin", "final.safetensors":
         shutil.copy(state / "run-store/4" / name, state / "run-store/1")
     with pytest.raises(anabranch.AnabranchError, match="are not those of run 1"):
         anabranch.replay_analysis(state / "run-store/1")
+
+
+def printed(capsys, state, *arguments):
+    with contextlib.suppress(SystemExit):
+        run_command("anabranch", [*arguments, "--state", str(state)])
+    return capsys.readouterr().out
+
+
+def test_an_unfinished_analysis_is_not_shown_as_training(state, capsys):
+    status = state / "run-store/1/status.json"
+    status.write_text(json.dumps(json.loads(status.read_text()) | {"state": "STOPPED"}))
+    shown = printed(capsys, state, "show", "1")
+    assert "analysis (glm)" in shown and "protection.kind" in shown
+    assert not re.search(r"(?m)^(app|code) |stop\.|version|model\.", shown)
+
+
+def test_the_list_says_that_an_analysis_has_no_result(state, capsys):
+    (state / "run-store/1/result.json").write_text('{"format": 1, "error": "age is collinear"}')
+    assert printed(capsys, state, "list").count("no result: age is collinear") == 1
 
 
 def test_the_commands_print_and_export_the_results(state, tmp_path, capsys):

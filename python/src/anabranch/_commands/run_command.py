@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import argparse
+import dataclasses
 import os
 import re
 import sys
@@ -27,7 +28,7 @@ from anabranch._runs.audit_rows import printed_rows
 from anabranch._runs.client import VARIABLE, Runs
 from anabranch._runs.manager import is_serving
 from anabranch._runs.remote_dashboard import RemoteDashboard
-from anabranch._runs.run import ENDED, FETCHERS, VERSIONS, Run
+from anabranch._runs.run import ENDED, FETCHERS, UNANSWERED, VERSIONS, Run
 from anabranch.errors import AnabranchError
 
 Given = argparse.Namespace
@@ -232,6 +233,9 @@ def _resume(runs: Runs, given: Given) -> None:
     run = runs.resume(given.run, without=_names(given.without or ()), savepoint=given.savepoint)
     if given.wait:
         run = follow(runs, run)
+    elif run.state == "queued":  # the server keeps a site's refusal until the site answers again
+        run = dataclasses.replace(run, sites={name: UNANSWERED if site["state"] == "refused" else site
+                                              for name, site in run.sites.items()})
     print_run(run, given.format)
     sys.exit(int(given.wait and run.state != "finished"))
 

@@ -8,6 +8,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from anabranch._apps.archive import is_app
+from anabranch._apps.folder import EXTRA
 from anabranch._base.printable import printable
 from anabranch._commands.output import SHORT_HASH, print_json, print_rows, print_table, table_cell
 from anabranch._commands.run_notes import note_of, state_of
@@ -16,6 +17,7 @@ from anabranch._runs import comparison, provenance, scores
 from anabranch._runs.comparison import Row
 from anabranch._runs.run import FETCHERS, OPERATOR, Run
 from anabranch._runs.scores import with_version
+from anabranch._totals.exchange import ALLOWED
 
 LAST_ROUNDS = 10
 NOT_POOLED = ("A mean of site scores differs from the score of the pooled data. 'anabranch run evaluate RUN' "
@@ -106,8 +108,14 @@ def describe(run: Run) -> None:
              "Flink job": run.flink and run.flink["state"], "server release": ", ".join(run.server_releases)
              or None,
              "folder": None if run.folder.parent in FETCHERS else run.folder}
+    settings = run.settings
+    if run.task != "training":  # its model and stop rule only carry the sums
+        unused = "newest version", "final version", "best version", *["app", "code"] * (not is_app(run.code))
+        facts = {"run": facts["run"], "task": run.task if is_app(run.code) else f"{run.task} ({run.app})",
+                 **{key: value for key, value in facts.items() if key not in unused}}
+        settings = {key: value for key, value in settings.items() if key in ALLOWED or key.startswith(EXTRA)}
     print_table([fact for fact in facts.items() if fact[1] is not None])
-    for rows in ([{"setting": key, "value": value} for key, value in run.settings.items()],
+    for rows in ([{"setting": key, "value": value} for key, value in settings.items()],
                  [{"site": name, "state": site["state"], **provenance.of_site(run, name), **site}
                   for name, site in run.sites.items()],
                  [_round(run, report) for report in run.reports()[-LAST_ROUNDS:]]):
@@ -122,6 +130,8 @@ def describe(run: Run) -> None:
 
 
 def _round(run: Run, report: Row) -> Row:
+    if run.task != "training":
+        return {"round": report["round"], "outcome": report["outcome"]}
     metrics, partial = scores.metrics_of(report), scores.partial_network(report)
     cells = {name: f"{table_cell(metrics[name])} ({partial})" if partial
              else with_version(metrics[name], scores.version_scored(report, name))

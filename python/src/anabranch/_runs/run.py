@@ -14,6 +14,7 @@ from anabranch._base.presence import exists
 from anabranch._runs.audit_record import record_file
 from anabranch.errors import AnabranchError
 
+UNANSWERED = {"state": "no answer yet", "detail": ""}
 ENDED = "finished", "stopped", "failed"
 VERSIONS = "final", "best", "average"
 OPERATOR = "operator"
@@ -171,7 +172,6 @@ def read_run(folder: pathlib.Path) -> Run:
     fixed, status = documents.read(folder / "run.json"), documents.read(folder / "status.json")
     try:
         result = status["result"] or {}
-        unknown = {"state": "no answer yet", "detail": ""}
         effective = {key: value for key, value in fixed["effective"].items() if value != "{}"}
         effective |= {key: value for key, value in fixed["settings"].items() if ".extra." in key}
         reason = f"{status['problem']}; retrying" if status["problem"] else status["reason"]
@@ -189,7 +189,7 @@ def read_run(folder: pathlib.Path) -> Run:
             score = {"metric": score["metric"], "lower_is_better": score["lowerIsBetter"],
                      **{which: {"value": score[which]["value"], "version": score[which].get("version")}
                         for which in ("best", "last")}}
-        sites = {site: {key: status["sites"].get(site, unknown)[key] for key in unknown}
+        sites = {site: {key: status["sites"].get(site, UNANSWERED)[key] for key in UNANSWERED}
                  for site in fixed["sites"]}
         if opened := status.get("round") if is_running else None:
             opened = {"number": opened["number"], "opened_at": opened["openedAt"],
