@@ -87,9 +87,8 @@ def reference():
     commands = dict(leaf for name, parser in parsers.items() for leaf in leaves(name, parser))
     options = commands["run submit"]._option_string_actions
     groups = {group: [item(options[flag]) for flag in flags] for group, flags in SHARED.items()}
-    index = ", ".join(f"[`{name}`](#{name.replace(' ', '-').replace('.', '')})" for name in commands)
     shared = [f"`{group}`:\n\n" + "\n".join(items) for group, items in groups.items()]
-    return "\n\n".join([index, "### Options that the `run` commands share", *shared,
+    return "\n\n".join(["### Options that the `run` commands share", *shared,
                         *(section(name, parser, groups) for name, parser in commands.items())])
 
 

@@ -10,7 +10,6 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
-import java.util.function.Function;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
@@ -69,7 +68,7 @@ class CommandsPageTest {
     expected = with(expected, "common", groups.stream().map(Group::text).collect(joining("\n\n")));
     expected = with(expected, "server", sections(server));
     expected = with(expected, "training", sections(training));
-    expected = with(expected, "research", names(research, name -> "`" + name + "`"));
+    expected = with(expected, "research", names(research));
     if (Boolean.getBoolean("docs.write")) {
       Files.writeString(PAGE, expected);
     }
@@ -116,12 +115,11 @@ class CommandsPageTest {
   }
 
   private String sections(List<CommandSpec> commands) {
-    return names(commands, name -> "[`%s`](#%s)".formatted(name, name.replace(' ', '-')))
-        + commands.stream().map(this::section).collect(joining("\n\n", "\n\n", ""));
+    return commands.stream().map(this::section).collect(joining("\n\n"));
   }
 
-  private static String names(List<CommandSpec> commands, Function<String, String> markup) {
-    return commands.stream().map(CommandsPageTest::name).map(markup).collect(joining(", "));
+  private static String names(List<CommandSpec> commands) {
+    return commands.stream().map(command -> "`" + name(command) + "`").collect(joining(", "));
   }
 
   private String section(CommandSpec command) {
