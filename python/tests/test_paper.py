@@ -64,6 +64,7 @@ def check_real_sites(study, page, rows):
 
     scores = study.runs.evaluation(study.runs.submit_evaluation(run, dataset="train"))
     assert scores["rows"].tolist() == [len(complete)]
+    assert [each["remaining"] for each in scores.attrs["flow"][0]] == page["by_site"].flow.remaining.tolist()
     shown = study.command("operator", "run", "statistics", "train", "--numeric=age", "--cohort",
                           cohort_file(study, {"where": page["cohort"]["where"]}), "--format=json")
     assert json.loads(shown)["flow"][-1]["remaining"] == len(rows)
