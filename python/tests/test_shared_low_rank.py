@@ -203,7 +203,11 @@ def test_a_site_uses_only_the_directions_that_the_plan_names(tmp_path):
     assert published.fetch(tmp_path, named)(0) == named and "keep exceeding" in published.warnings[0]
     content = published.fetch(tmp_path, named)
     assert published.reads == 1, "a restarted site has them in its folder"
-    (tmp_path / "directions-0").write_bytes(b"damaged")
+    (tmp_path / "directions-0").write_bytes((7).to_bytes(8, "little") + b"damaged")
+    assert content(0) == named
+    (tmp_path / "directions-0").unlink()
+    assert content(0) == named, "losing the cache during a round does not cost the round"
+    (tmp_path / "directions-0").write_bytes((8).to_bytes(8, "little") + deflated(before_restore))
     with pytest.raises(SitOut, match="replaced"):
         content(0)
     assert published.fetch(tmp_path, named)(0) == named

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import hashlib
 import pathlib
 import re
@@ -48,16 +49,17 @@ class PublishedDirections:
         """
         named = announcement["plan"]["training"]["extra"].get(DIRECTIONS, "")
         digests: dict[int, bytes] = {}
-        versions: dict[int, int] = {}
+        fetch_again: dict[int, Callable[[], object]] = {}
         for text in filter(None, named.split(",")):
             if not (entry := ENTRY.fullmatch(text)) or int(entry[1]) >= len(announcement["blocks"]):
                 raise SitOut(f"the plan's {DIRECTIONS} is malformed")
             block = announcement["blocks"][int(entry[1])]
             segments = [each for each in manifest["segments"] if each["block"] == block["block"]]
+            fetch = fetch_again[block["block"]] = functools.partial(
+                self._fetch, topics, block, segments, int(entry[2]), bytes.fromhex(entry[3]))
             with self._lock:
-                found = self._fetch(topics, block, segments, int(entry[2]), bytes.fromhex(entry[3]))
+                found = fetch()
             digests.update({index: digest for index, (digest, _) in found.items()})
-            versions[block["block"]] = block["version"]
             if any(was_limited(header) for _, header in found.values()):
                 warn("the model moved less than the mean of the updates: most of the cohort's weight was "
                      "missing, and the grid of encoding.preset was too coarse for the other sites")
@@ -70,7 +72,12 @@ class PublishedDirections:
             if index not in digests:
                 return b""
             segment = manifest["segments"][index]
-            stored = self._read(segment, versions[segment["block"]])
+            version = announcement["blocks"][segment["block"]]["version"]
+            with self._lock:
+                stored = self._read(segment, version)
+                if hashlib.sha256(stored).digest() != digests[index] and self._version(index) <= version:
+                    fetch_again[segment["block"]]()
+                    stored = self._read(segment, version)
             # Masks are bound to the digest, so nothing else may decide what this site sends.
             if hashlib.sha256(stored).digest() != digests[index]:
                 raise SitOut("the round's directions have been replaced")
@@ -109,6 +116,12 @@ class PublishedDirections:
             if stored[:VERSION_BYTES] == version.to_bytes(VERSION_BYTES, "little"):
                 return inflated(stored[VERSION_BYTES:], segment)
         return b""
+
+    def _version(self, segment: int) -> int:
+        """That of a segment's file, or 0 without one."""
+        with contextlib.suppress(OSError):
+            return int.from_bytes(self._file(segment).read_bytes()[:VERSION_BYTES], "little")
+        return 0
 
     def _file(self, segment: int) -> pathlib.Path:
         return self._folder / f"directions-{segment}"
