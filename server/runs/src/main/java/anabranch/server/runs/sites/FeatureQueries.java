@@ -22,7 +22,7 @@ import java.util.function.Function;
  */
 @Internal
 public final class FeatureQueries {
-  /** The last three tell a submitter which analyses this release's Python package replays. */
+  /** The last four tell a submitter which sums this release's Python package replays. */
   private static final List<String> OF_SERVER =
       List.of(
           ExactSum.FEATURE,
@@ -30,7 +30,8 @@ public final class FeatureQueries {
           SharedLowRank.LAYOUT_FEATURE,
           "analyses-2",
           "analyses-3",
-          "analyses-4");
+          "analyses-4",
+          "evaluation-flow");
 
   /** One question. */
   public record Query(
