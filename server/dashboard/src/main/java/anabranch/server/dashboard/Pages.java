@@ -9,6 +9,8 @@ import java.nio.charset.StandardCharsets;
 final class Pages {
 
   private static final String D3 = "/META-INF/resources/webjars/d3/7.9.0/dist/d3.min.js";
+  private static final String RESULTS =
+      "summary.js downloads.js plots.js results.js forest.js analyses.js";
 
   private Pages() {}
 
@@ -16,24 +18,22 @@ final class Pages {
    * @param frozen the data of a page that has no server, or {@code null} as JSON
    */
   static String federation(String frozen) throws IOException {
-    return assemble("page", "status.js", "page.js").replace("/* frozen */", frozen);
+    return assemble("page", "status.js page.js").replace("/* frozen */", frozen);
   }
 
   static String run() throws IOException {
-    return assemble(
-            "page", "summary.js", "results.js", "analyses.js", "run.js", "status.js", "page.js")
+    return assemble("page", RESULTS + " run.js status.js page.js")
         .replace("/* frozen */", "null");
   }
 
   static String home() throws IOException {
-    return assemble(
-        "runs", "summary.js", "results.js", "analyses.js", "sites.js", "comparison.js", "runs.js");
+    return assemble("runs", RESULTS + " sites.js comparison.js runs.js");
   }
 
-  private static String assemble(String page, String... scripts) throws IOException {
+  private static String assemble(String page, String scripts) throws IOException {
     StringBuilder all =
         new StringBuilder(resource(D3)).append(resource("access.js")).append(resource("text.js"));
-    for (String name : scripts) {
+    for (String name : scripts.split(" ")) {
       all.append(resource(name));
     }
     return resource(page + ".html")

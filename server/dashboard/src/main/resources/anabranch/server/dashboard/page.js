@@ -12,6 +12,7 @@ const bytes = n => d3.format(".3~s")(n).replace(/[kMGT]?$/, " $&B");
 const words = name => name.toLowerCase().replaceAll("_", " ");
 const measured = points => points.filter(([, y]) => y != null);
 const frozen = JSON.parse(d3.select("#frozen").text());
+const members = globalThis.runPage ? "sites" : "clients";
 let view = frozen ?? { rounds: [], clients: {} };
 let chosenMetric = null;
 
@@ -25,7 +26,7 @@ function tiles(parent, rows, tag = "div") {
 }
 
 /** Draws lines {name, points, colour, thin, labelled}, and shades between [x, y, y] of `gain`. */
-function plot(id, height, lines, format, gain = []) {
+function plot(id, height, lines, format, xLabel, gain = []) {
   const svg = d3.select(id).attr("height", height).html("");
   const points = lines.flatMap(line => line.points);
   if (!points.length) return;
@@ -34,11 +35,14 @@ function plot(id, height, lines, format, gain = []) {
   const [low, high] = d3.extent(points, point => point[1]);
   // Without a margin, noise would fill the axis.
   const margin = Math.max(0, (Math.min(0.05, Math.max(-low, high) / 10) || 0.05) - (high - low)) / 2;
-  const x = d3.scaleLinear(d3.extent(points, point => point[0]), [52, right]);
-  const y = d3.scaleLinear([low - margin, high + margin], [height - 22, 8]).nice(5);
-  left.attr("transform", "translate(52)").call(d3.axisLeft(y).ticks(5).tickFormat(format).tickSize(52 - right));
-  bottom.attr("transform", `translate(0,${height - 18})`)
-    .call(d3.axisBottom(x).tickValues(x.ticks(6).filter(Number.isInteger)).tickFormat(count).tickSize(0));
+  const y = d3.scaleLinear([low - margin, high + margin], [height - 40, 8]).nice(5);
+  const tickText = value => format(value).endsWith("%") ? `${plainNumber(100 * value)}%` : plainNumber(value);
+  const inset = 12 + 7.5 * d3.max(y.ticks(5), value => tickText(value).length);
+  const x = d3.scaleLinear(d3.extent(points, point => point[0]), [inset, right]);
+  left.attr("transform", `translate(${inset})`).call(d3.axisLeft(y).ticks(5).tickFormat(tickText).tickSize(inset - right));
+  bottom.attr("transform", `translate(0,${height - 36})`)
+    .call(d3.axisBottom(x).tickValues(x.ticks(Math.min(6, right / 80)).filter(Number.isInteger)).tickFormat(count).tickSize(0));
+  svg.append("text").attr("x", (inset + right) / 2).attr("y", height - 4).attr("text-anchor", "middle").attr("fill", "currentColor").text(xLabel);
   svg.append("path").attr("d", d3.area(p => x(p[0]), p => y(p[1]), p => y(p[2]))(gain))
     .style("fill", "var(--river)").style("opacity", 0.16);
   lines.forEach((line, i) => {
@@ -112,8 +116,8 @@ function learning() {
   });
   const partial = [...new Set(rounds.filter(round => round.plan?.partialNetwork).map(round => round.stage))];
   const caveat = partial.length ? ` Points of stage ${partial.join(", ")} describe a partial network, not the model.` : "";
-  const legend = !points.length ? "No client has reported a metric yet."
-    : `Reported by clients, by model version. ${gain.length ? ALONE : "Thin lines: individual clients."}${caveat}`;
+  const legend = !points.length ? `The ${members} have reported no metric yet.`
+    : `Reported by ${members}, by model version. ${gain.length ? ALONE : `Thin lines: individual ${members}.`}${caveat}`;
   const own = ofClients(gain.length ? alone : key);
   return { key, name, points, own: own.slice(0, MOST_LINES), gain, legend: [legend, ...omissions(own.length)].join(" ") };
 }
@@ -133,7 +137,7 @@ function drawLearning({ name, points, own, gain, legend }, format) {
   d3.select("#curve-title").text(gain.length ? `Federated and local-only ${name}` : `Model ${name}`);
   d3.select("#legend").text(legend);
   plot("#curve", 300, [...own.map(([client, line]) => ({ name: client, points: line, colour: "soft", thin: true })),
-    { name, points, colour: "river" }], format, gain);
+    { name, points, colour: "river" }], format, "model version", gain);
 }
 
 function drawBlocks(plan, last) {
@@ -144,12 +148,12 @@ function drawBlocks(plan, last) {
   d3.select("#stage").text(!plan.round ? "Highlighted: trained in the last round."
     : !trained.length ? `Round ${plan.round} evaluates the model.` : `Highlighted: trained in round ${plan.round}`
     + (staged ? `, stage ${plan.stage}, λ ${plan.lambda.toFixed(2)}, γ ${plan.gamma.toFixed(2)}.` : "."));
-  plot("#curriculum", 150, !staged ? [] : [
+  plot("#curriculum", 170, !staged ? [] : [
     ["λ", "river", round => round.plan.lambda], ["γ", "warn", round => round.plan.gamma],
     ["nHSIC(X; Z)", "other", round => round.metrics.nhsicX], ["nHSIC(Y; Z)", "soft", round => round.metrics.nhsicY],
   ].map(([name, colour, of]) => ({
     name, colour, labelled: true, points: measured(trainings.slice(-60).map(round => [round.round, of(round)])),
-  })), d3.format(".2f"));
+  })), d3.format(".2f"), "round");
 }
 
 function drawLedger(total) {
@@ -174,7 +178,7 @@ function drawRounds() {
   d3.select("#rounds").selectChildren().data(d3.reverse(view.rounds), round => round.round).join(enter => {
     const details = enter.append("details").property("open", round => !!round.advice);
     details.append("summary").classed("bad", round => !!round.advice).text(round =>
-      `Round ${round.round} · ${words(round.outcome)} · ${round.counted || (round.deliveries?.delivered.count ?? 0)} of ${round.drawn} clients · `
+      `Round ${round.round} · ${words(round.outcome)} · ${round.counted || (round.deliveries?.delivered.count ?? 0)} of ${round.drawn} ${members} · `
       + `${((new Date(round.timing.closedAt) - new Date(round.timing.openedAt)) / 1000).toFixed(1)} s`);
     details.append("p").text(receipts);
     return details;
@@ -187,11 +191,6 @@ function privacyTile(report) {
   if (status === "withdrawn") return ["–", "ε withdrawn"];
   if (report?.epsilon == null) return null;
   return [report.epsilon.toFixed(2), status === "enforced" ? "ε spent" : `ε spent, ${status}`];
-}
-
-function fillTerms(list, pairs) {
-  setText(list.selectChildren().data(pairs.flat())
-    .join(enter => enter.append((text, i) => document.createElement(i % 2 ? "dd" : "dt"))), text => text);
 }
 
 function drawFacts(pairs) {
@@ -215,12 +214,17 @@ function draw() {
   d3.select("#pause").property("disabled", now.state !== "RUNNING");
   d3.select("#finish").property("disabled", now.state === "FINISHED");
 
+  // A plot takes its width from the panels that are shown.
+  d3.select("main").property("hidden", false);
+  globalThis.runPage?.draw();
+  drawStatus();
+
   const curve = learning();
   const format = metricFormat(curve.key);
   const [sent, dense] = ["payloadBytes", "denseBytes"].map(key => d3.sum(view.rounds, round => round.traffic[key]));
   tiles("#figures", [
     [curve.points.length ? format(curve.points.at(-1)[1]) : "–", curve.name], [count(now.version ?? 0), "version"],
-    [count(last?.cohort.eligible ?? Object.keys(view.clients).length), globalThis.runPage ? "sites" : "clients"],
+    [count(last?.cohort.eligible ?? Object.keys(view.clients).length), members],
     privacyTile(last) ?? [sent ? `${(dense / sent).toFixed(1)}×` : "–", "compression"],
   ]);
   tiles("#bytes", [[bytes(sent), "sent"], [bytes(dense), "as dense float32"]])
@@ -228,11 +232,9 @@ function draw() {
   if (view.facts) drawFacts(Object.entries(view.facts));
   drawLearning(curve, format);
   drawMetrics(curve.key);
-  drawStatus();
   drawBlocks(now.plan, last);
   drawLedger(last?.total ?? {});
   drawRounds();
-  globalThis.runPage?.draw();
 }
 
 async function look(before) {

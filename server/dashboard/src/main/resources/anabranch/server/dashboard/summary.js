@@ -12,6 +12,8 @@ const isResumable = run => run.state === "FAILED" && Boolean(run.resumableUntil)
 const hasEnded = run => ["FINISHED", "STOPPED", "FAILED"].includes(run.state);
 /** A status that release 0.4 or earlier has written has no phase. */
 const stateOf = run => run.phase ?? (isResumable(run) ? "suspended" : run.paused ? "paused" : run.state.toLowerCase());
+/** The class that colors its state. */
+const toneOf = run => run.resultError ? "failed" : stateOf(run);
 const isSuspended = run => stateOf(run) === "suspended";
 const hasCode = run => run.code !== NO_CODE;
 const titleOf = run => run.name ? `Run ${run.id}: ${run.name}` : `Run ${run.id}`;
@@ -31,9 +33,14 @@ function openRoundOf({ round }) {
 
 /** The reason with its remedy. A refusal is no fault, so what to change comes first. */
 function explanation(run) {
+  if (run.resultError) return run.resultError;
+  // Older releases have stored the job's reason, which is in the words of training.
+  if (run.state === "FINISHED" && run.task !== "training") return "";
   const reason = run.problem ? `${run.problem}; retrying` : run.reason;
   return stateOf(run) === "refused" ? [run.remedy, reason].filter(Boolean).join("; cause: ") : [reason, run.remedy].filter(Boolean).join("; ");
 }
+
+const dataChanges = run => run.dataChangedAt && `the data changed during the run at ${run.dataChangedAt.join(", ")}`;
 
 /** What the run waits for, or why it has ended. */
 function details(run) {
@@ -44,7 +51,6 @@ function details(run) {
   const failed = Object.entries(run.sites).filter(([, site]) => site.state === "failed" && !reason.includes(site.detail));
   const errors = d3.groups(failed, ([, site]) => site.detail)
     .map(([detail, sites]) => `${sites.map(([name]) => name).join(", ")} failed: ${detail}`);
-  const hint = isSuspended(run) && `it can be resumed until ${new Date(run.resumableUntil).toLocaleString()}`;
-  const changed = run.dataChangedAt && `the data changed during the run at ${run.dataChangedAt.join(", ")}`;
-  return [round, reason, ...errors, changed, hint].filter(Boolean).join("; ");
+  const hint = isSuspended(run) && `it can be resumed until ${dateAndTime(run.resumableUntil)}`;
+  return [round, reason, ...errors, dataChanges(run), hint].filter(Boolean).join("; ");
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Times and text for all pages.
+// Times, numbers and text for all pages.
 
 /** The labels of the usual metrics, the preferred one first. */
 const MEASURES = new Map([
@@ -25,10 +25,33 @@ function duration(millis) {
 const until = time => time - Date.now() - clockOffset;
 const since = isoTime => duration(-until(Date.parse(isoTime)));
 
+const dateAndTime = time => new Date(time).toLocaleString([], { dateStyle: "medium", timeStyle: "short" });
+
+/** It has its date unless it is today. */
+function clockTime(time) {
+  const isToday = new Date(time).toDateString() === new Date(Date.now() + clockOffset).toDateString();
+  return isToday ? new Date(time).toLocaleTimeString() : dateAndTime(time);
+}
+
+/** With a power of ten only if its zeros could not be counted. */
+function plainNumber(value, digits = 12, fewestDigits = 1) {
+  const text = number => (number + 0)
+    .toLocaleString("en-US", { maximumSignificantDigits: digits, minimumSignificantDigits: fewestDigits }).replace("-", "−");
+  const [factor, power] = value.toExponential(digits - 1).split("e").map(Number);
+  if (power > -7 && power < 10) return text(value);
+  const raised = String(power).replace(/./g, character => "⁰¹²³⁴⁵⁶⁷⁸⁹"[character] ?? "⁻");
+  return `${text(factor)}×10${raised}`.replace(/^1×/, "");
+}
+
 /** Leaves equal text alone, so that a selection survives the next poll. */
 function setText(selection, text) {
   selection.each(function (datum) {
     const next = String((typeof text === "function" ? text(datum) : text) ?? "");
     if (this.textContent !== next) this.textContent = next;
   });
+}
+
+function fillTerms(list, pairs) {
+  setText(list.selectChildren().data(pairs.flat())
+    .join(enter => enter.append((text, i) => document.createElement(i % 2 ? "dd" : "dt"))), text => text);
 }
