@@ -22,7 +22,7 @@ final class Pages {
   }
 
   static String run() throws IOException {
-    return assemble("page", RESULTS + " run.js status.js page.js")
+    return assemble("page", RESULTS + " question.js notice.js run.js status.js page.js")
         .replace("/* frozen */", "null");
   }
 

@@ -1,14 +1,30 @@
 // SPDX-License-Identifier: Apache-2.0
 // Turns the federation's page into a run's page. It is loaded with page.js, which calls it and whose helpers it uses.
 
+/** Those that mean something in a run that trains no model. */
+const COMMON_SETTINGS = /^(protection\.(kind|scheme)|cohort\.(size|min-available)|round\.(quorum|deadline|max-deadline)|training\.extra\..*)$/;
+
+/** A damaged question must not hide the rest of the page. */
+function unreadable(problem) {
+  if (problem instanceof Refusal) return { "cannot be shown": problem.message };
+  throw problem;
+}
+
+function protectionOf({ settings }) {
+  if (settings["protection.kind"] !== "masked") return "none";
+  return settings["protection.scheme"] === "between-sites" ? "masks between sites" : "unmasking servers";
+}
+
 globalThis.runPage = {
   run: null,
+  question: null,
 
   async load() {
     const id = location.pathname.match(/(\d+)\/$/)[1];
     this.run = await d3.json(`${ROOT}runs/${id}/summary`);
+    if (this.run.task !== "training") this.question ??= await d3.json(`${ROOT}runs/${id}/question`).catch(unreadable);
     await loadResults([this.run]);
-    return JSON.stringify([this.run, results.get(this.run.id)?.problem, Boolean(results.get(this.run.id)?.sites)]);
+    return JSON.stringify([this.run, results.get(this.run.id)?.problem, isDecoded(this.run)]);
   },
 
   /** The job knows a site only by its check-in. The run also knows why one is absent. */
@@ -16,7 +32,9 @@ globalThis.runPage = {
     const known = new Map((listing.rows ?? []).map(row => [row.name, row]));
     const wanted = d3.select("#client-filter").property("value").trim().toLowerCase();
     const all = Object.entries(this.run?.sites ?? {}).map(([name, { state, detail }]) => {
-      const row = known.get(name);
+      const row = known.get(name), awaited = this.run.round?.waitingFor;
+      // The job would call a site that has gone silent "working".
+      if (state === "running" && awaited && Object.hasOwn(awaited, name)) return { ...row, name, status: "awaited", detail: awaited[name] };
       return row && state === "running" && !detail && !["left", "never joined"].includes(row.status) ? row
         : { ...row, name, status: state, detail };
     });
@@ -28,35 +46,47 @@ globalThis.runPage = {
   draw() {
     const { run } = this;
     d3.select("#runs").attr("href", `${ROOT}runs${location.hash}`).property("hidden", false).text("All runs");
-    if (!run) return void d3.select("nav").property("hidden", true);
+    if (!run) return void d3.selectAll("nav, main").property("hidden", true);
     document.title = `${titleOf(run)} · Anabranch`;
-    setText(d3.select("h1"), titleOf(run));
-    if (!view.offline) d3.select("#state").attr("class", stateOf(run)).text(stateOf(run));
-    this.drawReason();
+    setText(d3.select("h1"), run.name ? titleOf(run) : `Run ${run.id}: ${run.app}`);
+    if (!view.offline) d3.select("#state").attr("class", toneOf(run)).text(stateOf(run) + (run.resultError ? ", no result" : ""));
+    drawNotice(run);
     this.drawButtons(run);
+    this.drawPanels(run);
+    this.drawSummary(run);
+    drawResults(run.task === "training" ? [] : [run]);
+  },
 
-    const trains = run.task === "training";
-    d3.selectAll(".training").property("hidden", !trains);
-    d3.selectAll(".live").property("hidden", hasEnded(run));
-    d3.select("#blocks").node().parentNode.hidden = !trains || !view.blocks && !d3.select("#curriculum").html();
+  /** Shows only those that have content for this kind of run, in its state. */
+  drawPanels(run) {
+    const hasTrained = run.task === "training" && view.rounds.length > 0;
+    const hasStages = view.rounds.some(round => round.stage > 1 || round.plan?.lambda || round.plan?.gamma);
+    d3.selectAll(".training").property("hidden", !hasTrained);
+    d3.select("#learning").property("hidden", !hasTrained || !latestMetrics().size);
+    d3.select("#blocks").node().parentNode.hidden = !(isTraining() && view.blocks || hasTrained && hasStages);
     d3.select("#clients-title").text("Sites");
-    const time = iso => iso && new Date(iso).toLocaleString();
+    const asked = run.task === "evaluation" ? [["evaluates the model", run.from]] : questionTerms(this.question ?? {});
+    fillTerms(d3.select("#question").property("hidden", !asked.length).select("dl"), asked);
+  },
+
+  drawSummary(run) {
+    const trains = run.task === "training", time = iso => iso && dateAndTime(iso);
     drawFacts(Object.entries({
-      task: run.task, app: run.app, code: hasCode(run) && run.code, tags: tagsOf(run).join(" · "), from: run.from,
-      "secure aggregation": run.settings["protection.kind"] === "masked"
-        && (run.settings["protection.scheme"] === "between-sites" ? "masks between sites" : "unmasking servers"),
-      "submitted by": run.submitter, statistics: run.statistics && `run ${run.statistics}`, submitted: time(run.submittedAt), started: time(run.startedAt), ended: time(run.endedAt),
-      "best version": run.result?.bestVersion?.toString(), digest: trains && run.result?.digest,
+      task: run.task, app: (trains || hasCode(run)) && run.app, code: hasCode(run) && run.code, tags: tagsOf(run).join(" · "),
+      from: trains && run.from, "secure aggregation": protectionOf(run), "noise added by": run.settings["noise.by"]?.replace(/^none$/, ""),
+      "submitted by": run.submitter, statistics: run.statistics && `run ${run.statistics}`,
+      submitted: time(run.submittedAt), started: time(run.startedAt), ended: time(run.endedAt),
+      "best version": trains && run.result?.bestVersion?.toString(), digest: trains && run.result?.digest,
       "Flink job": run.flink?.state, "Flink's last exception": run.flink?.exception?.split("\n")[0],
     }).filter(([, value]) => value));
     d3.select("#settings").property("hidden", false);
-    fillTerms(d3.select("#settings dl"), Object.entries(run.settings).filter(([key]) => key !== "training.extra"));
-    drawResults(trains ? [] : [run]);
+    fillTerms(d3.select("#settings dl"),
+      Object.entries(run.settings).filter(([key]) => trains ? key !== "training.extra" : COMMON_SETTINGS.test(key)));
   },
 
   drawReason() {
     if (!this.run) return;
-    const parts = [details(this.run), this.outlook(this.run)];
+    const parts = noticeOf(this.run) ? [dataChanges(this.run)] : [details(this.run), this.outlook(this.run)];
     setText(d3.select("#reason"), view.trouble ?? parts.filter(Boolean).join("; "));
   },
 
@@ -71,20 +101,17 @@ globalThis.runPage = {
     // A paused run may have given its slot to another, and then waits in the queue.
     const isPaused = stateOf(run) === "paused" || !hasEnded(run) && view.now?.state === "PAUSED";
     const isEnding = Boolean(this.outlook(run));
-    d3.select("#pause").property("disabled", !isRunning || view.now?.state !== "RUNNING" || isEnding);
-    d3.select("#resume").property("disabled", !isPaused && !isEnding && !isResumable(run));
-    d3.selectAll("#rollback, #finish").property("hidden", !trains).property("disabled", !isRunning);
-    d3.select("#stop").property("hidden", false).property("disabled", hasEnded(run) && !isResumable(run));
-    d3.select("#download").property("hidden", !trains)
-      .property("disabled", hasEnded(run) ? !run.models.includes("final") : !view.download?.available);
+    // Only a researcher's summary has this field.
+    const isOperator = !("isOwn" in run), steers = isOperator && isRunning;
+    const resumes = isPaused || isResumable(run);
+    const hasModel = hasEnded(run) ? run.models.includes("final") : isRunning || view.rounds.length > 0;
+    d3.select("#pause").property("hidden", !steers).property("disabled", view.now?.state !== "RUNNING" || isEnding);
+    d3.select("#resume").property("hidden", !steers && !(resumes && mayChange(run))).property("disabled", !resumes && !isEnding);
+    d3.selectAll("#rollback, #finish").property("hidden", !steers || !trains).property("disabled", false);
+    d3.select("#stop").property("hidden", !mayChange(run) || hasEnded(run) && !isResumable(run));
+    d3.select("#download").property("hidden", !trains || !hasModel).property("disabled", !hasEnded(run) && !view.download?.available);
     d3.select("#download-best").property("hidden", !run.models.includes("best"));
     d3.select("#download-average").property("hidden", !run.models.includes("average"));
-    if (!trains) d3.select("#download-note").text(null);
-    // Only a researcher's summary has this field.
-    if ("isOwn" in run) {
-      d3.selectAll("#pause, #rollback, #finish").property("hidden", true);
-      d3.selectAll("#stop, #resume").property("hidden", !run.isOwn);
-      d3.select("#resume").property("disabled", !isPaused && !isResumable(run));
-    }
+    if (!trains || !hasModel) d3.select("#download-note").text(null);
   },
 };

@@ -6,6 +6,8 @@ const FILTER_FROM = 10; // clients
 const SILENT_AFTER = 3; // rounds
 
 const ago = time => frozen ? new Date(time).toLocaleString() : `${duration(-until(time))} ago`;
+/** Whether this is a federation's page, or that of a training run that is running. */
+const isTraining = () => !globalThis.runPage || runPage.run?.task === "training" && runPage.run.state === "RUNNING";
 
 /** Gives the revoked clients, which the job counts as refused, a group of their own. */
 function withRevoked(deliveries) {
@@ -50,7 +52,7 @@ function drawRound(id, title, groups, note) {
 
 function drawFailedRound() {
   const last = view.rounds.findLast(round => round.outcome !== "EVALUATED");
-  if (!last?.advice) return drawRound("#failed", null, []);
+  if (!last?.advice || globalThis.runPage?.run?.state === "FINISHED") return drawRound("#failed", null, []);
   const early = !(new Date(last.timing.closedAt) >= new Date(last.deliveries?.deadline ?? NaN));
   const closed = last.deliveries && `It closed ${early ? "before" : "at"} its deadline, ${ago(Date.parse(last.timing.closedAt))}, `
     + `with a quorum of ${count(last.cohort.quorum)}.`;
@@ -69,10 +71,15 @@ function drawOpenRound() {
     delivered: {}, incomplete: {}, refused: {}, details: {},
     missing: { count: plan.cohort.length, clientIds: plan.cohort.slice(0, 20) },
   };
-  const groups = groupsOf(deliveries, progress ? "waiting" : "selected");
+  // The run knows of faults that the job does not see, such as a site that has gone silent.
+  const known = globalThis.runPage?.run.round, faults = known?.number === plan.round ? known.waitingFor : {};
+  const awaited = Object.entries(faults)
+    .filter(([name]) => [deliveries.missing, deliveries.incomplete].some(group => group.clientIds?.includes(name)));
+  const groups = groupsOf({ ...deliveries, details: { ...deliveries.details, ...Object.fromEntries(awaited) } },
+    progress ? "waiting" : "selected");
   const deadline = Date.parse(deliveries.deadline);
   const timing = !deadline ? "" : until(deadline) < 0 ? "The deadline has passed."
-    : `Deadline in ${duration(until(deadline))}, at ${new Date(deadline).toLocaleTimeString()}.`;
+    : `Deadline in ${duration(until(deadline))}, at ${clockTime(deadline)}.`;
   drawRound("#open",
     `Round ${plan.round} is open` + (progress ? `: ${count(deliveries.delivered.count)} of ${count(d3.sum(groups, group => group.size))} delivered` : ""),
     groups, progress ? `Opened ${since(progress.openedAt)} ago. Quorum: ${count(progress.quorum)}. ${timing}` : "No progress reported yet.");
@@ -108,12 +115,13 @@ function drawClients() {
 }
 
 function drawDisk() {
-  const { bytes: sizes = {}, free, problem } = view.disk ?? {};
+  const { bytes: sizes = {}, free, problem } = isTraining() && view.disk || {};
   const total = d3.sum(Object.values(sizes));
   const parts = d3.sort(Object.entries(sizes), ([, size]) => -size).filter(([, size]) => size > total / 100).slice(0, 4);
   const rows = total ? [["in total", total], ...parts] : [];
   tiles("#disk", rows.map(([name, size]) => [bytes(size), name])).style("--share", (row, i) => `${100 * rows[i][1] / total}%`);
   setText(d3.select("#disk-note"), problem ?? (free == null ? "" : `${bytes(free)} free on the fullest broker disk.`));
+  d3.select("#disk").node().parentNode.hidden = !total && !problem && free == null;
 }
 
 /** A round closes with the first answers that suffice, so one missed round says little. */
@@ -121,7 +129,8 @@ function drawProtection() {
   const settings = view.rounds.findLast(round => round.settings)?.settings;
   const asked = settings?.protection === "masked" ? view.rounds.filter(round => round.settings?.unmasking) : [];
   const { servers = 0, threshold, answered } = asked.at(-1)?.settings.unmasking ?? {};
-  d3.select("#protection").node().parentNode.hidden = !settings;
+  // A run's summary names its protection, so its page needs this panel only for the unmasking servers.
+  d3.select("#protection").node().parentNode.hidden = globalThis.runPage ? !servers || runPage.run?.state !== "RUNNING" : !settings;
   setText(d3.select("#protection"), settings && [`Updates are ${settings.protection}.`,
     settings.scheme === "between-sites" && "The masks are between the sites, and cancel in their sum.",
     settings.noise && `Noise is added by: ${words(settings.noise.by)}.`,
@@ -135,7 +144,7 @@ function drawProtection() {
 }
 
 function drawLogins() {
-  const logins = view.disk?.logins ?? [];
+  const logins = isTraining() && view.disk?.logins || [];
   d3.select("#logins").node().parentNode.hidden = !logins.length;
   drawList("#logins", logins.map(({ user, sent, refused }) =>
     [user, bytes(sent), refused ? "rejected" : null, refused ? `${bytes(refused)} refused by the broker` : ""]));
@@ -149,6 +158,7 @@ function drawStatus() {
   drawOpenRound();
   drawClients();
   drawDisk();
+  d3.select("#rejections").node().parentNode.hidden = !view.rejections?.length;
   drawList("#rejections", (view.rejections ?? []).map(each => [
     each.clientId ?? "unknown client", `${each.reason} · ${ago(each.time)}`, each.reason === "SKIPPED" ? "skipped" : "rejected", each.detail,
   ]));

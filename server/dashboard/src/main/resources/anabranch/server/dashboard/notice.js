@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+// What comes first on a run's page: why it has failed and what to do, or what it waits for.
+
+const MOST_NOTED_SITES = 20;
+
+/** For a site that waits for its administrator, by its code. */
+const SITE_STEPS = new Map([
+  ["code-approval", "approve the code"], ["analysis-approval", "approve the run"], ["key-confirmation", "confirm the keys"],
+]);
+
+/** For a failure whose status has no remedy, by reason code. */
+const REMEDIES = new Map([
+  ["sites-lost", "Ask the administrators of these sites to correct the error."],
+  ["rounds-failed", "Remove the reason for which the sites have skipped the rounds, or have been rejected."],
+  ["job-failed", "The operator finds the error in the output of the server or of Flink, and has to correct it."],
+]);
+
+/** Only a researcher's summary has the field. */
+const mayChange = run => run.isOwn ?? true;
+
+function continuation(run) {
+  if (!isResumable(run)) return "It cannot be resumed, so submit it again.";
+  const who = mayChange(run) ? "you" : run.submitter === "operator" ? "the operator" : `${run.submitter} or the operator`;
+  const when = stateOf(run) === "refused" ? "If the site changes its rules instead" : "Afterwards";
+  return `${when}, ${who} can resume the run until ${dateAndTime(run.resumableUntil)}.`;
+}
+
+function failureNotice(run) {
+  const state = stateOf(run), remedy = run.remedy ?? REMEDIES.get(run.reasonCode);
+  const sites = obstacles(run).filter(([name]) => !run.reason.includes(name));
+  const titles = { refused: "A site has refused this run", suspended: "This run is suspended" };
+  const steps = [remedy, run.reasonCode !== "never-published" && continuation(run)];
+  return {
+    title: titles[state] ?? "This run has failed",
+    tone: state === "refused" ? "warn" : "bad",
+    terms: [["Cause", run.reason], ["What to do", steps.filter(Boolean).join("\n")], ...sites.slice(0, MOST_NOTED_SITES)],
+  };
+}
+
+function queueNotice(run) {
+  const sites = obstacles(run), more = sites.length - MOST_NOTED_SITES;
+  const steps = [...new Set(Object.values(run.sites).map(site => SITE_STEPS.get(site.code)).filter(Boolean))];
+  const step = steps.length && `Ask the site's administrator to ${steps.join(" and ")}. 'anabranch site review' there shows how.`;
+  // That reason only repeats the sites.
+  const reason = run.reasonCode === "awaiting-sites" && sites.length ? "" : run.reason || "it starts in a moment";
+  return {
+    title: "What this run waits for", tone: "warn",
+    terms: [["Reason", reason], ...sites.slice(0, MOST_NOTED_SITES), ["Also", more > 0 && `${more} more sites`],
+      ["What to do", run.remedy ?? step]],
+  };
+}
+
+/** As {title, tone, terms}; null if all is well. */
+function noticeOf(run) {
+  if (run.resultError) {
+    const remedy = run.resultRemedy ?? "Change the analysis accordingly, and submit it again.";
+    return { title: "This run has no result", tone: "bad", terms: [["Cause", run.resultError], ["What to do", remedy]] };
+  }
+  if (run.state === "FAILED") return failureNotice(run);
+  if (!hasEnded(run) && (run.problem || run.reasonCode === "job-failing")) {
+    const remedy = run.remedy ?? "The server keeps trying. If the error stays, the operator has to correct it.";
+    return { title: "An error holds up this run", tone: "bad", terms: [["Cause", run.problem || run.reason], ["What to do", remedy]] };
+  }
+  return ["SUBMITTING", "QUEUED"].includes(run.state) ? queueNotice(run) : null;
+}
+
+function drawNotice(run) {
+  const notice = noticeOf(run), section = d3.select("#notice").property("hidden", !notice).attr("class", `wide ${notice?.tone}`);
+  setText(section.select("h2"), notice?.title);
+  fillTerms(section.select("dl"), notice?.terms.filter(([, text]) => text) ?? []);
+}
