@@ -2,6 +2,7 @@
 // Overlays the curves of the selected runs, and shows what differs. Names and metrics are only ever set as text.
 
 const MOST_METRICS = 100;
+const CURVE_HEIGHT = 300;
 
 let chosenMetric = null;
 /** By run id: its rounds, and when the run had ended as they were read. A resumed run ends again. */
@@ -36,8 +37,7 @@ function drawDifferences(shown) {
   })));
   const rows = [...new Set(facts.flatMap(each => [...each.keys()]))].filter(key => key !== "training.extra")
     .map(key => [key, ...facts.map(each => each.get(key) ?? "")]).filter(row => new Set(row.slice(1)).size > 1);
-  const heading = rows.length ? ["", ...shown.map(run => `Run ${run.id}`)]
-    : [shown.length > 1 ? "The code, settings and inputs are equal." : "Select two or more runs."];
+  const heading = rows.length ? ["", ...shown.map(run => `Run ${run.id}`)] : ["The code, settings and inputs are equal."];
   for (const [part, tag, data] of [["thead", "th", [heading]], ["tbody", "td", rows]]) {
     d3.select(`#differences ${part}`).selectAll("tr").data(data).join("tr")
       .selectAll(tag).data(row => row).join(tag).call(setText, cell => cell);
@@ -51,7 +51,8 @@ function drawCurves(shown) {
   const metric = names.includes(chosenMetric) ? chosenMetric : names[0];
   d3.select("#metrics").selectAll("button").data(names).join("button").text(name => name)
     .attr("aria-pressed", name => name === metric).on("click", (_, name) => { chosenMetric = name; draw(); });
-  d3.select("#curve-title").text(metric ? `${metric} by round` : "The selected runs have no metrics yet");
+  d3.select("#curves").property("hidden", !metric);
+  d3.select("#curve-title").text(`${metric} by round`);
 
   const lines = shown.map(run => roundsOf(run).map(each => [each.round, each.metrics[metric]])
     .filter(([, value]) => Number.isFinite(value)));
@@ -64,22 +65,20 @@ function drawCurves(shown) {
   const svg = d3.select("#curve").html("");
   const points = lines.flat();
   if (!points.length) return;
-  const width = d3.select("#curve-title").node().clientWidth, height = 300, left = 50, bottom = 24;
-  const x = d3.scaleLinear(d3.extent(points, point => point[0]), [left, width - 10]);
-  const y = d3.scaleLinear(d3.extent(points, point => point[1]), [height - bottom, 8]).nice();
-  svg.attr("height", height);
-  svg.append("g").attr("transform", `translate(0,${height - bottom})`)
-    .call(d3.axisBottom(x).tickValues(x.ticks(width / 80).filter(Number.isInteger)).tickFormat(d3.format("d")));
-  svg.append("g").attr("transform", `translate(${left},0)`).call(d3.axisLeft(y).ticks(5).tickSize(left + 10 - width));
-  svg.append("g").attr("fill", "none").attr("stroke-linecap", "round").selectAll("path").data(lines).join("path")
+  const x = wholeScale(d3.extent(points, point => point[0])), y = d3.scaleLinear().domain(d3.extent(points, point => point[1])).nice();
+  addAxes(svg.attr("height", CURVE_HEIGHT), d3.select("#curve-title").node().clientWidth, { x, y, xLabel: "round", height: CURVE_HEIGHT })
+    .attr("fill", "none").attr("stroke-linecap", "round").selectAll("path").data(lines).join("path")
     .attr("class", "run").attr("stroke", (_, i) => color(i)).attr("stroke-width", line => line.length > 1 ? 2.5 : 8)
     .attr("d", d3.line(point => x(point[0]), point => y(point[1])));
 }
 
+const comparisonPanel = () => document.querySelector(":is(#curves, #different):not([hidden]), #results > *");
+
 function drawComparison(shown) {
   const training = shown.filter(run => run.task === "training" && summaries.has(run.id));
-  d3.selectAll(".training").property("hidden", !training.length);
+  d3.select("#different").property("hidden", training.length < 2);
   drawDifferences(training.map(run => summaries.get(run.id)));
   drawCurves(training);
   drawResults(shown.filter(run => run.task !== "training"));
+  d3.select("#to-comparison").property("disabled", !comparisonPanel());
 }

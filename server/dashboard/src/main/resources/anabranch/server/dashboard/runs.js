@@ -9,6 +9,8 @@ const formatScore = d3.format(".4~g");
 const metricOf = run => run.pooledAuc === undefined ? run.score?.metric : "pooled AUC";
 const scoreOf = (run, which) => run.pooledAuc ?? run.score?.[which].value;
 
+const detailsOf = run => details(run) || run.resultTitle;
+
 function scoreColumn(title, which) {
   return {
     title, minor: which === "last", descending: true,
@@ -24,16 +26,16 @@ function scoreColumn(title, which) {
 const COLUMNS = [
   { title: "Run", text: run => run.id, descending: true },
   { title: "Name", text: run => run.name ?? run.app, note: run => tagsOf(run).join(" · ") },
-  { title: "State", text: stateOf },
+  { title: "State", text: stateOf, note: run => run.resultError && "no result" },
   scoreColumn("Best", "best"),
   scoreColumn("Last", "last"),
-  { title: "Version", minor: true, descending: true, text: run => run.result?.version ?? run.version },
+  { title: "Version", minor: true, descending: true, text: run => run.task === "training" ? run.result?.version ?? run.version : null },
   { title: "App", minor: true, text: run => run.app,
     note: run => [run.task, hasCode(run) && run.code.slice(0, 12)].filter(Boolean).join(" ") },
   { title: "Submitted", minor: true, descending: true, key: run => Date.parse(run.submittedAt),
-    text: run => new Date(run.submittedAt).toLocaleString([], { dateStyle: "short", timeStyle: "short" }),
+    text: run => dateAndTime(run.submittedAt),
     note: run => run.submitter === "operator" ? "" : `by ${run.submitter}` },
-  { title: "Details", minor: true, text: details },
+  { title: "Details", text: detailsOf },
 ];
 
 let overview = { runs: [], sites: [] };
@@ -60,8 +62,8 @@ function toggle({ target }, run) {
 function listed() {
   const words = d3.select("#search").property("value").toLowerCase().split(/\s+/).filter(Boolean);
   const matches = run => {
-    const text = [run.id, run.name, ...tagsOf(run), stateOf(run), run.app, run.task, run.submitter, run.code.slice(0, 12), details(run)]
-      .join(" ").toLowerCase();
+    const text = [run.id, run.name, ...tagsOf(run), stateOf(run), run.app, run.task, run.submitter, run.code.slice(0, 12),
+      detailsOf(run), run.resultError && "no result"].join(" ").toLowerCase();
     return words.every(word => text.includes(word));
   };
   const { text, key = text, group = () => "" } = order.column;
@@ -79,9 +81,11 @@ function sortBy(event, column) {
 }
 
 function drawList() {
+  const unused = COLUMNS.filter(column => !overview.runs.some(run => (column.text(run) ?? "") !== ""));
   d3.select("#list thead tr").selectChildren().data(COLUMNS)
     .join(enter => enter.append("th").attr("scope", "col").classed("minor", column => column.minor)
       .call(cells => cells.append("button").text(column => column.title).on("click", sortBy)))
+    .property("hidden", column => unused.includes(column))
     .attr("aria-sort", column => column !== order.column ? null : order.descending ? "descending" : "ascending");
 
   const all = listed(), shown = selected();
@@ -92,11 +96,14 @@ function drawList() {
   rows.select("input").property("checked", run => shown.includes(run)).on("change", toggle);
   rows.select("a").attr("href", run => pageOf(run.id));
   COLUMNS.forEach((column, i) => {
-    const cells = rows.select(`td:nth-child(${i + 1})`);
+    const cells = rows.select(`td:nth-child(${i + 1})`).property("hidden", unused.includes(column));
     setText(cells.select("span, a"), column.text);
     setText(cells.select("small"), column.note);
   });
-  rows.select("td:nth-child(3) span").attr("class", run => `dot ${stateOf(run)}`);
+  rows.select("td:nth-child(3) span").attr("class", run => `dot ${toneOf(run)}`);
+  // The style sheet shortens long texts.
+  rows.select("td:nth-child(2)").attr("title", run => [run.name, ...tagsOf(run)].filter(Boolean).join("\n") || null);
+  rows.select("td:last-child").attr("title", detailsOf);
 
   setText(d3.select("#run-counts"), !overview.runs.length ? "There are no runs yet. Start one with: anabranch run submit APP"
     : `Showing ${rows.size()} of ${all.length} ${all.length < overview.runs.length ? "matching " : ""}runs. `
@@ -111,6 +118,12 @@ function draw() {
   drawSites(overview.sites, overview.runs, overview.sitesProblem);
   drawList();
   drawComparison(selected());
+}
+
+/** A link to an anchor would replace the token. */
+function goTo(panel) {
+  d3.select(panel).attr("tabindex", -1).node().focus({ preventScroll: true });
+  panel.scrollIntoView();
 }
 
 function showProblem(problem) {
@@ -142,5 +155,7 @@ async function refresh() {
 d3.select("#search").on("input", () => { rowLimit = PAGE_ROWS; drawList(); });
 d3.select("#more").on("click", () => { rowLimit += PAGE_ROWS; drawList(); });
 d3.select("#clear").on("click", () => select([]));
+d3.select("#to-sites").on("click", () => goTo(document.querySelector("#site-list")));
+d3.select("#to-comparison").on("click", () => goTo(comparisonPanel()));
 addEventListener("resize", draw);
 refresh();

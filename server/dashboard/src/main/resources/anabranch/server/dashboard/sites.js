@@ -2,10 +2,13 @@
 // The home page's list of waiting runs and its table of sites. Text from sites is only ever set as text.
 
 const SLOW_ROUND_MILLIS = 5000;
-const MOST_WAITING = 8;
+/** More would push the list of runs off the screen. */
+const MOST_WAITING = 3;
 const SITE_ORDER = ["offline", "never connected", "unknown", "online", "revoked"];
 /** Replaces the reasons that name the same sites as the list below them, by reason code. */
 const WITHOUT_SITES = new Map([["awaiting-sites", ""], ["sites-lost", "too few sites are left"]]);
+
+let showsAllWaiting = false;
 
 /** Lower for a run that needs the operator more; null for one that needs nothing. */
 function urgency(run) {
@@ -18,7 +21,7 @@ function urgency(run) {
 function drawWaiting(runs) {
   const all = d3.sort(runs.filter(run => urgency(run) !== null), urgency);
   d3.select("#waiting").property("hidden", !all.length);
-  const items = d3.select("#waiting ul").selectChildren().data(all.slice(0, MOST_WAITING), run => run.id)
+  const items = d3.select("#waiting ul").selectChildren().data(showsAllWaiting ? all : all.slice(0, MOST_WAITING), run => run.id)
     .join(enter => enter.append("li").html("<a></a><span></span><dl></dl>"))
     .attr("class", run => isSuspended(run) || run.problem ? "rejected" : urgency(run) < 3 ? "missing" : null);
   setText(items.select("a").attr("href", run => pageOf(run.id)), titleOf);
@@ -30,7 +33,11 @@ function drawWaiting(runs) {
     return [...sites.slice(0, MOST_SITES), ...more > 0 ? [[`${more} more`, ""]] : []].flat();
   }).join(enter => enter.append((text, i) => document.createElement(i % 2 ? "dd" : "dt")));
   setText(cells, text => text);
-  setText(d3.select("#waiting > p"), all.length > MOST_WAITING ? `${all.length - MOST_WAITING} more runs are waiting.` : "");
+  const more = d3.select("#waiting > button").property("hidden", all.length <= MOST_WAITING).on("click", () => {
+    showsAllWaiting = !showsAllWaiting;
+    drawWaiting(runs);
+  });
+  setText(more, showsAllWaiting ? "Show fewer" : `Show all ${all.length}`);
 }
 
 function connectionOf({ state, lastSeen }) {
@@ -52,8 +59,10 @@ function drawRunLines(cells, linesOf) {
 function drawSites(sites, runs, problem) {
   const rounds = new Map(runs.filter(run => run.round).map(run => [run.id, run.round]));
   const counts = d3.rollup(sites, some => some.length, site => site.state);
+  const summary = Array.from(counts, ([state, n]) => `${n} ${state}`).join(" · ");
   setText(d3.select("#site-counts"), problem ? `This list is not current: ${problem}`
-    : Array.from(counts, ([state, n]) => `${n} ${state}`).join(" · ") || "No site is enrolled. Add one with: anabranch invite NAME");
+    : summary || "No site is enrolled. The operator adds one with: anabranch invite NAME");
+  setText(d3.select("#to-sites").property("hidden", !sites.length), `Sites: ${problem ? "not current" : summary}`);
   d3.select("#sites").property("hidden", !sites.length);
   const rows = d3.select("#sites tbody").selectChildren().data(d3.sort(sites, site => SITE_ORDER.indexOf(site.state)), site => site.name)
     .join(enter => enter.append("tr").html('<th scope="row"></th><td><span></span></td><td></td>'
@@ -65,6 +74,8 @@ function drawSites(sites, runs, problem) {
   drawRunLines(column(4), site => site.runs.map(({ id, state }) => ({
     run: id, text: Object.hasOwn(rounds.get(id)?.waitingFor ?? {}, site.name) ? `${state}, awaited in round ${rounds.get(id).number}` : state,
   })));
-  drawRunLines(column(5), site => site.awaitingApproval.map(({ run, app, code }) => ({ run, text: `${app}, ${code.slice(0, 12)}` })));
+  drawRunLines(column(5), site => site.awaitingApproval.map(({ run, app, code }) => ({
+    run, text: hasCode({ code }) ? `${app}, ${code.slice(0, 12)}` : app,
+  })));
   drawRunLines(column(6), ({ lastError: error }) => error ? [{ run: error.run, text: `${since(error.at)} ago: ${error.message}` }] : []);
 }
