@@ -97,14 +97,19 @@ def check_list(page, study):
                  "best": {"value": max(scores[run]), "version": 0},
                  "last": {"value": scores[run][-1], "version": 3}}
         tags = {"fold": str(run % 4), MARKUP: ""}
+        reason = {"reason": "a very long story " * 200} if run == 1998 else {}
         (draft / "status.json").write_text(json.dumps(
-            {**status, "name": f"{MARKUP} {run}", "tags": tags, "score": score}))
+            {**status, "name": f"{MARKUP} {run}", "tags": tags, "score": score, **reason}))
         (draft / "reports.jsonl").write_text("".join(
             json.dumps({**report, "plan": None, "metrics": {"heldOutScore": score}}) + "\n"
             for report, score in zip(reports, scores[run], strict=True)))
         draft.rename(store / str(run))
     expect(page.locator("#run-counts")).to_contain_text("Showing 50 of 1007 runs")
     assert listed(page) == list(range(1999, 1949, -1))
+    # The page scrolls, not a box, and no text stretches its row.
+    expect(rows.nth(7)).to_be_in_viewport()
+    assert rows.last.bounding_box()["y"] < page.locator("#site-list").bounding_box()["y"]
+    assert rows.nth(1).bounding_box()["height"] <= rows.first.bounding_box()["height"]
     expect(rows.first.get_by_role("link")).to_have_text(f"{MARKUP} 1999")
 
     page.get_by_label("Search runs").focus()
@@ -161,7 +166,8 @@ def check_phases(page, address, study):
         page.screenshot(path=pathlib.Path(sys.argv[1]).with_stem("phases"), full_page=True)
     page.goto(address.replace("#", "run/20/#"))
     expect(page.locator("#state")).to_have_text("refused")
-    expect(page.locator("#reason")).to_have_text(f"{remedy}; cause: north ({cause})")
+    expect(page.locator("main > :visible").first.locator("dt, dd")).to_have_text(
+        ["Cause", f"north ({cause})", "What to do", re.compile(f"^{re.escape(remedy)}")])
     for button in "Resume", "Stop":
         expect(page.get_by_role("button", name=button)).to_be_enabled()
     assert page.locator("img").count() == 0
@@ -177,8 +183,10 @@ def check_run_pages(page, address, study):
     expect(page.locator("#rounds summary")).to_have_count(4)
     expect(page.locator("#legend")).to_contain_text("Points of stage 1 describe a partial network")
     expect(page.locator("#clients b")).to_have_text(list(study.runs.show(8).sites))
-    for button in "Pause", "Resume", "Stop":
-        expect(page.get_by_role("button", name=button)).to_be_disabled()
+    expect(page.locator("nav button:visible")).to_have_text(["Download model", "Download best"])
+    expect(page.locator("#disk")).to_be_hidden()
+    times = page.evaluate("[0, 1].map(days => clockTime(Date.now() + days * 86400000))")
+    assert [bool(re.search(r"\d{4}", text)) for text in times] == [False, True], times
     for button, version in ("Download model", "final"), ("Download best", "best"):
         with page.expect_download() as download:
             page.get_by_role("button", name=button).click()

@@ -4,6 +4,7 @@
 import pathlib
 import re
 import shutil
+import signal
 import sys
 import tempfile
 
@@ -125,12 +126,81 @@ def failed_site_and_resume(operator, study):
     expect(operator.page.locator("#rounds summary", has_text="completed")).to_have_count(8)
 
 
+def silent_site(operator, study):
+    (study.home("east") / "go").unlink()
+    (study.home("east") / "holding").unlink()
+    run = operator.submit("cut off", **{"training.extra.hold": 2})
+    study.until((study.home("east") / "holding").exists)
+    expect(operator.held_up(run).locator("dt, dd")).to_have_text(["east", "still working"])
+    operator.open(run)
+    expect(operator.page.get_by_role("heading", name="Disk")).to_be_visible()
+    viewer = operator.home.context.new_page()
+    viewer.goto(study.said("victor", r"http://\S+")[0].replace("#", f"run/{run}/#"))
+    expect(viewer.locator("#open")).to_contain_text("Round 2 is open")
+    expect(viewer.get_by_role("heading", name="Disk")).to_be_hidden()
+    expect(viewer.locator("nav button:visible")).to_have_text(["Download model"])
+    operator.look(viewer, "run-viewer")
+    study.processes["east"].send_signal(signal.SIGSTOP)  # it sends nothing, as behind a cut link
+    expect(operator.held_up(run).locator("dd")).to_have_text("its heartbeat is overdue")
+    expect(operator.page.locator("#open")).to_contain_text("east: its heartbeat is overdue")
+    expect(operator.page.locator("body")).not_to_contain_text("working")
+    study.processes["east"].send_signal(signal.SIGCONT)
+    expect(operator.held_up(run).locator("dd")).to_have_text("still working")
+    operator.click("Stop")
+    expect(operator.page.locator("#state")).to_have_text("stopped")
+
+
 def stop(operator, study):
     run = study.runs.submit(operator.app, sites=["west"], name="at west").id
     expect(operator.held_up(run).locator("dt")).to_have_text(["west"])
     operator.open(run)
     operator.click("Stop")
     assert study.ended(run).state == "stopped"
+
+
+def analysis_of_a_researcher(operator, study):
+    """It waits for its approval, and then ends without a result. Nobody has the commands decode it."""
+    pages = {"operator": operator.page}
+    for name, role in ("alice", "researcher"), ("victor", "viewer"):
+        study.invite(name, f"--role={role}")
+        study.start(name, "run", "dashboard", "--invitation=own.invite")
+        pages[role] = operator.home.context.new_page()
+        pages[role].on("dialog", lambda dialog: dialog.accept())
+        pages[role].goto(study.said(name, r"(http://\S+/#\w+)\s")[1])
+    rows = "".join(f"{dose},{int(dose > 30)}\n" for dose in range(60))
+    (study.home("west") / "rows.csv").write_text("dose,died\n" + rows)
+    study.start_site("west", "  train: rows.csv\nanalyses: {train: {glm: [dose, died]}}\n"
+                     "analyses_need_approval: true\n")
+    runs = anabranch.Runs(invitation=study.home("alice") / "own.invite")
+    asked = {"kind": "glm", "family": "binomial", "outcome": "died", "terms": ["dose"]}
+    run, spare = (runs.submit_analysis(asked, sites=["west"], name=name).id for name in ("doses", "spare"))
+    expect(operator.site("west").locator("[data-label='To approve'] div")).to_have_text(
+        [f"Run {run} glm", f"Run {spare} glm"])
+    operator.open(run)
+    for role, page in pages.items():
+        if role != "operator":
+            page.locator("#list").get_by_role("link", name="doses").click()
+        expect(page.locator("main h2:visible")).to_have_text(
+            ["What this run waits for", "Question", "Sites", "Summary"])
+        expect(page.locator("#notice :is(dt, dd)")).to_have_text(
+            ["west", "the run awaits the site's approval", "What to do", re.compile("approve the run")])
+        expect(page.locator("nav button:visible")).to_have_text(["Stop"] * (role != "viewer"))
+        operator.look(page, f"queued-{role}")
+
+    own = pages["researcher"]
+    own.goto(own.url.replace(f"/run/{run}/", f"/run/{spare}/"))
+    own.get_by_role("button", name="Stop").click()
+    expect(own.locator("#reason")).to_have_text("stopped by alice")
+    operator.page.goto("about:blank")
+    address = pages["viewer"].url
+    pages["viewer"].goto("about:blank")
+    study.command("west", "site", "approve",
+                  re.search(rf"site approve ({run}-\w+)", study.command("west", "site", "review"))[1])
+    expect(operator.home.locator("#list")).to_contain_text(re.compile("no result.*does not converge"))
+    pages["viewer"].goto(address)
+    expect(pages["viewer"].locator("#notice")).to_contain_text("does not converge")
+    for role in "researcher", "viewer":
+        pages[role].close()
 
 
 def comparison(operator, study):
@@ -148,6 +218,7 @@ def comparison(operator, study):
 
 def main():
     steps = enrolment, approval_and_hanging_site, failed_site_and_resume, stop, comparison
+    steps += analysis_of_a_researcher, silent_site
     with tempfile.TemporaryDirectory() as folder, Consortium(pathlib.Path(folder)) as study, \
             sync_playwright() as playwright:
         study.serve()
