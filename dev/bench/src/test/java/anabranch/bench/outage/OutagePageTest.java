@@ -15,7 +15,12 @@ class OutagePageTest {
   void publishedRunsGiveThePublishedPage(@TempDir Path folder) throws IOException {
     new OutagePage(folder, Path.of("../experiments/published/outage")).write();
 
-    assertThat(Files.readAllLines(folder.resolve("outage.md")))
-        .isEqualTo(Files.readAllLines(Path.of("../../docs/results/outage.md")));
+    Path published = Path.of("../../docs/results/outage.md");
+    if (Boolean.getBoolean("docs.write")) {
+      Files.writeString(published, Files.readString(folder.resolve("outage.md")));
+    }
+    assertThat(Files.readAllLines(published))
+        .as("%s is outdated; run this test with -Ddocs.write=true", published)
+        .isEqualTo(Files.readAllLines(folder.resolve("outage.md")));
   }
 }
