@@ -29,14 +29,11 @@ public record Claim(String text, String method, String than, Kind kind, double p
   /** Writes a table of claims with their verdicts. */
   public static void write(Page page, List<Claim> claims, Runs<?> runs, String scenario) {
     page.line("## Hypotheses\n");
-    page.header("Hypothesis", "Comparison", "Difference in points (one-sided 95% bounds)");
+    page.header("Hypothesis", "Difference in points (one-sided 95% bounds)");
     for (Claim claim : claims) {
       page.line(
-          "| %s | `%s` − `%s` | %s |",
-          claim.text,
-          claim.method,
-          claim.than,
-          claim.verdict(runs.differences(claim.method, claim.than, scenario)));
+          "| %s | %s |",
+          claim.text, claim.verdict(runs.differences(claim.method, claim.than, scenario)));
     }
   }
 
@@ -56,11 +53,7 @@ public record Claim(String text, String method, String than, Kind kind, double p
         };
     return (kind == Kind.STATED ? "" : shown ? "**shown**: " : "**not shown**: ")
         + Page.format(
-            "%+.2f ± %.2f (%+.2f to %+.2f), minimum %+.2f",
-            comparison.mean(),
-            comparison.deviation(),
-            comparison.lowerBound(),
-            comparison.upperBound(),
-            comparison.least());
+            "%+.2f (%+.2f to %+.2f)",
+            comparison.mean(), comparison.lowerBound(), comparison.upperBound());
   }
 }

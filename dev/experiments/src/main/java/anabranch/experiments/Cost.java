@@ -35,8 +35,8 @@ public enum Cost {
       point -> (point.uplinkBytes() + point.downlinkBytes()) / Page.MEGABYTE),
   COMPUTE(
       "compute",
-      "client compute",
-      "Accuracy by total client compute",
+      "compute",
+      "Accuracy by total compute",
       "TFLOP",
       point -> point.clientComputeFlops() / Page.TERA),
   TIME("time", "simulated time", "Accuracy by simulated time", "seconds", Point::seconds),

@@ -139,10 +139,12 @@ public abstract class Experiment<S extends Settings> {
   /** Keys of a run in the array of all runs: its own figures and its settings. */
   public abstract List<String> columns();
 
-  /** One sentence: what a reader may conclude; empty while too little has run. */
-  public abstract Optional<String> conclusion(Runs<S> runs);
+  /** A sentence to follow the introduction. None by default, since figures belong in tables. */
+  public Optional<String> conclusion(Runs<S> runs) {
+    return Optional.empty();
+  }
 
-  /** Writes what comes before the conclusion; nothing by default. */
+  /** Writes the page's introduction; nothing by default. */
   public void lead(Page page, Runs<S> runs) {}
 
   /** Recommendations that quote no measurements; none by default. */
@@ -156,7 +158,7 @@ public abstract class Experiment<S extends Settings> {
   }
 
   /**
-   * Writes the page below its conclusion.
+   * Writes the page below its introduction and advice.
    *
    * @param plots that there are, by names of files
    */

@@ -208,10 +208,9 @@ public final class ExperimentRunner<S extends Settings> {
     page.line("# %s", experiment.title());
     page.space();
     experiment.lead(page, runs);
-    page.line("%s", experiment.conclusion(runs).orElse("There are too few runs for a conclusion."));
-    page.space();
+    experiment.conclusion(runs).ifPresent(sentence -> page.line("%s\n", sentence));
     experiment.advice(runs).write(page);
     experiment.write(page, runs, plots);
-    return page.toString();
+    return page.toString().stripTrailing() + "\n";
   }
 }

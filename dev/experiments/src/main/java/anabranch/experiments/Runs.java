@@ -36,7 +36,6 @@ public final class Runs<S extends Settings> {
 
   private final List<Run<S>> finished;
   private final StoredRuns others;
-  private int throughCluster;
 
   /**
    * @param all finished runs
@@ -73,7 +72,6 @@ public final class Runs<S extends Settings> {
     if (run.settings().cell().tunes()) {
       return;
     }
-    throughCluster += run.settings().where() == ExecutionMode.CLUSTER ? 1 : 0;
     if (twin != null) {
       twins.put(run.settings().cell(), run);
     }
@@ -252,26 +250,26 @@ public final class Runs<S extends Settings> {
     return mean(counted.isEmpty() ? runs : counted, Run::downlinkBytes);
   }
 
-  /** Says how many runs went through the cluster, and how many of them twice. */
+  /** Lists the runs whose model differs between cluster and driver; writes nothing if all agree. */
   public void tellTwins(Page page) {
-    long equal =
-        twins.values().stream()
+    List<Cell> differing =
+        all().stream()
             .filter(
                 run ->
-                    Objects.equals(
-                        byCell.get(run.settings().cell()).modelSha256(), run.modelSha256()))
-            .count();
-    page.line(
-        "%d of the %d runs used a [cluster](README.md#driver-and-cluster).",
-        throughCluster, all().size());
-    if (!twins.isEmpty()) {
-      page.line(
-          "%d also ran in the driver, and %d of those gave bit-identical models.",
-          twins.size(), equal);
+                    twin(run.settings().cell())
+                        .filter(twin -> !Objects.equals(run.modelSha256(), twin.modelSha256()))
+                        .isPresent())
+            .map(run -> run.settings().cell())
+            .toList();
+    if (!differing.isEmpty()) {
+      page.header("Model differs between cluster and driver", "Scenario", "Seed");
+      differing.forEach(
+          cell -> page.line("| `%s` | `%s` | %d |", cell.method(), cell.scenario(), cell.seed()));
+      page.space();
     }
   }
 
-  /** Says which runs diverged. */
+  /** Lists the learning rates that diverged. */
   public void tellDivergences(Page page) {
     Map<String, Set<Long>> seeds = new TreeMap<>();
     for (Divergence<S> divergence : divergences) {
@@ -280,8 +278,8 @@ public final class Runs<S extends Settings> {
       seeds.computeIfAbsent(key, absent -> new TreeSet<>()).add(settings.seed());
     }
     if (!seeds.isEmpty()) {
-      page.line("These learning rates diverged and were excluded:\n");
-      seeds.forEach((key, each) -> page.line("- %s (seed %s)", key, Page.join(each)));
+      page.header("Excluded for diverging", "Seeds");
+      seeds.forEach((key, each) -> page.line("| %s | %s |", key, Page.join(each)));
       page.space();
     }
   }

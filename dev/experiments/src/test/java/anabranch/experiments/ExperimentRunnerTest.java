@@ -63,12 +63,12 @@ class ExperimentRunnerTest {
 
     // Differences −1 and 0: mean −0.5, sd 0.71, t with 1 degree of freedom 6.3138, bound −3.66.
     assertThat(Files.readString(output.resolve("compression.md")))
-        .startsWith("# Compression of updates\n\nThere are too few runs for a conclusion.\n")
+        .startsWith("# Compression of updates\n\nWhat each [preset]")
         .contains("| `fedavg` | 2 | 81.00 ± 1.41 | – | 300.00 (1.0) | 20.00 (1.0) |")
         .contains("| `top-k(0.1, f16)` | 2 | 80.50 ± 2.12 | -0.50 ± 0.71 (-3.66) | 20.00 (15.0) |")
         .contains("**1,000 parameters**")
-        .contains("open: 2 of 5 seeds")
-        .doesNotContain("Split `iid`");
+        .contains("| `top-k(0.1, f16)` | 15 times less upload, -0.50 points |")
+        .doesNotContain("Other splits", "NaN");
     assertThat(Files.readString(output.resolve("compression.json")))
         .startsWith("[ {\n  \"preset\" : \"fedavg\",\n  \"partition\" : \"shard(2)\",")
         .contains("\"where\" : \"driver\"")

@@ -62,8 +62,7 @@ class RunsTest {
   @Test
   void methodsWhoseClientsTakeAPartOfWhatTheyReadAreNotComparedByWhatTheyRead() {
     assertThat(page(runs(List.of(run("heterofl", USUAL, 2, 0), CHEAP))))
-        .contains("| `heterofl`, not tuned | 1 | -3.00 | +1.38 | – | -3.00 |")
-        .contains("Clients of `heterofl` download whole blocks");
+        .contains("| `heterofl`, not tuned | 1 | -3.00 | +1.38 | – | -3.00 |");
   }
 
   @Test
@@ -74,9 +73,31 @@ class RunsTest {
     Runs<ScaleflSettings> runs = runs(List.of(TestRuns.run(inCluster, 7, -3), CHEAP));
 
     assertThat(runs.all()).containsExactly(CHEAP);
-    assertThat(page(runs))
-        .contains("1 of the 1 runs used a [cluster]")
-        .contains("1 also ran in the driver, and 1 of those gave bit-identical models");
+    assertThat(page(runs)).doesNotContain("Model differs");
+  }
+
+  @Test
+  void modelThatDiffersBetweenClusterAndDriverIsListed() {
+    Run<ScaleflSettings> other =
+        new Run<>(
+            CHEAP.parameters(),
+            CHEAP.accuracy(),
+            CHEAP.participation(),
+            CHEAP.peakMemoryBytes(),
+            CHEAP.uplinkBytes(),
+            CHEAP.downlinkBytes(),
+            CHEAP.clientComputeFlops(),
+            CHEAP.seconds(),
+            "ff",
+            EXPERIMENT.settings(
+                CHEAP.settings().cell(), USUAL, TestRuns.scale(EXPERIMENT), ExecutionMode.CLUSTER),
+            CHEAP.points(),
+            CHEAP.stages(),
+            CHEAP.figures());
+
+    assertThat(page(runs(List.of(other, CHEAP))))
+        .contains("| Model differs between cluster and driver |")
+        .contains("| `scalefl` | `dirichlet(0.5)` | 1 |");
   }
 
   @Test
@@ -88,7 +109,7 @@ class RunsTest {
 
     assertThat(runs.all()).containsExactly(run);
     assertThat(page(runs))
-        .contains("| `scalefl` | 0.05 | curriculum | 1.0 | ")
+        .contains("| `scalefl` | 0.05 | curriculum | 1.0 |")
         .contains("| `scalefl` | 1 | 10.00 | 50 | 1.0 | 10.0, 20.0 | 10.0 |");
   }
 }

@@ -25,9 +25,6 @@ import anabranch.training.data.FederatedDataset;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
-import java.util.NavigableMap;
-import java.util.Optional;
-import java.util.OptionalDouble;
 
 /** Which way to end rounds learns fastest when a tenth of the devices are very slow. */
 public final class Asynchrony extends Experiment<AsynchronySettings> {
@@ -96,19 +93,17 @@ public final class Asynchrony extends Experiment<AsynchronySettings> {
           new Claim(
               "Discounting helps FedAsync", FEDASYNC, FEDASYNC_CONSTANT, Kind.AT_MOST_WORSE, 0),
           new Claim(
-              "It helps FedBuff with 100 concurrent clients",
+              "It helps FedBuff with 100 concurrent sites",
               FEDBUFF_ALL,
               FEDBUFF_ALL_CONSTANT,
               Kind.AT_MOST_WORSE,
               0),
           new Claim(
-              "It helps FedAsync with 100 concurrent clients",
+              "It helps FedAsync with 100 concurrent sites",
               FEDASYNC_ALL,
               FEDASYNC_ALL_CONSTANT,
               Kind.AT_MOST_WORSE,
-              0),
-          new Claim("None", FEDBUFF, SYNCHRONOUS, Kind.STATED, 0),
-          new Claim("None", OVER_SELECTION, SYNCHRONOUS, Kind.STATED, 0));
+              0));
 
   public Asynchrony() {
     super(
@@ -213,30 +208,11 @@ public final class Asynchrony extends Experiment<AsynchronySettings> {
   }
 
   @Override
-  public Optional<String> conclusion(Runs<AsynchronySettings> runs) {
-    OptionalDouble fedbuff = secondsToGoal(runs.of(FEDBUFF, PARTITION));
-    OptionalDouble synchronous = secondsToGoal(runs.of(SYNCHRONOUS, PARTITION));
-    OptionalDouble spare = secondsToGoal(runs.of(OVER_SELECTION, PARTITION));
-    if (fedbuff.isEmpty() || synchronous.isEmpty() || spare.isEmpty()) {
-      return Optional.empty();
-    }
-    return Optional.of(
-        Page.format(
-            "When the slowest tenth of the devices take 20 times as long as the median,"
-                + " `fedbuff` reaches 80%% accuracy %.1f times as fast as synchronous rounds, and"
-                + " %.1f times as fast as 30%% over-selection.",
-            synchronous.getAsDouble() / fedbuff.getAsDouble(),
-            spare.getAsDouble() / fedbuff.getAsDouble()));
-  }
-
-  /** Mean over the seeds; nothing if one of them never came so far. */
-  private static OptionalDouble secondsToGoal(NavigableMap<Long, Run<AsynchronySettings>> row) {
-    boolean all =
-        !row.isEmpty()
-            && row.values().stream().allMatch(run -> run.figures().containsKey(SECONDS_TO_80));
-    return all
-        ? OptionalDouble.of(Runs.mean(row.values(), run -> run.figure(SECONDS_TO_80)))
-        : OptionalDouble.empty();
+  public void lead(Page page, Runs<AsynchronySettings> runs) {
+    page.line(
+        """
+        How fast each [round trigger](../triggers.md) reaches 80%% accuracy when a few sites are much slower than the rest.
+        """);
   }
 
   /** What went through broker and cluster too, where clients really wait as long. */
@@ -251,7 +227,7 @@ public final class Asynchrony extends Experiment<AsynchronySettings> {
 
         ## In real time
 
-        The same runs through Kafka and Flink, with clients that actually wait:
+        The same runs through Kafka and Flink, with sites that actually wait:
         """);
     page.header("Method", "Seed", "Seconds to 80%", "Simulated", "Accuracy", "Simulated");
     for (Run<AsynchronySettings> run : real) {
@@ -282,8 +258,11 @@ public final class Asynchrony extends Experiment<AsynchronySettings> {
         .choose(
             "Stragglers",
             "`round.trigger: fedbuff`",
-            "%+.1f points after equally many updates",
-            figures.difference(FEDBUFF, SYNCHRONOUS))
+            "%.1f times as fast as synchronous rounds; %+.1f points, and %+.1f on the stragglers' labels",
+            figures.mean(SYNCHRONOUS, SECONDS_TO_80) / fedbuff,
+            figures.difference(FEDBUFF, SYNCHRONOUS),
+            figures.mean(FEDBUFF, SLOW_CLIENTS_ACCURACY)
+                - figures.mean(SYNCHRONOUS, SLOW_CLIENTS_ACCURACY))
         .choose(
             "Stragglers with secure aggregation",
             "`cohort.over-selection: 1.3`",
@@ -291,20 +270,14 @@ public final class Asynchrony extends Experiment<AsynchronySettings> {
             overSelection / fedbuff)
         .choose(
             "Only time matters",
-            "`fedbuff` with all clients training",
+            "`fedbuff` with all sites training",
             "%+.1f points",
             figures.difference(FEDBUFF_ALL, SYNCHRONOUS))
         .claim(
             "Nguyen et al. 2022",
-            "FedBuff is 3.3 times as efficient as synchronous rounds",
-            "%.1f times as fast as rounds with over-selection",
-            overSelection / fedbuff)
-        .claim(
-            "Nguyen et al. 2022",
             "FedBuff is up to 2.5 times as efficient as FedAsync",
-            "FedBuff takes %.0f s and FedAsync %.0f s; FedBuff's final accuracy differs by %+.1f points",
-            fedbuff,
-            figures.mean(FEDASYNC, SECONDS_TO_80),
+            "It takes %.1f times as long, and differs by %+.1f points",
+            fedbuff / figures.mean(FEDASYNC, SECONDS_TO_80),
             figures.difference(FEDBUFF, FEDASYNC));
   }
 
@@ -312,7 +285,7 @@ public final class Asynchrony extends Experiment<AsynchronySettings> {
   public void write(Page page, Runs<AsynchronySettings> runs, Map<String, CurvePlot> plots) {
     AsynchronySettings settings = runs.all().get(0).settings();
     page.line("## Results\n");
-    page.header("Method", "Seconds to 80%", "Accuracy", "Stragglers' accuracy", "Settings");
+    page.header("Method", "Seconds to 80%", "Accuracy", "Settings");
     for (String method : runs.methods(PARTITION)) {
       var row = runs.of(method, PARTITION);
       List<Double> seconds =
@@ -325,9 +298,6 @@ public final class Asynchrony extends Experiment<AsynchronySettings> {
               method,
               seconds.size() < row.size() ? Page.NOTHING : Page.plusMinus("%.0f", seconds),
               Page.plusMinus("%.1f", Runs.accuracies(row)),
-              Page.plusMinus(
-                  "%.1f",
-                  row.values().stream().map(run -> run.figure(SLOW_CLIENTS_ACCURACY)).toList()),
               ConfiguredMethods.cell(
                   row.firstEntry().getValue().settings().configuration().stream()
                       .filter(key -> !key.equals("aggregation.optimizer=sgd(1.0)"))
@@ -336,12 +306,11 @@ public final class Asynchrony extends Experiment<AsynchronySettings> {
     page.line(
         """
 
-        Seeds %s, with %d updates per run; see the [methodology](README.md#how-methods-are-compared).
         Seconds are simulated, until the mean of three consecutive measurements reaches 80%%. A dash means that
-        some seed never does. The stragglers' accuracy uses test images with the label mix of the slowest tenth.
+        some seed never does. Each run has %d updates, on seeds %s.
         """,
-        Page.join(runs.of(runs.methods(PARTITION).get(0), PARTITION).keySet()),
-        settings.rounds() * settings.updates());
+        settings.rounds() * settings.updates(),
+        Page.join(runs.of(runs.methods(PARTITION).get(0), PARTITION).keySet()));
     page.images(plots);
     page.space();
     Claim.write(page, CLAIMS, runs, PARTITION);
@@ -355,19 +324,17 @@ public final class Asynchrony extends Experiment<AsynchronySettings> {
         ./anabranch experiment asynchrony
         ```
 
-        - The bundled Fashion-MNIST, `%s`, %d clients, one epoch per update and batch size %d.
-        - The median device answers in %.0f s. Times cover all quantiles of a log-normal distribution, whose
-          95th percentile is %.0f times the median. Clients see a new plan %.1f s after a round ends.
-        - Each method tried the client learning rates %s, and then the server learning rates %s,
-          on seeds %s with half of the training images.""",
-        settings.partition(),
+        - %d sites share the bundled Fashion-MNIST by `%s`. An update is one epoch with batch size %d.
+        - Answer times are log-normal, with a median of %.0f s and a 95th percentile of %.0f times that. Sites see a new plan
+          %.1f s after a round ends.
+        - [Tuning](README.md#how-methods-are-compared) tried the learning rates %s, and then the server learning rates %s, on half of the training images.""",
         settings.clients(),
+        settings.partition(),
         settings.batchSize(),
         settings.medianSeconds(),
         settings.slowness(),
         settings.announcementSeconds(),
         Page.join(grid().learningRates()),
-        Page.join(grid().strengths()),
-        Page.join(Cell.TUNING_SEEDS));
+        Page.join(grid().strengths()));
   }
 }

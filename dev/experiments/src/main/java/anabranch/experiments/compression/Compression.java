@@ -3,9 +3,6 @@ package anabranch.experiments.compression;
 
 import anabranch.experiments.Advice;
 import anabranch.experiments.Cell;
-import anabranch.experiments.Claim;
-import anabranch.experiments.Claim.Kind;
-import anabranch.experiments.Comparison;
 import anabranch.experiments.Cost;
 import anabranch.experiments.CurvePlot;
 import anabranch.experiments.ExecutionMode;
@@ -19,7 +16,6 @@ import anabranch.experiments.Run;
 import anabranch.experiments.Runs;
 import anabranch.experiments.Scale;
 import anabranch.experiments.Tuning;
-import anabranch.experiments.Tuning.Choice;
 import anabranch.experiments.ValidationSplit;
 import anabranch.experiments.Workload;
 import anabranch.training.data.FederatedDataset;
@@ -28,11 +24,9 @@ import anabranch.training.fleet.FleetClient;
 import anabranch.training.model.ModelChoice;
 import anabranch.training.torch.TorchTrainer;
 import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 import java.util.TreeMap;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -58,7 +52,7 @@ public final class Compression extends Experiment<CompressionSettings> {
   private static final String ONE_BIT_ROTATED = "probabilistic(1, rotated)";
   private static final String TWO_BITS_ROTATED = "probabilistic(2, rotated)";
 
-  /** Chosen on the tuning seeds, see {@link #recommended}. */
+  /** The least traffic among the presets that lost at most half a point on the tuning seeds. */
   public static final Preset RECOMMENDED = new Preset("group-stc(1/25) both ways");
 
   private static final String BOUNDED = "bounded-error both ways damped";
@@ -98,46 +92,6 @@ public final class Compression extends Experiment<CompressionSettings> {
           "qsgd(2)",
           "qsgd(4)",
           "qsgd(8)");
-
-  private static final List<Claim> CLAIMS =
-      List.of(
-          new Claim(
-              "The recommended preset loses at most 0.5 points",
-              BOUNDED,
-              FEDAVG,
-              Kind.AT_MOST_WORSE,
-              0.5),
-          new Claim(
-              "Top-k of 10% loses at most 0.3 points", TOP_K, FEDAVG, Kind.AT_MOST_WORSE, 0.3),
-          new Claim("STC of 1% loses at most 1 point", STC_100, FEDAVG, Kind.AT_MOST_WORSE, 1),
-          new Claim(
-              "Group STC loses at most 1 point", RECOMMENDED.name(), FEDAVG, Kind.AT_MOST_WORSE, 1),
-          new Claim("None; equal traffic", RECOMMENDED.name(), STC_100, Kind.STATED, 0),
-          new Claim("None", STC_400, FEDAVG, Kind.STATED, 0),
-          new Claim(
-              "Error feedback wins on every seed, by 2 points on average",
-              ONE_PERCENT,
-              FORGETFUL,
-              Kind.ALWAYS_BETTER,
-              2),
-          new Claim(
-              "One bit without rotation loses at least 4 points",
-              ONE_BIT,
-              FEDAVG,
-              Kind.AT_LEAST_WORSE,
-              4),
-          new Claim("None", ONE_BIT_ROTATED, FEDAVG, Kind.STATED, 0),
-          new Claim(
-              "Two bits with rotation lose at most 1 point",
-              TWO_BITS_ROTATED,
-              FEDAVG,
-              Kind.AT_MOST_WORSE,
-              1));
-
-  /** Points that a recommended preset may lose against the uncompressed run. */
-  private static final double MAY_LOSE = 0.5;
-
-  private static final double SECONDS_AN_HOUR = 3_600;
 
   public Compression() {
     super(
@@ -259,68 +213,31 @@ public final class Compression extends Experiment<CompressionSettings> {
   }
 
   @Override
-  public Optional<String> conclusion(Runs<CompressionSettings> runs) {
-    if (loss(runs, SHARDS).isEmpty()) {
-      return Optional.empty();
-    }
-    String bounds =
-        Stream.concat(Stream.of(SHARDS), OTHER_PARTITIONS.stream())
-            .flatMap(split -> loss(runs, split).stream())
-            .collect(Collectors.joining(", "));
-    return Optional.of(
-        Page.format(
-            "**On slow links, use [`bounded-error`](../presets.md#bounded-error).** The other presets are here for comparison and for special cases.\n\n"
-                + "`%s` sends the least, but it can diverge. %s\n\n"
-                + "`both ways` rows use `downlink.feedback: plain` unless they say `damped`, which is"
-                + " the [default](../aggregation.md#compressed-downlink). With `plain`, that preset"
-                + " loses at most %s, with 95%% confidence.",
-            RECOMMENDED, damped(runs), bounds));
-  }
-
-  private static String damped(Runs<CompressionSettings> runs) {
-    List<Double> differences = runs.differences(AS_SHIPPED, FEDAVG, SHARDS);
-    var shards = new Figures<>(runs, SHARDS);
-    return differences.isEmpty()
-        ? "It has not been measured with the default downlink feedback."
-        : Page.format(
-            "Clients upload %.0f times less and download %.0f times less, and accuracy on"
-                + " `%s` changes by %s points (seeds: %d).",
-            shards.uplinkRatio(FEDAVG, AS_SHIPPED),
-            shards.downlinkRatio(FEDAVG, AS_SHIPPED),
-            SHARDS,
-            Page.plusMinus("%+.2f", differences),
-            differences.size());
-  }
-
-  /** The bound on what group STC loses on a split; empty with fewer than two seeds. */
-  private static Optional<String> loss(Runs<CompressionSettings> runs, String split) {
-    List<Double> differences = runs.differences(RECOMMENDED.name(), FEDAVG, split);
-    return differences.size() < 2
-        ? Optional.empty()
-        : Optional.of(
-            Page.format(
-                "%.1f points on `%s` (%d seeds)",
-                Math.max(0, -new Comparison(differences).lowerBound()), split, differences.size()));
+  public void lead(Page page, Runs<CompressionSettings> runs) {
+    page.line(
+        """
+        What each [preset](../presets.md) saves in traffic and costs in accuracy, compared with dense float32 updates (`fedavg`).
+        """);
   }
 
   @Override
   public Advice advice(Runs<CompressionSettings> runs) {
     var shards = new Figures<>(runs, SHARDS);
-    var iid = new Figures<>(runs, "iid");
     return new Advice()
         .choose(
             "**Slow links (recommended)**",
-            "`bounded-error`",
+            "[`bounded-error`](../presets.md#bounded-error)",
             "%.0f times less upload, %.0f times less download, %+.2f points",
             shards.uplinkRatio(FEDAVG, BOUNDED),
             shards.downlinkRatio(FEDAVG, BOUNDED),
             shards.difference(BOUNDED, FEDAVG))
         .choose(
             "The least traffic, at the risk of diverging",
-            "`group-stc(1/25)` for both",
-            "%+.1f points on `shard(2)`, %+.1f on `iid`",
-            shards.difference(RECOMMENDED.name(), FEDAVG),
-            iid.difference(RECOMMENDED.name(), FEDAVG))
+            "`group-stc(1/25)` both ways",
+            "%.0f times less upload, %.0f times less download, %+.2f points",
+            shards.uplinkRatio(FEDAVG, AS_SHIPPED),
+            shards.downlinkRatio(FEDAVG, AS_SHIPPED),
+            shards.difference(AS_SHIPPED, FEDAVG))
         .choose(
             "Sites of releases before 0.3",
             "`" + TOP_K + "`",
@@ -328,69 +245,70 @@ public final class Compression extends Experiment<CompressionSettings> {
             shards.uplinkRatio(FEDAVG, TOP_K),
             shards.difference(TOP_K, FEDAVG))
         .choose(
-            "Rarely selected clients",
+            "Rarely selected sites",
             "`" + TWO_BITS_ROTATED + "`",
-            "%.0f times less upload, %+.2f points, no client state",
+            "%.0f times less upload, %+.2f points, no state at the site",
             shards.uplinkRatio(FEDAVG, TWO_BITS_ROTATED),
-            shards.difference(TWO_BITS_ROTATED, FEDAVG))
-        .claim(
-            "Konečný et al. 2016",
-            "Two orders of magnitude less upload",
-            "One rotated bit, without subsampling: %.0f times less, %+.1f points",
-            shards.uplinkRatio(FEDAVG, ONE_BIT_ROTATED),
-            shards.difference(ONE_BIT_ROTATED, FEDAVG))
-        .claim(
-            "Sattler et al. 2019",
-            "STC compresses both directions on non-IID data",
-            "%.0f times less upload, %.0f times less download, %+.1f points (%+.1f on `iid`)",
-            shards.uplinkRatio(FEDAVG, STC_100),
-            shards.downlinkRatio(FEDAVG, STC_100),
-            shards.difference(STC_100, FEDAVG),
-            iid.difference(STC_100, FEDAVG));
+            shards.difference(TWO_BITS_ROTATED, FEDAVG));
   }
 
   @Override
   public void write(Page page, Runs<CompressionSettings> runs, Map<String, CurvePlot> plots) {
-    List<Run<CompressionSettings>> all = runs.all();
+    table(page, runs, SHARDS);
+    otherSplits(page, runs);
     page.line(
         """
+        ## Curves
+
+        These use `%s`. Time is computed from the slowest site's upload, plus %s s per round, and excludes downloads.
+        """,
+        SHARDS, Cost.SECONDS_A_ROUND);
+    page.images(plots);
+    page.line(
+        """
+
         ## Setup
 
         ```
         ./anabranch experiment compression
         ```
 
-        20 clients, 10 per round, %d rounds, the bundled Fashion-MNIST and a CNN of **%s parameters**.
-        Differences and traffic ratios are relative to `fedavg` (dense float32) on the same seeds; see the
-        [methodology](README.md#how-methods-are-compared).
+        Of 20 sites, 10 train a CNN of **%s parameters** on the bundled Fashion-MNIST in each of %d rounds. Runs are
+        [paired by seed](README.md#how-methods-are-compared). The learning rates %s were tried on a tenth of the training data.
+        `both ways` rows also compress downloads. They use `downlink.feedback: plain` unless they say `damped`, which is the
+        [default](../aggregation.md#compressed-downlink).
         """,
-        runs.scale().rounds(),
-        all.stream()
+        runs.all().stream()
             .map(run -> Page.format("%,d", run.parameters()))
             .distinct()
-            .collect(Collectors.joining(", ")));
+            .collect(Collectors.joining(", ")),
+        runs.scale().rounds(),
+        Page.join(grid().learningRates()));
+    runs.tellDivergences(page);
     runs.tellTwins(page);
-    double seconds = all.stream().mapToDouble(Run::seconds).sum();
-    page.line(
-        "These are %d of %d planned runs; they took %.1f hours.",
-        all.size(), cells().size(), seconds / SECONDS_AN_HOUR);
-    page.space();
+  }
 
-    Claim.write(page, CLAIMS, runs, SHARDS);
-    page.line("\nThe hypotheses are tested on `%s`.", SHARDS);
-    page.space();
-    runs.scenarios().forEach(partition -> table(page, runs, partition));
-    page.line(
-        """
-        ## Curves on `%s`
-
-        Time is computed: the slowest client's upload, plus %s s per round for training and the checkpoint.
-        Downloads are not included.
-        """,
-        SHARDS, Cost.SECONDS_A_ROUND);
-    page.images(plots);
-    page.space();
-    tuning(page, runs);
+  private static void otherSplits(Page page, Runs<CompressionSettings> runs) {
+    List<List<String>> rows = new ArrayList<>();
+    for (String split : OTHER_PARTITIONS) {
+      for (String preset : runs.methods(split)) {
+        List<Double> differences = runs.differences(preset, FEDAVG, split);
+        if (!preset.equals(FEDAVG) && !differences.isEmpty()) {
+          rows.add(
+              List.of(
+                  "`" + split + "`",
+                  "`" + preset + "`",
+                  String.valueOf(differences.size()),
+                  Page.bounded(differences)));
+        }
+      }
+    }
+    if (!rows.isEmpty()) {
+      page.line("## Other splits\n");
+      page.header("Split", "Preset", "Seeds", "Difference");
+      rows.forEach(page::row);
+      page.space();
+    }
   }
 
   private static void table(Page page, Runs<CompressionSettings> runs, String partition) {
@@ -426,57 +344,5 @@ public final class Compression extends Experiment<CompressionSettings> {
   private static String traffic(double own, double reference) {
     return Page.format("%.2f", own / Page.MEGABYTE)
         + (reference == 0 ? "" : Page.format(" (%.1f)", reference / own));
-  }
-
-  private void tuning(Page page, Runs<CompressionSettings> runs) {
-    Tuning<CompressionSettings> tuning = runs.tuning();
-    if (tuning.choices().isEmpty()) {
-      return;
-    }
-    double usual = grid().usual().learningRate();
-    page.line(
-        """
-        ## Tuning
-
-        %d presets tried the learning rates %s on seeds %s, with a tenth of the training data. They chose
-        %s%s.
-        """,
-        tuning.choices().size(),
-        Page.join(grid().learningRates()),
-        Page.join(Cell.TUNING_SEEDS),
-        usual,
-        tuning.choices().stream()
-            .filter(choice -> choice.knobs().learningRate() != usual)
-            .map(
-                choice ->
-                    Page.format("; `%s` chose %s", choice.method(), choice.knobs().learningRate()))
-            .collect(Collectors.joining()));
-    runs.tellDivergences(page);
-    recommended(tuning)
-        .ifPresent(
-            preset ->
-                page.line(
-                    "`%s` has the least traffic among the presets that lost at"
-                        + " most half a point in tuning.",
-                    preset));
-  }
-
-  /**
-   * The preset of the fewest bytes that loses at most half a point; empty when nothing was tuned.
-   */
-  static Optional<String> recommended(Tuning<CompressionSettings> tuning) {
-    return tuning
-        .choice(FEDAVG)
-        .flatMap(
-            uncompressed ->
-                tuning.choices().stream()
-                    .filter(choice -> choice.accuracy() >= uncompressed.accuracy() - MAY_LOSE)
-                    .min(Comparator.comparingDouble(Compression::bytes))
-                    .map(Choice::method));
-  }
-
-  /** Of all clients in both directions. */
-  private static double bytes(Choice<CompressionSettings> choice) {
-    return Runs.mean(choice.runs(), run -> run.uplinkBytes() + run.downlinkBytes());
   }
 }

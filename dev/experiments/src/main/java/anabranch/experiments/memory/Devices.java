@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.experiments.memory;
 
-import anabranch.experiments.Advice;
 import anabranch.experiments.Cell;
 import anabranch.experiments.ConfiguredMethods;
 import anabranch.experiments.CurvePlot;
@@ -33,11 +32,9 @@ import anabranch.training.model.ModelChoice;
 import anabranch.training.model.ModelDefinition;
 import anabranch.training.torch.TorchTrainer;
 import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.stream.IntStream;
@@ -219,37 +216,11 @@ public final class Devices extends Experiment<Devices.DeviceSettings> {
   }
 
   @Override
-  public Optional<String> conclusion(Runs<DeviceSettings> runs) {
-    List<Run<DeviceSettings>> first =
-        runs.all().stream().filter(run -> run.settings().seed() == 1).toList();
-    // FedAvg selects exactly the devices that can train the whole model.
-    String capable =
-        first.stream()
-            .filter(run -> run.settings().method().equals(Memory.FEDAVG))
-            .findFirst()
-            .map(
-                run ->
-                    Page.format(
-                        ", of which %.0f can train the whole model", CLIENTS * run.participation()))
-            .orElse("");
-    return first.stream()
-        .filter(run -> run.figures().containsKey(TO_GOAL))
-        .min(Comparator.comparingDouble(run -> run.figure(TO_GOAL)))
-        .map(
-            run ->
-                Page.format(
-                    "On %d devices%s, `%s` is the first to reach %.0f%% accuracy. This is a single"
-                        + " seed, so there is no confidence bound.",
-                    CLIENTS, capable, run.settings().method(), GOAL));
-  }
-
-  @Override
-  public Advice advice() {
-    return new Advice()
-        .choose(
-            "Few devices can train the whole model",
-            "`training.memory: auto`, the default",
-            "Rounds wait for the slower devices");
+  public void lead(Page page, Runs<DeviceSettings> runs) {
+    page.line(
+        """
+        [Spans](memory.md), FedAvg and [SCALEFL](scalefl.md) on processes with different memory limits and CPU shares.
+        """);
   }
 
   @Override

@@ -31,10 +31,8 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 import java.util.TreeMap;
 import java.util.stream.IntStream;
-import java.util.stream.Stream;
 import org.apache.commons.math3.stat.regression.SimpleRegression;
 
 /** Methods that send less, or correct their gradients, by what they remember. */
@@ -302,15 +300,11 @@ public final class Innovation extends Experiment<ConfiguredSettings> {
   }
 
   @Override
-  public Optional<String> conclusion(Runs<ConfiguredSettings> runs) {
-    return Optional.of(runs.differences(GATE, FEDCOM, "drift"))
-        .filter(gains -> !gains.isEmpty())
-        .map(
-            gains ->
-                Page.format(
-                    "With two classes per client, gradient tracking (FedCOMGATE) changes accuracy by"
-                        + " %s points for the same traffic.",
-                    Page.plusMinus("%+.2f", gains)));
+  public void lead(Page page, Runs<ConfiguredSettings> runs) {
+    page.line(
+        """
+        [Methods](../methods.md) that correct their gradients, or send less, by keeping state at the sites.
+        """);
   }
 
   @Override
@@ -337,18 +331,6 @@ public final class Innovation extends Experiment<ConfiguredSettings> {
     var convex = new Figures<>(runs, "convex");
     var strong = new Figures<>(runs, "strongly-convex");
     return new Advice()
-        .choose(
-            "Non-IID data, full participation",
-            "`training.method: fedcomgate`",
-            "One more vector per client")
-        .choose(
-            "Non-IID data, partial participation",
-            "`training.method: scaffold`",
-            "One more vector per client; dense updates")
-        .choose(
-            "A convex problem", "`training.method: laq(4)`", "Needs every client in every round")
-        .choose(
-            "One bit per value", "`training.method: sign-sgd` with momentum", "One round per step")
         .claim(
             "Sun et al. 2020",
             "LAQ matches gradient descent with few uploads",
@@ -365,7 +347,7 @@ public final class Innovation extends Experiment<ConfiguredSettings> {
         .claim(
             "Bernstein et al. 2018",
             "Majority vote tolerates a Byzantine minority",
-            "%+.1f points if %.0f of %.0f clients flip their signs",
+            "%+.1f points if %.0f of %.0f sites flip their signs",
             new Figures<>(runs, "signs").difference("sign-sgd-flipped", "sign-sgd"),
             FLIPPED,
             CLIENTS);
@@ -373,8 +355,12 @@ public final class Innovation extends Experiment<ConfiguredSettings> {
 
   @Override
   public void write(Page page, Runs<ConfiguredSettings> runs, Map<String, CurvePlot> plots) {
+    SCENARIOS.forEach(scenario -> table(page, runs, scenario));
+    page.line("## Curves\n");
+    page.images(plots);
     page.line(
         """
+
         ## Setup
 
         ```
@@ -382,59 +368,56 @@ public final class Innovation extends Experiment<ConfiguredSettings> {
         ./anabranch experiment innovation
         ```
 
-        Ten clients train on Fashion-MNIST; see the [methodology](README.md#how-methods-are-compared). `fedcom` and `fedcomgate`
-        chose their learning rates from the same grid, and nothing else was tuned.
-
-        The convex problems are softmax regressions (7,850 parameters) with weight decay and full gradients over
-        200 images per client. *Slope* is the change in log₁₀ of the step norm per 1,000 rounds.
+        Ten sites train on Fashion-MNIST, and runs are [paired by seed](README.md#how-methods-are-compared). Only the learning rates of `drift` were tuned.
+        The convex problems are softmax regressions (7,850 parameters) with full gradients over
+        200 images per site. *Slope* is the change in log₁₀ of the step norm per 1,000 rounds.
         """);
-    for (String name : runs.scenarios()) {
-      if (runs.methods(name).isEmpty()) {
-        continue;
-      }
-      Scenario scenario = scenario(name);
-      String first = scenario.methods().names().get(0);
-      page.line(
-          "## %s\n\n`%s`, %.0f rounds, weight decay %s.\n",
-          name,
-          scenario.partition(),
-          Math.ceil(scenario.share() * runs.scale().rounds()),
-          scenario.decay());
-      page.header(
-          ("Method,Settings,Learning rate,Seeds,Accuracy,Upload (MB),"
-                  + (scenario.decay() > 0
-                      ? "Loss,Uploads,Rounds with a warning,Slope"
-                      : "Versus " + first))
-              .split(","));
-      for (String method : runs.methods(name)) {
-        var row = runs.of(method, name);
-        Run<ConfiguredSettings> one = row.firstEntry().getValue();
-        String rest =
-            scenario.decay() > 0
-                ? Page.format(
-                    "%.5f | %.0f | %.0f | %.2f",
-                    Stream.of(LOSS, UPLOADS, ALARMS, SLOPE).map(one.figures()::get).toArray())
-                : method.equals(first)
-                    ? Page.NOTHING
-                    : Page.bounded(runs.differences(method, first, name));
+    runs.tellDivergences(page);
+    runs.tellTwins(page);
+  }
+
+  private static void table(Page page, Runs<ConfiguredSettings> runs, Scenario scenario) {
+    String name = scenario.name();
+    if (runs.methods(name).isEmpty()) {
+      return;
+    }
+    boolean convex = scenario.decay() > 0;
+    String first = scenario.methods().names().get(0);
+    page.line(
+        "## `%s`\n\nSplit `%s`, %.0f rounds%s.\n",
+        name,
+        scenario.partition(),
+        Math.ceil(scenario.share() * runs.scale().rounds()),
+        convex ? ", weight decay %s, one seed".formatted(scenario.decay()) : "");
+    if (convex) {
+      page.header("Method", "Accuracy", "Upload (MB)", "Loss", "Slope");
+    } else {
+      page.header("Method", "Settings", "Seeds", "Accuracy", "Versus " + first, "Upload (MB)");
+    }
+    for (String method : runs.methods(name)) {
+      var row = runs.of(method, name);
+      if (convex) {
+        Run<ConfiguredSettings> run = row.firstEntry().getValue();
         page.line(
-            "| %s | %s | %s | %d | %s | %.2f | %s |",
+            "| %s | %.2f | %.2f | %.3f | %.2f |",
+            method,
+            run.accuracy(),
+            run.uplinkBytes() / Page.MEGABYTE,
+            run.figure(LOSS),
+            run.figure(SLOPE));
+      } else {
+        page.line(
+            "| %s | %s | %d | %.2f | %s | %.2f |",
             method,
             ConfiguredMethods.cell(scenario.methods().keys(method)),
-            one.settings().learningRate(),
             row.size(),
-            Page.plusMinus("%.2f", Runs.accuracies(row)),
-            Runs.mean(row.values(), Run::uplinkBytes) / Page.MEGABYTE,
-            rest);
+            Runs.mean(row.values(), Run::accuracy),
+            method.equals(first)
+                ? Page.NOTHING
+                : Page.bounded(runs.differences(method, first, name)),
+            Runs.mean(row.values(), Run::uplinkBytes) / Page.MEGABYTE);
       }
-      if (scenario.decay() > 0) {
-        page.moveColumns(1, "Loss", "Uploads", "Rounds with a warning", "Slope");
-      }
-      page.space();
     }
-    page.images(plots);
     page.space();
-    runs.tellTwins(page);
-    runs.tellDivergences(page);
   }
 }

@@ -23,7 +23,6 @@ import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
@@ -162,10 +161,6 @@ public final class Personal extends Experiment<ConfiguredSettings> {
         "uplinkBytes");
   }
 
-  private static List<Double> figures(Map<Long, Run<ConfiguredSettings>> row, String figure) {
-    return row.values().stream().map(run -> run.figures().get(figure)).toList();
-  }
-
   /**
    * Of a method's personal models over the one of the three plain ways that is best in the mean.
    */
@@ -203,28 +198,12 @@ public final class Personal extends Experiment<ConfiguredSettings> {
             : PersonalWorkload.PERSONAL);
   }
 
-  private static List<List<Double>> overBaselines(ResidualGains gains) {
-    return List.of(
-        gains.over(TOP_K),
-        gains.over(FEDAVG),
-        gains.over(PersonalWorkload.ALONE),
-        overFineTuned(gains));
-  }
-
   @Override
-  public Optional<String> conclusion(Runs<ConfiguredSettings> runs) {
-    ResidualGains gains = headline(runs);
-    List<List<Double>> over = overBaselines(gains);
-    if (over.stream().anyMatch(List::isEmpty)) {
-      return Optional.empty();
-    }
-    return Optional.of(
-        (gains.scenario().equals(TUNED) ? "After equal tuning" : "With default settings")
-            + Page.format(
-                " on non-IID images, `personal-residual` differs from plain top-k by %s points, from"
-                    + " FedAvg by %s, from local training by %s, and from fine-tuned FedAvg by %s."
-                    + " Fine-tuning can be more accurate if its learning rate is tuned separately.",
-                over.stream().map(each -> Page.plusMinus("%+.2f", each)).toArray()));
+  public void lead(Page page, Runs<ConfiguredSettings> runs) {
+    page.line(
+        """
+        [Personal models](../methods.md#personal-models) compared with a global model, local training and fine-tuning. Each site is tested on its own kind of data.
+        """);
   }
 
   @Override
@@ -236,7 +215,6 @@ public final class Personal extends Experiment<ConfiguredSettings> {
 
   @Override
   public Advice advice(Runs<ConfiguredSettings> runs) {
-    var images = new Figures<>(runs, IMAGES);
     ResidualGains gains = headline(runs);
     double overFedAvg = Figures.average(gains.over(FEDAVG), gain -> gain);
     double overFineTuned = Figures.average(overFineTuned(gains), gain -> gain);
@@ -250,19 +228,7 @@ public final class Personal extends Experiment<ConfiguredSettings> {
             "Sites can fine-tune afterwards",
             "FedAvg or top-k, then one local epoch",
             "%+.1f points with FedAvg; tune the epoch's learning rate",
-            overFedAvg - overFineTuned)
-        .claim(
-            "Personalized top-k",
-            "More accurate on non-IID data, with a tenth of the traffic",
-            "%+.1f points and %.0f times less upload than FedAvg; downloads stay dense",
-            overFedAvg,
-            new Figures<>(runs, gains.scenario()).uplinkRatio(FEDAVG, RESIDUAL))
-        .claim(
-            "LotteryFL",
-            "Better personal models with less traffic",
-            "%.0f%% of the upload, %+.1f points",
-            100 * images.uplinkRatio("lotteryfl", FEDAVG),
-            Figures.average(gains(runs, "lotteryfl", IMAGES), gain -> gain));
+            overFedAvg - overFineTuned);
   }
 
   @Override
@@ -272,52 +238,41 @@ public final class Personal extends Experiment<ConfiguredSettings> {
         """
         ## Default settings
 
-        Scores are those of the last round, at a learning rate of %s. The fine-tuned or personal model of `fedavg` and
-        `top-k` is the result of a client's last local epoch. `personal-residual` gains these points over the baselines:
+        The first table gives the gain of each method's personal models over the best of three baselines: FedAvg's global model, that model
+        after a site's last local epoch, and local training (`alone`). Scores are those of the last round, at a learning rate of %s.
         """,
         grid().usual().learningRate());
-    page.header("Data", "Seeds", "Plain top-k", "FedAvg", "Local training", "Fine-tuned FedAvg");
-    for (String scenario : UNTUNED) {
+    page.header("Method", "Seeds", "Images", "`admission`", "`cost`");
+    List<String> methods =
+        UNTUNED.stream()
+            .flatMap(scenario -> runs.methods(scenario).stream())
+            .distinct()
+            .filter(method -> !method.equals(FEDAVG))
+            .toList();
+    for (String method : methods) {
+      List<List<Double>> gains =
+          UNTUNED.stream().map(scenario -> gains(runs, method, scenario)).toList();
       page.line(
-          "| %s | %d | %s |",
-          scenario,
-          runs.of(RESIDUAL, scenario).size(),
-          overBaselines(new ResidualGains(runs, scenario)).stream()
-              .map(Page::bounded)
-              .collect(Collectors.joining(" | ")));
+          "| `%s` | %s | %s |",
+          method,
+          Page.join(gains.stream().map(List::size).distinct().toList()),
+          gains.stream().map(Page::bounded).collect(Collectors.joining(" | ")));
     }
-    page.line(
-        "\nBelow, the best baseline is either model of `fedavg`, or local training (`alone`).\n");
-    page.header(
-        "Data",
-        "Method",
-        "Personal model",
-        "Global model",
-        "Personal versus best baseline",
-        "Global versus FedAvg, all test data",
-        "Upload (MB)");
-    for (String scenario : UNTUNED) {
-      for (String method : runs.methods(scenario)) {
-        var row = runs.of(method, scenario);
-        boolean alone = method.equals(PersonalWorkload.ALONE);
-        page.row(
-            List.of(
-                scenario,
-                Page.format("%s (seeds: %d)", method, row.size()),
-                Page.plusMinus("%.2f", figures(row, PersonalWorkload.PERSONAL)),
-                alone
-                    ? Page.NOTHING
-                    : Page.plusMinus("%.2f", figures(row, PersonalWorkload.COMMON)),
-                Page.bounded(gains(runs, method, scenario)),
-                alone || method.equals(FEDAVG)
-                    ? Page.NOTHING
-                    : Page.bounded(runs.differences(method, FEDAVG, scenario)),
-                alone
-                    ? Page.NOTHING
-                    : Page.format(
-                        "%.2f", Runs.mean(row.values(), Run::uplinkBytes) / Page.MEGABYTE)));
+    page.space();
+    page.header("On images", "Global model versus FedAvg's", "Upload (MB)");
+    for (String method : runs.methods(IMAGES)) {
+      if (!method.equals(PersonalWorkload.ALONE)) {
+        page.line(
+            "| `%s` | %s | %.1f |",
+            method,
+            method.equals(FEDAVG)
+                ? Page.NOTHING
+                : Page.bounded(runs.differences(method, FEDAVG, IMAGES)),
+            Runs.mean(runs.of(method, IMAGES).values(), Run::uplinkBytes) / Page.MEGABYTE);
       }
     }
+    page.space();
+    page.images(plots);
     page.line(
         """
 
@@ -328,21 +283,13 @@ public final class Personal extends Experiment<ConfiguredSettings> {
         ./anabranch experiment personal
         ```
 
-        - Images: 40 clients train on Fashion-MNIST for %d rounds, and each is tested on its own label mix.
-        - Tables: the six [RAND study sites](../data.md#hospital) train for two fifths as many rounds, and each is
-          tested on its own people. `admission` is scored by AUC, and `cost` by accuracy over five classes.
-        - Scores are means over clients; see the [methodology](README.md#how-methods-are-compared).
-        - The form of `personal-residual` and its default `scale` were chosen on held-out training images, so it had more tuning
-          than the other methods.
-        - The default `own` of `personal-top-k` was lowered from 0.5 after that value lost 0.65 points on seed 1 and smaller
-          ones did better on two other seeds.
-        - On `cost`, no site reaches the accuracy of 0.5 at which `lotteryfl` starts to prune, so that row is plain FedAvg.
-
-        The plot shows the global models with default settings.
+        - Images: 40 sites share Fashion-MNIST by `%s`, and train for %d rounds. Scores are means over sites, [paired by seed](README.md#how-methods-are-compared).
+        - Tables: the six [RAND study sites](../data.md#hospital) train for two fifths as many rounds.
+          `admission` is scored by AUC, and `cost` by accuracy over five classes. On `cost`, `lotteryfl` never starts to prune.
+        - `personal-residual` was designed on held-out training images, and the default `own` of `personal-top-k` was chosen after a result on seed 1.
+          Both had more tuning than the other methods.
         """,
-        runs.scale().rounds());
-    page.images(plots);
-    page.space();
+        IMAGES, runs.scale().rounds());
     runs.tellTwins(page);
   }
 }

@@ -9,7 +9,6 @@ import static anabranch.experiments.method.PersonalWorkload.COMMON;
 import static anabranch.experiments.method.PersonalWorkload.PERSONAL;
 
 import anabranch.experiments.Cell;
-import anabranch.experiments.Claim;
 import anabranch.experiments.ConfiguredSettings;
 import anabranch.experiments.Hyperparameters;
 import anabranch.experiments.Page;
@@ -30,9 +29,6 @@ record TunedComparison(Runs<ConfiguredSettings> runs) {
 
   private static final double USUAL_SCALE = 10;
   private static final int USUAL_BATCH = 20;
-
-  /** Holds if the lower bound of the difference is above 0. */
-  private static final Claim BETTER = new Claim("", RESIDUAL, "", Claim.Kind.AT_MOST_WORSE, 0);
 
   /** The key that sets a method's second tuned parameter. */
   static String secondParameter(String method, double strength) {
@@ -80,7 +76,7 @@ record TunedComparison(Runs<ConfiguredSettings> runs) {
       return;
     }
     page.line("## Tuned comparison on images\n");
-    page.header("Model", "Seeds", "Accuracy", "Upload (MB)", "`personal-residual` is better");
+    page.header("Model", "Seeds", "Accuracy", "Upload (MB)", "Gain of `personal-residual`");
     row(page, "`personal-residual`", RESIDUAL, PERSONAL);
     row(page, "Plain top-k, global model", TOP_K, COMMON);
     row(page, "FedAvg, global model", FEDAVG, COMMON);
@@ -90,26 +86,11 @@ record TunedComparison(Runs<ConfiguredSettings> runs) {
     page.line(
         """
 
-        Accuracy is the mean over clients and over the last tenth of the rounds. Differences are in points, with both one-sided
-        95%% bounds. Plain top-k is `top-k(0.1, f16)`. A fine-tuned model is the global model after one more local epoch.
-
+        Plain top-k is `top-k(0.1, f16)`. A fine-tuned model is the global model after one more local epoch.
         Every method tried the learning rates %s, and then half and twice the default of a second parameter, on
-        seeds 101 and 102 with half of the training images. Fine-tuning also tried the rates %s.
+        half of the training images. Fine-tuning also tried the rates %s.
         """,
         Page.join(GRID.learningRates()), Page.join(PersonalWorkload.FINE_TUNING_RATES));
-    page.header("Method", "Learning rate", "Second parameter", "Fine-tuning rate");
-    for (String method : METHODS) {
-      Hyperparameters knobs = runs.tuning().knobs(method);
-      page.line(
-          "| `%s` | %s | `%s` | %s |",
-          method,
-          knobs.learningRate(),
-          secondParameter(method, knobs.strength()).replaceFirst("=", ": "),
-          PersonalWorkload.sharesOneModel(method)
-              ? fineTuningRate(method).orElseThrow()
-              : Page.NOTHING);
-    }
-    page.space();
     runs.tellDivergences(page);
   }
 
@@ -131,7 +112,7 @@ record TunedComparison(Runs<ConfiguredSettings> runs) {
               : Page.format("%.2f", Runs.mean(row, Run::uplinkBytes) / Page.MEGABYTE),
           method.equals(RESIDUAL)
               ? Page.NOTHING
-              : BETTER.verdict(new ResidualGains(runs, SCENARIO).over(method, figure)));
+              : Page.bounded(new ResidualGains(runs, SCENARIO).over(method, figure)));
     }
   }
 }

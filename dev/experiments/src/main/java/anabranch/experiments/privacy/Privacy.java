@@ -1,14 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.experiments.privacy;
 
-import anabranch.experiments.Advice;
 import anabranch.experiments.Cell;
 import anabranch.experiments.ConfiguredMethods;
 import anabranch.experiments.ConfiguredSettings;
 import anabranch.experiments.CurvePlot;
 import anabranch.experiments.ExecutionMode;
 import anabranch.experiments.Experiment;
-import anabranch.experiments.Figures;
 import anabranch.experiments.Hyperparameters;
 import anabranch.experiments.Page;
 import anabranch.experiments.Run;
@@ -182,53 +180,15 @@ public final class Privacy extends Experiment<ConfiguredSettings> {
   }
 
   @Override
-  public Optional<String> conclusion(Runs<ConfiguredSettings> runs) {
-    List<Double> masked = runs.differences("masked", PLAIN, SCENARIOS.get(0).name());
-    List<Double> encrypted = runs.differences("encrypted", PLAIN, SCENARIOS.get(0).name());
-    return masked.isEmpty() || encrypted.isEmpty()
-        ? Optional.empty()
-        : Optional.of(
-            Page.format(
-                "Secure aggregation changes accuracy by %s points, and homomorphic encryption by"
-                    + " %s. Subsampling and differential privacy cost more.",
-                Page.plusMinus("%+.2f", masked), Page.plusMinus("%+.2f", encrypted)));
-  }
-
-  @Override
-  public Advice advice(Runs<ConfiguredSettings> runs) {
-    var twenty = new Figures<>(runs, SCENARIOS.get(0).name());
-    return new Advice()
-        .choose(
-            "Hide updates from the brokers",
-            "`protection.kind: sealed`",
-            "%+.1f points",
-            twenty.difference("sealed", PLAIN))
-        .choose(
-            "Hide them from the job too",
-            "`protection.kind: masked`",
-            "Needs three sites and synchronous rounds")
-        .choose(
-            "Hide the model from the job",
-            "`protection.kind: encrypted`",
-            "%.2f times the upload, %.1f times the download",
-            twenty.uplinkRatio("encrypted", PLAIN),
-            twenty.downlinkRatio("encrypted", PLAIN))
-        .choose(
-            "Client-level DP, 1,000 clients",
-            "`noise.by: job`",
-            "%+.1f points at ε = 8",
-            new Figures<>(runs, "a thousand clients").difference("noise-by-job", PLAIN))
-        .choose(
-            "Record-level DP",
-            "`noise.by: training`",
-            "%+.1f points on images at ε = 5; %+.1f on the RAND data at ε = 3",
-            new Figures<>(runs, "ten silos").difference("records-5", PLAIN),
-            new Figures<>(runs, HOSPITALS).difference("records-3", PLAIN));
+  public void lead(Page page, Runs<ConfiguredSettings> runs) {
+    page.line(
+        """
+        What each [protection](../privacy.md) costs in accuracy and traffic. [Published systems](survey.md) has the other values of `privacy.preset`.
+        """);
   }
 
   @Override
   public void write(Page page, Runs<ConfiguredSettings> runs, Map<String, CurvePlot> plots) {
-    page.line("## Results\n");
     page.header(
         "Scenario", "Settings", "Seeds", "Accuracy", "Versus plain", "ε", "Upload, download");
     for (String scenario : runs.scenarios()) {
@@ -253,9 +213,8 @@ public final class Privacy extends Experiment<ConfiguredSettings> {
     page.line(
         """
 
-        Traffic is relative to the plain run and excludes the unmasking servers, which each send as much as a
-        client. ε is the largest of any client, at δ = 10⁻⁵. See the [methodology](README.md#how-methods-are-compared), and
-        [published systems](survey.md) for the other values of `privacy.preset`.
+        Traffic is relative to the plain run, and excludes the unmasking servers. ε is the largest of any site, at δ = 10⁻⁵.
+        Runs are [paired by seed](README.md#how-methods-are-compared).
 
         ## Setup
 
@@ -265,7 +224,7 @@ public final class Privacy extends Experiment<ConfiguredSettings> {
 
         The "hospitals" are the six [RAND study sites](../data.md#hospital), scored by AUC; the other scenarios use
         Fashion-MNIST. Nothing was tuned: the network is `mlp` and the learning rate %s. DP-SGD uses the smallest
-        noise multiplier that the budget allows. Noise is not seeded, so runs with noise are not reproducible.
+        noise multiplier that the budget allows. Noise is not seeded, so a repeated run with noise differs slightly.
         """,
         grid().usual().learningRate());
     for (Scenario scenario : SCENARIOS) {
@@ -276,7 +235,5 @@ public final class Privacy extends Experiment<ConfiguredSettings> {
           Math.ceil(scenario.share() * runs.scale().rounds()),
           ConfiguredMethods.cell(scenario.keys()));
     }
-    page.space();
-    runs.tellTwins(page);
   }
 }

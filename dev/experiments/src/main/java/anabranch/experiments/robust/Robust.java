@@ -26,9 +26,7 @@ import anabranch.training.torch.TorchTrainer;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 import java.util.OptionalDouble;
-import java.util.stream.Collectors;
 import org.apache.commons.math3.stat.descriptive.SynchronizedDescriptiveStatistics;
 
 /**
@@ -72,9 +70,6 @@ public final class Robust extends Experiment<RobustSettings> {
 
   /** What hostile clients multiply the change of every element with. */
   private static final int FACTOR = -10;
-
-  /** Points below plain averaging without hostile clients that still count as unharmed. */
-  private static final double UNHARMED = 3;
 
   public Robust() {
     super(
@@ -175,27 +170,11 @@ public final class Robust extends Experiment<RobustSettings> {
   }
 
   @Override
-  public Optional<String> conclusion(Runs<RobustSettings> runs) {
-    double reference = mean(runs, FEDAVG, NONE);
-    double harmed = mean(runs, FEDAVG, SOME);
-    if (reference == 0 || harmed == 0) {
-      return Optional.empty();
-    }
-    String unharmed =
-        runs.methods(SOME).stream()
-            .filter(m -> Math.min(mean(runs, m, NONE), mean(runs, m, SOME)) > reference - UNHARMED)
-            .map(method -> "`" + method.substring(method.indexOf('=') + 1) + "`")
-            .collect(Collectors.joining(", "));
-    return Optional.of(
-        Page.format(
-            "With 2 Byzantine clients out of 10, FedAvg ends at %.1f%% accuracy instead of"
-                + " %.1f%%. These methods stay within %.0f points of the latter, with and without"
-                + " the attack: %s.",
-            harmed, reference, UNHARMED, unharmed));
-  }
-
-  private static double mean(Runs<RobustSettings> runs, String method, String scenario) {
-    return Runs.mean(runs.of(method, scenario).values(), Run::accuracy);
+  public void lead(Page page, Runs<RobustSettings> runs) {
+    page.line(
+        """
+        How [robust rules](../aggregation.md) hold up when 2 of 10 sites attack. Effects are relative to FedAvg without an attack.
+        """);
   }
 
   @Override
@@ -214,7 +193,7 @@ public final class Robust extends Experiment<RobustSettings> {
     advice.choose(
         situation,
         "`" + method.replace("=", ": ") + "`",
-        "%+.1f points without an attack and %+.1f with it, relative to undisturbed FedAvg",
+        "%+.1f points without an attack and %+.1f with it",
         new Figures<>(runs, NONE).difference(method, FEDAVG),
         Figures.average(attacked, difference -> difference));
   }
@@ -222,7 +201,7 @@ public final class Robust extends Experiment<RobustSettings> {
   @Override
   public void write(Page page, Runs<RobustSettings> runs, Map<String, CurvePlot> plots) {
     page.line("## Results\n");
-    page.header("Setting", "No attack", "2 Byzantine clients", "Difference");
+    page.header("Setting", "No attack", "2 Byzantine sites");
     for (String method : runs.methods(SOME)) {
       var none = runs.of(method, NONE);
       var some = runs.of(method, SOME);
@@ -230,8 +209,7 @@ public final class Robust extends Experiment<RobustSettings> {
           List.of(
               "`" + method.replace("=", ": ") + "`",
               Page.plusMinus("%.1f", Runs.accuracies(none)),
-              Page.plusMinus("%.1f", Runs.accuracies(some)),
-              Page.plusMinus("%+.1f", Runs.differences(some, none, Cost.ROUNDS))));
+              Page.plusMinus("%.1f", Runs.accuracies(some))));
     }
     RobustSettings settings = runs.all().get(0).settings();
     page.line(
@@ -243,26 +221,18 @@ public final class Robust extends Experiment<RobustSettings> {
         ./anabranch experiment robust
         ```
 
-        - Seeds %s; see the [methodology](README.md#how-methods-are-compared).
-        - The bundled Fashion-MNIST, `%s`, %d clients that all take part in %d rounds, network `%s`,
-          one epoch per round, batch size %d and an untuned learning rate of %s.
-        - A Byzantine client trains normally and multiplies its delta by %d. No other attack was measured.
-          A run that diverges counts as random guessing.""",
-        Page.join(runs.of(FEDAVG, SOME).keySet()),
-        settings.partition(),
+        - %d sites share the bundled Fashion-MNIST by `%s`. All train `%s` for one epoch in each of %d rounds, with
+          batch size %d and an untuned learning rate of %s. The [seeds](README.md#how-methods-are-compared) are %s.
+        - A Byzantine site trains normally and multiplies its delta by %d. No other attack was measured.
+          A run that diverges counts as random guessing.
+        - The clipping limit is about three times the median norm of honest updates.""",
         settings.clients(),
-        settings.rounds(),
+        settings.partition(),
         settings.network(),
+        settings.rounds(),
         settings.batchSize(),
         settings.learningRate(),
+        Page.join(runs.of(FEDAVG, SOME).keySet()),
         FACTOR);
-    runs.of(TRIAL)
-        .ifPresent(
-            trial ->
-                page.line(
-                    """
-        - The clipping limit is about three times the median norm of honest updates in a trial on seed %d
-          (median %.2f, 95th percentile %.2f).""",
-                    TRIAL.seed(), trial.figure(USUAL_NORM), trial.figure(LARGE_NORM)));
   }
 }

@@ -5,7 +5,6 @@ import anabranch.experiments.Advice;
 import anabranch.experiments.Cell;
 import anabranch.experiments.Claim;
 import anabranch.experiments.Claim.Kind;
-import anabranch.experiments.Comparison;
 import anabranch.experiments.ConfiguredMethods;
 import anabranch.experiments.Cost;
 import anabranch.experiments.CurvePlot;
@@ -29,7 +28,6 @@ import anabranch.training.torch.TorchTrainer;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 
 /** What is lost when fewer clients send, or all send more rarely. */
 public final class Sampling extends Experiment<SamplingSettings> {
@@ -169,19 +167,11 @@ public final class Sampling extends Experiment<SamplingSettings> {
   }
 
   @Override
-  public Optional<String> conclusion(Runs<SamplingSettings> runs) {
-    List<Double> differences = runs.differences(INNOVATIONS, EVERYONE, PARTITION);
-    if (differences.size() < 2) {
-      return Optional.empty();
-    }
-    Comparison comparison = new Comparison(differences);
-    return Optional.of(
-        Page.format(
-            "Ornstein-Uhlenbeck sampling needs %.0f%% of the upload of full participation,"
-                + " and changes accuracy by %+.1f points (95%% lower bound: %+.1f).",
-            100 * uplink(runs, INNOVATIONS) / uplink(runs, EVERYONE),
-            comparison.mean(),
-            comparison.lowerBound()));
+  public void lead(Page page, Runs<SamplingSettings> runs) {
+    page.line(
+        """
+        What it costs when only the sites with the most informative updates upload them (Ribero and Vikalo 2020), or when sites take more local steps.
+        """);
   }
 
   private static double uplink(Runs<SamplingSettings> runs, String method) {
@@ -195,19 +185,13 @@ public final class Sampling extends Experiment<SamplingSettings> {
         .choose(
             "Uploads are expensive and training is cheap",
             "`cohort.sampling: ornstein-uhlenbeck(0.3, 0.98)`",
-            "%+.1f points; all clients still train",
+            "%+.1f points; all sites still train",
             figures.difference(SLOW_DECAY, EVERYONE))
         .choose(
             "Rounds are expensive",
             "`training.steps` of 5 to 20",
             "100 steps instead of 5 change accuracy by %+.1f points",
-            figures.difference(100 + STEPS, 5 + STEPS))
-        .claim(
-            "Ribero and Vikalo 2020",
-            "Only informative updates need to be sent",
-            "%+.1f points, compared with %+.1f for random sampling",
-            figures.difference(INNOVATIONS, EVERYONE),
-            figures.difference(RANDOM, EVERYONE));
+            figures.difference(100 + STEPS, 5 + STEPS));
   }
 
   @Override
@@ -231,13 +215,7 @@ public final class Sampling extends Experiment<SamplingSettings> {
               rounds.size() < row.size() ? Page.NOTHING : Page.plusMinus("%.0f", rounds),
               ConfiguredMethods.cell(METHODS.keys(method))));
     }
-    page.line(
-        """
-
-        Runs have %d rounds; see the [methodology](README.md#how-methods-are-compared). Upload includes the short
-        records of clients that send no delta.
-        """,
-        settings.rounds());
+    page.space();
     page.images(plots);
     page.space();
     Claim.write(page, CLAIMS, runs, PARTITION);
@@ -250,15 +228,14 @@ public final class Sampling extends Experiment<SamplingSettings> {
         ./anabranch experiment sampling
         ```
 
-        - The bundled Fashion-MNIST, `%s`, %d clients, batch size %d and network `%s`.
-        - Each method tried the learning rates %s on seeds %s, with half of the training images.
-        - A fixed φ was tried only after the fitted φ had failed the first hypothesis. 0.98 beat 0.9 and the
-          fitted value on the tuning seeds. The other methods had no second attempt.""",
-        settings.partition(),
+        - %d sites share the bundled Fashion-MNIST by `%s`, and train `%s` for %d rounds with batch size %d.
+        - [Tuning](README.md#how-methods-are-compared) tried the learning rates %s on half of the training images.
+          The fixed φ of 0.98 was also chosen on the tuning seeds, so that row had more tuning than the others.""",
         settings.clients(),
-        settings.batchSize(),
+        settings.partition(),
         settings.network(),
-        Page.join(grid().learningRates()),
-        Page.join(Cell.TUNING_SEEDS));
+        settings.rounds(),
+        settings.batchSize(),
+        Page.join(grid().learningRates()));
   }
 }

@@ -25,25 +25,18 @@ final class Ablation {
         """
         ## Ablation
 
-        The gain is `scalefl` minus the same method without the part, after equal rounds on `%s`.
+        What each part adds to the accuracy of `scalefl`, after equal rounds on `%s`.
         """,
         partition);
-    page.header("Part", "Without it", "Seeds", "Gain in points", "One-sided 95% bounds", "Reading");
+    page.header("Part", "Without it", "Seeds", "Gain in points", "Reading");
     for (Part part : PARTS) {
       List<Double> gains =
           runs.differences(Method.SCALEFL.label(), part.without().label(), partition);
       if (!gains.isEmpty()) {
         Comparison gain = new Comparison(gains);
         page.line(
-            "| %s | %s | %d | %s | %s | %s |",
-            part.name(),
-            part.setting(),
-            gain.pairs(),
-            Page.plusMinus("%+.2f", gains),
-            gain.pairs() > 1
-                ? Page.format("%+.2f to %+.2f", gain.lowerBound(), gain.upperBound())
-                : Page.NOTHING,
-            reading(gain));
+            "| %s | %s | %d | %s | %s |",
+            part.name(), part.setting(), gain.pairs(), Page.bounded(gains), reading(gain));
       }
     }
     page.space();

@@ -8,7 +8,6 @@ import anabranch.experiments.Page;
 import anabranch.experiments.Run;
 import anabranch.experiments.Runs;
 import anabranch.experiments.Settings;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.Stream;
 
@@ -50,85 +49,56 @@ final class CifarLongRuns {
     if (!methods.contains(SCALEFL)) {
       return;
     }
-    int rounds = longer.scale().rounds();
-    claim(page, longer);
     page.line(
         """
-        In %,d rounds, SCALEFL trains each block as often as FedAvg does in %d. Differences are in points, on the same seeds,
-        with the [lower bound](README.md#how-methods-are-compared) in parentheses. "Late gain" is the rise over the last fifth of the rounds.
+        ## CIFAR-10
+
+        In %,d rounds, SCALEFL trains each block as often as FedAvg does in the [runs of %d rounds](%s.md).
+        "Late gain" is the rise over the last fifth of the rounds; a curve has flattened only if it is near 0.
         """,
-        rounds, runs.scale().rounds());
+        longer.scale().rounds(), runs.scale().rounds(), ScaleflCifar.NAME);
     page.header(
         "Method",
         "Seeds",
-        Page.format("Accuracy after %,d rounds", rounds),
+        "Accuracy",
         "Late gain",
         "TFLOP",
         "SCALEFL's lead at equal rounds",
         "At equal compute");
-    for (String method : methods) {
-      var row = longer.of(method, MAIN);
-      page.line(
-          "| `%s` | %d | %s | %+.1f | %.1f | %s | %s |",
-          method,
-          row.size(),
-          Page.plusMinus("%.2f", Runs.accuracies(row)),
-          Runs.mean(row.values(), CifarPage::lateGain),
-          Runs.mean(row.values(), Run::clientComputeFlops) / Page.TERA,
-          lead(longer, method, Cost.ROUNDS),
-          lead(longer, method, Cost.COMPUTE));
+    methods.forEach(method -> row(page, longer, method, MAIN));
+    if (!longer.of(SCALEFL, ScaleflCifar.BATCH_NORM).isEmpty()) {
+      row(page, longer, SCALEFL, ScaleflCifar.BATCH_NORM);
     }
-    page.line("\n![CIFAR-10 accuracy by client compute](%s-%s.svg)\n", ScaleflCifar.NAME, PLOT);
-    List<String> missing =
-        PLANNED.stream()
-            .filter(method -> !methods.contains(method))
-            .map("`%s`"::formatted)
-            .toList();
-    if (!missing.isEmpty()) {
-      page.line("Not measured at this length: %s.\n", Page.join(missing));
-    }
-    batchNormalization(page, runs);
-    page.line(
-        "To repeat a row, add `--rounds %d --scenario %s --method METHOD --seed 1` to the [command](scalefl-setup.md#cifar-10).\n",
-        rounds, MAIN);
+    page.space();
+    claim(page, longer);
+    page.line("![CIFAR-10 accuracy by compute](%s-%s.svg)\n", ScaleflCifar.NAME, PLOT);
   }
 
-  private static <S extends Settings> void batchNormalization(Page page, Runs<S> runs) {
-    Run<S> staged = longer(runs).of(SCALEFL, ScaleflCifar.BATCH_NORM).get(1L);
-    Run<S> whole = runs.of(CifarMethod.FEDAVG_UNLIMITED.label(), ScaleflCifar.BATCH_NORM).get(1L);
-    if (staged != null && whole != null) {
-      page.line(
-          """
-          The table uses group normalization. With the authors' batch normalization (`--scenario %s`, seed 1), SCALEFL reaches %.1f%%,
-          with a late gain of %+.1f. That is %+.1f points from [unlimited FedAvg after %d rounds](%s.md#batch-normalization).
-          """,
-          ScaleflCifar.BATCH_NORM,
-          staged.accuracy(),
-          CifarPage.lateGain(staged),
-          staged.accuracy() - whole.accuracy(),
-          runs.scale().rounds(),
-          ScaleflCifar.NAME);
-    }
+  private static <S extends Settings> void row(
+      Page page, Runs<S> runs, String method, String scenario) {
+    var row = runs.of(method, scenario);
+    page.line(
+        "| `%s`%s | %d | %s | %+.1f | %.1f | %s | %s |",
+        method,
+        scenario.equals(MAIN) ? "" : " with batch normalization",
+        row.size(),
+        Page.plusMinus("%.2f", Runs.accuracies(row)),
+        Runs.mean(row.values(), CifarPage::lateGain),
+        Runs.mean(row.values(), Run::clientComputeFlops) / Page.TERA,
+        lead(runs, method, Cost.ROUNDS),
+        lead(runs, method, Cost.COMPUTE));
   }
 
   private static void claim(Page page, Runs<?> runs) {
-    page.line("The paper claims that SCALEFL is more accurate than other low-memory methods.\n");
+    page.header("Budget", "The paper's claim that SCALEFL beats other low-memory methods");
     for (Cost cost : ScaleflCifar.BUDGETS) {
-      List<Comparison> leads = new ArrayList<>();
-      List<String> wins = new ArrayList<>();
-      for (CifarMethod rival : CifarPage.BASELINES) {
-        List<Double> differences = runs.differences(SCALEFL, rival.label(), MAIN, cost);
-        if (!differences.isEmpty()) {
-          leads.add(new Comparison(differences));
-          long won = differences.stream().filter(lead -> lead > 0).count();
-          wins.add("`%s` on %d of %d".formatted(rival.label(), won, differences.size()));
-        }
-      }
-      if (!leads.isEmpty()) {
-        page.line(
-            "- At equal %s, the claim %s. Counted in seeds, SCALEFL beats %s.",
-            cost.label(), verdict(leads), Page.join(wins));
-      }
+      List<Comparison> leads =
+          CifarPage.BASELINES.stream()
+              .map(rival -> runs.differences(SCALEFL, rival.label(), MAIN, cost))
+              .filter(differences -> !differences.isEmpty())
+              .map(Comparison::new)
+              .toList();
+      page.line("| Equal %s | %s |", cost.label(), leads.isEmpty() ? Page.NOTHING : verdict(leads));
     }
     page.space();
   }

@@ -24,26 +24,23 @@ final class LongRuns {
         """
         ## Longer training
 
-        In %d rounds, `scalefl` trains each block as often as `fedavg-unlimited` does in %d. Differences are in points,
-        on the same seeds.
+        In %d rounds, `scalefl` trains each block as often as `fedavg-unlimited` does in %d.
         """,
         FACTOR * rounds, rounds);
     page.header(
         "Method",
         "Seeds",
         "Accuracy after %d rounds".formatted(FACTOR * rounds),
-        "Versus itself after " + rounds,
         "Versus `fedavg-unlimited` after " + rounds,
         "TFLOP");
     var unlimited = runs.of(Method.FEDAVG_UNLIMITED.label(), partition);
     for (String method : longer.methods(partition)) {
       var row = longer.of(method, partition);
       page.line(
-          "| `%s` | %d | %s | %s | %s | %.1f |",
+          "| `%s` | %d | %s | %s | %.1f |",
           method,
           row.size(),
           Page.plusMinus("%.2f", Runs.accuracies(row)),
-          Page.bounded(Runs.differences(row, runs.of(method, partition), Cost.ROUNDS)),
           Page.bounded(Runs.differences(row, unlimited, Cost.ROUNDS)),
           Runs.mean(row.values(), Run::clientComputeFlops) / Page.TERA);
     }

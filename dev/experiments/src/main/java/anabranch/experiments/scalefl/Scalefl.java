@@ -1,13 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.experiments.scalefl;
 
-import anabranch.experiments.Advice;
 import anabranch.experiments.Cell;
 import anabranch.experiments.Cost;
 import anabranch.experiments.CurvePlot;
 import anabranch.experiments.ExecutionMode;
 import anabranch.experiments.Experiment;
-import anabranch.experiments.Figures;
 import anabranch.experiments.Hyperparameters;
 import anabranch.experiments.Page;
 import anabranch.experiments.Run;
@@ -19,11 +17,8 @@ import anabranch.experiments.Workload;
 import anabranch.training.data.FederatedDataset;
 import java.util.ArrayList;
 import java.util.Arrays;
-import java.util.Collections;
-import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.Function;
@@ -56,10 +51,6 @@ public final class Scalefl extends Experiment<ScaleflSettings> {
   /** SCALEFL and the ablations that the recommendations rest on; they run with five seeds. */
   private static final List<Method> ABLATION =
       List.of(Method.SCALEFL, Method.ABLATION_MENTOR_OFF, Method.ABLATION_NO_GROWTH);
-
-  /** The paper's system, and what was better than it. */
-  private static final List<Method> COMPARED =
-      List.of(Method.SCALEFL, Method.SCALEFL_MASKED, Method.ABLATION_NO_GROWTH);
 
   /** What two methods may both spend. */
   private static final List<Cost> BUDGETS =
@@ -225,93 +216,35 @@ public final class Scalefl extends Experiment<ScaleflSettings> {
 
   @Override
   public void lead(Page page, Runs<ScaleflSettings> runs) {
-    new CifarPage<>(runs.others().of(new ScaleflCifar())).summarize(page);
     page.line(
-        "## Fashion-MNIST\n\nThe rest of this page uses an easier task, which separates the methods less.\n");
-  }
-
-  @Override
-  public Optional<String> conclusion(Runs<ScaleflSettings> runs) {
-    return runs.methods(CORE_PARTITION).stream()
-        .filter(method -> !method.equals(Method.FEDAVG_UNLIMITED.label()))
-        .filter(method -> runs.of(method, CORE_PARTITION).size() >= SEEDS.size())
-        .max(Comparator.comparingDouble(method -> accuracy(runs, method)))
-        .filter(best -> !runs.of(Method.FEDAVG_UNLIMITED.label(), CORE_PARTITION).isEmpty())
-        .map(
-            best ->
-                Page.format(
-                    "Among the methods that fit full batches in client memory, `%s` is the most"
-                        + " accurate after equal rounds, at %.1f%%. Training the whole model on every"
-                        + " client, which needs [micro-batches](memory.md), reaches %.1f%%.",
-                    best, accuracy(runs, best), accuracy(runs, Method.FEDAVG_UNLIMITED.label())));
-  }
-
-  private static double accuracy(Runs<ScaleflSettings> runs, String method) {
-    return Runs.mean(runs.of(method, CORE_PARTITION).values(), Run::accuracy);
-  }
-
-  @Override
-  public Advice advice(Runs<ScaleflSettings> runs) {
-    var figures = new Figures<>(runs, CORE_PARTITION);
-    String unlimited = Method.FEDAVG_UNLIMITED.label();
-    String scalefl = Method.SCALEFL.label();
-    double memory =
-        figures.mean(scalefl, Run::peakMemoryBytes) / figures.mean(unlimited, Run::peakMemoryBytes);
-    return new Advice()
-        .choose(
-            "Clients can hold all weights",
-            "[Micro-batches and spans](memory.md), the default",
-            "More compute than a stage")
-        .choose(
-            "They cannot, and the run is short",
-            "`schedule.blocks: freeze`",
-            "%+.1f points; no usable model before the last stage",
-            figures.difference(Method.ABLATION_NO_GROWTH.label(), unlimited))
-        .choose(
-            "They cannot, and the run is long or you need a model early",
-            "`schedule.blocks: round-robin` with masked labels",
-            "%+.1f points after equal rounds",
-            figures.difference(Method.SCALEFL_MASKED.label(), unlimited))
-        .claim(
-            "SCALEFL",
-            "Up to 84.2% more accurate",
-            "%+.1f points over ExclusiveFL, %+.1f over AllSmall, %+.1f over HeteroFL",
-            figures.difference(scalefl, Method.EXCLUSIVEFL.label()),
-            figures.difference(scalefl, Method.ALLSMALL.label()),
-            figures.difference(scalefl, Method.HETEROFL.label()))
-        .claim(
-            "SCALEFL",
-            "Up to 50.4% less memory and 1.9 times as fast",
-            "%.0f%% less memory with this network; see the [benchmark](../benchmarks/memory.md#as-measured) for the paper's",
-            PERCENT * (1 - memory));
+        """
+        [Block-wise training](../scalefl.md) compared with other methods for sites with little memory. Differences are in points, and
+        [paired by seed](README.md#how-methods-are-compared). The [setup](scalefl-setup.md) describes the methods and commands.
+        """);
+    CifarLongRuns.write(page, runs.others().of(new ScaleflCifar()));
   }
 
   @Override
   public void write(Page page, Runs<ScaleflSettings> runs, Map<String, CurvePlot> plots) {
     page.line(
         """
-        ## Setup
+        ## Fashion-MNIST
 
-        100 clients, 10 per round, %d rounds on Fashion-MNIST, with `resnet`, batch size 32 and momentum 0.9.
-        Each client has 100/840 to 900/840 of the memory that whole-model training needs. Accuracy is that of
-        the deployed model, and memory is the accounted peak of any client. Untuned methods use a learning rate
-        of %s, and `scalefl-compressed` uses `downlink.feedback: plain`. See the [commands, baselines and caveats](scalefl-setup.md) and the [methodology](README.md#how-methods-are-compared).
+        This task is easier, and separates the methods less. Of 100 sites, 10 train `resnet` in each of %d rounds, with batch size 32
+        and momentum 0.9. Memory is the accounted peak of any site.
         """,
-        runs.scale().rounds(), grid().usual().learningRate());
-    runs.tellTwins(page);
-    page.space();
-    runs.scenarios().forEach(partition -> table(page, runs, partition));
+        runs.scale().rounds());
+    for (String partition : runs.scenarios()) {
+      table(page, runs, partition);
+      comparisons(page, runs, Method.SCALEFL.label(), partition);
+    }
     LongRuns.write(page, runs, CORE_PARTITION);
     Ablation.write(page, runs, CORE_PARTITION);
-    introduceComparisons(page, runs);
-    for (String partition : runs.scenarios()) {
-      COMPARED.forEach(method -> comparisons(page, runs, method.label(), partition));
-    }
-    page.line("## Curves\n\nOn `%s`.", CORE_PARTITION);
-    page.space();
+    page.line("## Curves\n");
     page.images(plots);
     page.space();
     tuning(page, runs);
+    runs.tellTwins(page);
   }
 
   private static void table(Page page, Runs<ScaleflSettings> runs, String partition) {
@@ -319,10 +252,8 @@ public final class Scalefl extends Experiment<ScaleflSettings> {
     if (methods.isEmpty()) {
       return;
     }
-    page.line("## Split `%s`", partition);
-    page.space();
     page.header(
-        "Method",
+        "Method on `%s`".formatted(partition),
         "Seeds",
         "Accuracy",
         "Participation (%)",
@@ -343,45 +274,6 @@ public final class Scalefl extends Experiment<ScaleflSettings> {
           Runs.mean(row, Run::clientComputeFlops) / Page.TERA);
     }
     page.space();
-    String readMore =
-        methods.stream()
-            .filter(method -> !isCompared(method, Cost.TRAFFIC))
-            .map(method -> "`" + method + "`")
-            .collect(Collectors.joining(", "));
-    if (!readMore.isEmpty()) {
-      page.line(
-          """
-        Clients of %s download whole blocks but use only a slice, so they are not compared at equal total traffic.
-        """,
-          readMore);
-    }
-  }
-
-  private static void introduceComparisons(Page page, Runs<ScaleflSettings> runs) {
-    page.line(
-        """
-        ## Comparisons at equal cost
-
-        Each cell is the gain in points [at the smaller of two budgets](README.md#how-methods-are-compared).
-        `ablation-no-growth` has no deployed model before its last stage, so it loses heavily at small budgets.""");
-    var small = runs.of(Method.ALLSMALL.label(), CORE_PARTITION);
-    List<Double> early = new ArrayList<>();
-    runs.of(Method.SCALEFL.label(), CORE_PARTITION)
-        .forEach(
-            (seed, run) ->
-                run.points().stream()
-                    .filter(
-                        point ->
-                            small.containsKey(seed)
-                                && point.uplinkBytes() <= small.get(seed).uplinkBytes())
-                    .reduce((earlier, later) -> later)
-                    .ifPresent(point -> early.add(point.accuracy())));
-    if (!early.isEmpty()) {
-      page.line(
-          "A dash can hide a loss: within the total upload of `allsmall`, `scalefl` reaches %.0f to %.0f%%.",
-          Collections.min(early), Collections.max(early));
-    }
-    page.space();
   }
 
   private static void comparisons(
@@ -389,20 +281,17 @@ public final class Scalefl extends Experiment<ScaleflSettings> {
     List<String> others =
         runs.methods(partition).stream()
             .filter(other -> !other.equals(one))
-            // Variants are compared with each other through their common base.
-            .filter(other -> !Method.named(one).isVariant() || !Method.named(other).isVariant())
+            .filter(other -> !Method.named(other).isVariant())
             .filter(other -> !runs.differences(one, other, partition).isEmpty())
             .toList();
     if (others.isEmpty()) {
       return;
     }
-    page.line(
-        """
-        ### `%s` on `%s`
-        """,
-        one, partition);
-    row(page, List.of("Compared with", "Seeds"), cost -> "Equal " + cost.label());
-    row(page, List.of("---", "---"), cost -> "---");
+    page.header(
+        Stream.concat(
+                Stream.of("Gain of `%s` over".formatted(one), "Seeds"),
+                BUDGETS.stream().map(cost -> "Equal " + cost.label()))
+            .toArray(String[]::new));
     for (String other : others) {
       int seeds = runs.differences(one, other, partition).size();
       row(
@@ -438,29 +327,25 @@ public final class Scalefl extends Experiment<ScaleflSettings> {
         """
         ## Tuning
 
-        Tuning used seeds 101 and 102, a tenth of the training data, %d local epochs and %d rounds. Each method
-        tried the learning rates %s, and then the values %s for a second parameter: the server learning
-        rate, or a factor on the curriculum's range of 0.1 to 1. A star marks a value at the edge of the grid.
+        Tuning used a tenth of the training data, %d local epochs and %d rounds. Each method tried the learning rates %s, and then
+        the values %s for a second parameter. A star marks a value at the edge of the grid. Variants of `scalefl` reuse its settings.
         """,
         TUNING_EPOCHS,
         tuningRounds(runs.scale()),
         Page.join(grid().learningRates()),
         Page.join(grid().strengths()));
-    page.header(
-        "Method", "Learning rate", "Second parameter", "Value", "Accuracy", "Settings tried");
+    page.header("Method", "Learning rate", "Second parameter", "Value");
     for (String method : tunedMethods()) {
       runs.tuning()
           .choice(method)
           .ifPresent(
               choice ->
                   page.line(
-                      "| `%s` | %s | %s | %s | %.2f | %d |",
+                      "| `%s` | %s | %s | %s |",
                       method,
                       marked(choice.knobs().learningRate(), grid().learningRates()),
                       Method.named(method).hasCurriculum() ? "curriculum" : "server learning rate",
-                      marked(choice.knobs().strength(), grid().strengths()),
-                      choice.accuracy(),
-                      runs.tuning().tried(method)));
+                      marked(choice.knobs().strength(), grid().strengths())));
     }
     page.space();
     runs.tellDivergences(page);

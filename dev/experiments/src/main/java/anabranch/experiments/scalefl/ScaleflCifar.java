@@ -207,11 +207,6 @@ public final class ScaleflCifar extends Experiment<CifarSettings> {
   }
 
   @Override
-  public Optional<String> conclusion(Runs<CifarSettings> runs) {
-    return new CifarPage<>(runs).conclusion();
-  }
-
-  @Override
   public void write(Page page, Runs<CifarSettings> runs, Map<String, CurvePlot> plots) {
     new CifarPage<>(runs).write(page);
   }

@@ -25,10 +25,6 @@ record PairedRuns(
         .toList();
   }
 
-  List<Double> scores(String of) {
-    return seeds().stream().map(seed -> score(of, seed)).toList();
-  }
-
   List<Double> differences() {
     return seeds().stream().map(seed -> score(method, seed) - score(baseline, seed)).toList();
   }
@@ -42,22 +38,15 @@ record PairedRuns(
     return runs.longestOnCluster(method, scenario);
   }
 
-  /** The rounds of the method's paired runs, of which there must be one. */
-  int rounds() {
-    return runs.of(method, scenario).firstEntry().getValue().settings().rounds();
-  }
-
   /** The method's mean bytes as a percentage of the baseline's; NaN without runs in the driver. */
   double percent(ToDoubleFunction<Run<?>> bytes) {
     return 100 * mean(method, bytes) / mean(baseline, bytes);
   }
 
-  /** A table cell with the method's megabytes and their share of the baseline's. */
+  /** A table cell with the method's share of the baseline's bytes. */
   String traffic(ToDoubleFunction<Run<?>> bytes) {
     double percent = percent(bytes);
-    return Double.isNaN(percent)
-        ? Page.NOTHING
-        : Page.format("%.1f (%.1f%%)", mean(method, bytes) / Page.MEGABYTE, percent);
+    return Double.isNaN(percent) ? Page.NOTHING : Page.format("%.1f%%", percent);
   }
 
   // A cluster's counts include consumer read-ahead and the unmasking servers' records.

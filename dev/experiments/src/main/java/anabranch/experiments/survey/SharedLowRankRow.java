@@ -47,16 +47,12 @@ record SharedLowRankRow(List<JsonNode> dense, List<JsonNode> masked) {
     }
     double upload = mean(masked, "upload");
     return List.of(
-        "Shared low rank under secure aggregation",
+        "[Shared low rank under secure aggregation](#setup)",
         ConfiguredMethods.cell(
             List.of("protection.kind=masked", "encoding.preset=shared-low-rank")),
-        "Python",
-        "[below](#setup)",
         String.valueOf(masked.size()),
-        "all",
-        Page.format("%.1f / %.1f", mean(masked, "accuracy"), mean(dense, "accuracy")),
         Page.bounded(differences),
-        Page.format("%.1f (%.1f%%)", upload / Page.MEGABYTE, 100 * upload / mean(dense, "upload")),
+        Page.format("%.1f%%", 100 * upload / mean(dense, "upload")),
         Page.NOTHING,
         "Our own design, after PowerSGD (Vogels)");
   }

@@ -19,7 +19,6 @@ import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 import java.util.regex.Pattern;
 import java.util.stream.IntStream;
 
@@ -196,8 +195,8 @@ public final class Survey extends Experiment<SurveySettings> {
   }
 
   @Override
-  public Optional<String> conclusion(Runs<SurveySettings> runs) {
-    return Optional.of(SurveyPage.INTRODUCTION);
+  public void lead(Page page, Runs<SurveySettings> runs) {
+    page.line("%s\n", SurveyPage.INTRODUCTION);
   }
 
   @Override

@@ -13,14 +13,16 @@ record SurveyPage(Page page, Runs<SurveySettings> runs) {
 
   static final String INTRODUCTION =
       """
-      The 13 references of a survey on communication in federated learning, the survey's own two schemes, and SCALEFL. The
-      13 were rebuilt from abstracts, public code and the survey's descriptions, so the last column may be incomplete.""";
+      The 13 references of a survey on communication in federated learning, the survey's own two schemes, SCALEFL and shared low rank.
+      Each is [paired](README.md#how-methods-are-compared) with dense FedAvg in its own experiment, which its name links to, so rows of
+      different experiments are not comparable. Traffic is a share of FedAvg's, and excludes the unmasking servers.""";
 
   void write() {
     systems();
     maskedTopK();
     fedOpt();
     lookahead();
+    countedMask();
     setup();
   }
 
@@ -28,70 +30,37 @@ record SurveyPage(Page page, Runs<SurveySettings> runs) {
     page.header(
         "System",
         "Setting",
-        "Clients",
-        "Experiment",
         "Seeds",
-        "Rounds on Flink",
-        "Accuracy / FedAvg",
         "Difference",
-        "Upload (MB)",
-        "Download (MB)",
+        "Upload",
+        "Download",
         "Differences from the paper");
     for (SurveyRow row : SurveyRow.ALL) {
       PairedRuns paired = row.paired(runs);
-      boolean ran = !paired.seeds().isEmpty();
-      String experiment = row.source().experiment().name();
       page.row(
           List.of(
-              row.system(),
+              "[%s](%s)"
+                  .formatted(
+                      row.system(),
+                      row.isOwn() ? "#setup" : row.source().experiment().name() + ".md"),
               ConfiguredMethods.cell(row.setting()),
-              "Java, Python",
-              row.isOwn() ? "[below](#setup)" : "[%s](%1$s.md)".formatted(experiment),
-              ran ? String.valueOf(paired.seeds().size()) : "not run",
-              ran ? roundsOnFlink(paired) : Page.NOTHING,
-              ran
-                  ? Page.format(
-                      "%.1f / %.1f",
-                      Runs.mean(paired.scores(paired.method()), score -> score),
-                      Runs.mean(paired.scores(paired.baseline()), score -> score))
-                  : Page.NOTHING,
+              String.valueOf(paired.seeds().size()),
               Page.bounded(paired.differences()),
               paired.traffic(Run::uplinkBytes),
               paired.traffic(Run::downlinkBytes),
               row.differences()));
     }
     page.row(SharedLowRankRow.published().cells());
-    page.moveColumns(
-        1,
-        "Clients",
-        "Experiment",
-        "Rounds on Flink",
-        "Accuracy / FedAvg",
-        "Differences from the paper");
+    page.moveColumns(1, "Differences from the paper");
     page.line(
         """
 
-        - Each row is [paired](README.md#how-methods-are-compared) with dense FedAvg in its own experiment, so rows of
-          different experiments are not comparable. For signSGD, Magnússon and LAQ, FedAvg takes one step per round.
+        - The 13 references were rebuilt from abstracts, public code and the survey's descriptions, so there may be further differences.
+        - For signSGD, Magnússon and LAQ, FedAvg takes one step per round.
         - LotteryFL and personalized top-k score personal models. [Fine-tuned FedAvg](personal.md) is a stronger baseline.
-        - Percentages are of FedAvg's bytes, and exclude the unmasking servers.
-        - Seed 1 ran through Kafka and Flink. A shorter run there only shows that the setting works, and is in no figure.
-        - Shared low rank and its FedAvg ran with Python sites, and count the bytes of the updates' payloads.
-          They used release 0.4. The preset now [sends this network whole](../presets.md#what-is-sent-whole), which takes a computed 0.29 of FedAvg's upload.
-        - The other figures come from Java clients. `SurveyPythonITCase` trains Python clients with each setting, except SCALEFL
-          (`test_simulate_stages.py`) and FedOpt (`test_simulate_sparse.py`).""");
-    List<Double> counted = runs.differences(Survey.COUNTED_MASK, Survey.FEDAVG, Survey.MAIN);
-    if (!counted.isEmpty()) {
-      page.line(
-          "- With `aggregation.rule: coordinate-count-mean`, the random mask's difference is %s points (seeds: %d).",
-          Page.plusMinus("%+.1f", counted), counted.size());
-    }
-    page.space();
-  }
-
-  private static String roundsOnFlink(PairedRuns paired) {
-    int rounds = paired.clusterRun().map(run -> run.settings().rounds()).orElse(0);
-    return rounds == paired.rounds() ? "" + rounds : "%d of %d".formatted(rounds, paired.rounds());
+        - Shared low rank needs Python sites, and was measured with release 0.4. The preset now [sends a network this small whole](../presets.md#what-is-sent-whole).
+          The other settings work with Python sites too, but were measured with Java clients.
+        """);
   }
 
   private void maskedTopK() {
@@ -101,7 +70,7 @@ record SurveyPage(Page page, Runs<SurveySettings> runs) {
 
         The upload includes the votes for positions. The last row has no masks, for comparison.
         """);
-    page.header("Setting", "Seeds", "Difference", "Upload (MB)", "Download (MB)");
+    page.header("Setting", "Seeds", "Difference", "Upload", "Download");
     for (String method :
         List.of(Survey.MASKED_TOP_K, Survey.MASKED_ONE_PERCENT, Survey.ONE_PERCENT)) {
       PairedRuns paired = new PairedRuns(runs, Survey.MAIN, method, Survey.FEDAVG, Run::accuracy);
@@ -140,7 +109,7 @@ record SurveyPage(Page page, Runs<SurveySettings> runs) {
 
         What [lookahead](../presets.md#lookahead) does to `group-stc(1/25)` in both directions, against FedAvg.
         """);
-    page.header("`encoding.lookahead`", "Seeds", "Difference", "Upload (MB)", "Download (MB)");
+    page.header("`encoding.lookahead`", "Seeds", "Difference", "Upload", "Download");
     for (String method : List.of(Survey.GROUP_STC, Survey.GROUP_STC_AHEAD)) {
       PairedRuns paired = new PairedRuns(runs, Survey.MAIN, method, Survey.FEDAVG, Run::accuracy);
       page.row(
@@ -152,6 +121,16 @@ record SurveyPage(Page page, Runs<SurveySettings> runs) {
               paired.traffic(Run::downlinkBytes)));
     }
     page.space();
+  }
+
+  private void countedMask() {
+    List<Double> differences = runs.differences(Survey.COUNTED_MASK, Survey.FEDAVG, Survey.MAIN);
+    if (!differences.isEmpty()) {
+      page.line("## Random mask with another rule\n");
+      page.header("`aggregation.rule`", "Seeds", "Difference");
+      page.line(
+          "| `coordinate-count-mean` | %d | %s |\n", differences.size(), Page.bounded(differences));
+    }
   }
 
   private String accuracy(String method, String scenario) {
@@ -173,9 +152,9 @@ record SurveyPage(Page page, Runs<SurveySettings> runs) {
           --results dev/experiments/src/main/resources/anabranch/experiments/survey/shared-low-rank.json
         ```
 
-        Eight clients share the bundled Fashion-MNIST by `%s`, and all train `mlp` (50,890 parameters) for one
+        Eight sites share the bundled Fashion-MNIST by `%s`, and all train `mlp` (50,890 parameters) for one
         epoch in each of %d rounds. Other keys have their defaults, and nothing was tuned. `aono` gets equally many updates,
-        from clients that take 0.5 to 1 s. FedOpt's silos each have one of ten such shares, and train for half as many rounds
+        from sites that take 0.5 to 1 s. FedOpt's silos each have one of ten such shares, and train for half as many rounds
         with batches of 50 and the least noise that the budget allows.""",
         Survey.PARTITION, runs.scale().rounds());
   }

@@ -64,7 +64,7 @@ record SurveyRow(
               new Source(new Sampling(), SHARDS, "everyone"),
               "ornstein-uhlenbeck",
               "Our own predictor and threshold, derived from the abstract"),
-          own("Low rank (Konečný)", Survey.LOW_RANK, "All clients of a round share the factor A"),
+          own("Low rank (Konečný)", Survey.LOW_RANK, "All sites of a round share the factor A"),
           own("Random mask (Konečný)", Survey.RANDOM_MASK, "None known"),
           new SurveyRow(
               "Sketched updates (Konečný)",
@@ -83,20 +83,20 @@ record SurveyRow(
               List.of("training.method=fedcomgate"),
               new Source(new Innovation(), "drift", FEDAVG),
               "fedcomgate",
-              "Needs the same clients in every round; dense download"),
+              "Needs the same sites in every round; dense download"),
           new SurveyRow(
               "LotteryFL (Li)",
               List.of("training.method=lotteryfl"),
               PERSONAL,
               "lotteryfl",
-              "Clients download the whole model"),
+              "Sites download the whole model"),
           own("ESMFL (Lin)", Survey.ESMFL, "Sealing replaces the enclave; dense download"),
           new SurveyRow(
               "signSGD (Bernstein)",
               List.of("training.method=sign-sgd(0.0005)"),
               new Source(new Innovation(), "signs", "sgd"),
               "sign-sgd",
-              "Clients download the model, not the vote"),
+              "Sites download the model, not the vote"),
           new SurveyRow(
               "Adaptive quantization (Magnússon)",
               List.of("training.method=magnusson(4, 0.995)"),
@@ -123,7 +123,7 @@ record SurveyRow(
           own(
               "Top-k under secure aggregation",
               Survey.MASKED_TOP_K,
-              "Clients vote for common positions, because a lone position would reveal its value"),
+              "Sites vote for common positions, because a lone position would reveal its value"),
           new SurveyRow(
               "SCALEFL",
               List.of("schedule.preset=scalefl"),
