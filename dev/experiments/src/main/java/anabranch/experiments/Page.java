@@ -110,12 +110,12 @@ public final class Page {
     return plusMinus(form, statistics.getMean(), values.size(), statistics.getStandardDeviation());
   }
 
-  /** Paired differences: mean, deviation, and what the mean is above with 95 % confidence. */
+  /** Paired differences: their mean, and what the mean is above with 95 % confidence. */
   public static String bounded(List<Double> differences) {
     if (differences.isEmpty()) {
       return NOTHING;
     }
-    return plusMinus("%+.2f", differences)
+    return format("%+.2f", new Comparison(differences).mean())
         + (differences.size() > 1
             ? format(" (%+.2f)", new Comparison(differences).lowerBound())
             : "");

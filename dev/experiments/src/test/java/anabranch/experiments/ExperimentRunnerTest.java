@@ -65,7 +65,7 @@ class ExperimentRunnerTest {
     assertThat(Files.readString(output.resolve("compression.md")))
         .startsWith("# Compression of updates\n\nWhat each [preset]")
         .contains("| `fedavg` | 2 | 81.00 ± 1.41 | – | 300.00 (1.0) | 20.00 (1.0) |")
-        .contains("| `top-k(0.1, f16)` | 2 | 80.50 ± 2.12 | -0.50 ± 0.71 (-3.66) | 20.00 (15.0) |")
+        .contains("| `top-k(0.1, f16)` | 2 | 80.50 ± 2.12 | -0.50 (-3.66) | 20.00 (15.0) |")
         .contains("**1,000 parameters**")
         .contains("| `top-k(0.1, f16)` | 15 times less upload, -0.50 points |")
         .doesNotContain("Other splits", "NaN");

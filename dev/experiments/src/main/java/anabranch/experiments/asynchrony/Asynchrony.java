@@ -89,9 +89,13 @@ public final class Asynchrony extends Experiment<AsynchronySettings> {
 
   private static final List<Claim> CLAIMS =
       List.of(
-          new Claim("Discounting helps FedBuff", FEDBUFF, FEDBUFF_CONSTANT, Kind.AT_MOST_WORSE, 0),
           new Claim(
-              "Discounting helps FedAsync", FEDASYNC, FEDASYNC_CONSTANT, Kind.AT_MOST_WORSE, 0),
+              "Discounting stale updates helps FedBuff",
+              FEDBUFF,
+              FEDBUFF_CONSTANT,
+              Kind.AT_MOST_WORSE,
+              0),
+          new Claim("It helps FedAsync", FEDASYNC, FEDASYNC_CONSTANT, Kind.AT_MOST_WORSE, 0),
           new Claim(
               "It helps FedBuff with 100 concurrent sites",
               FEDBUFF_ALL,
@@ -276,7 +280,7 @@ public final class Asynchrony extends Experiment<AsynchronySettings> {
         .claim(
             "Nguyen et al. 2022",
             "FedBuff is up to 2.5 times as efficient as FedAsync",
-            "It takes %.1f times as long, and differs by %+.1f points",
+            "FedBuff takes %.1f times as long as FedAsync, with %+.1f points",
             fedbuff / figures.mean(FEDASYNC, SECONDS_TO_80),
             figures.difference(FEDBUFF, FEDASYNC));
   }

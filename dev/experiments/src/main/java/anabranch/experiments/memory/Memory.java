@@ -281,7 +281,7 @@ public final class Memory extends Experiment<MemorySettings> {
             "Micro-batches, which need no setting",
             "Same accuracy, but [slower](../benchmarks/memory.md#micro-batches)")
         .choose(
-            "Only the weights fit",
+            "The weights fit, but one sample does not",
             "Spans, with `aggregation.damping` and `average.decay`",
             "%+.1f points",
             sample.difference(SPANS, UNLIMITED))
@@ -344,30 +344,39 @@ public final class Memory extends Experiment<MemorySettings> {
     runs.tellTwins(page);
   }
 
+  /** Only the main scenario shows participation and traffic. */
   private static void table(Page page, Runs<MemorySettings> runs, String scenario) {
     Runs<MemorySettings> averaged = runs.by(AVERAGED);
     var unlimited = averaged.of(UNLIMITED, scenario.replace(BATCH, SAMPLE));
-    page.header(
-        "Method",
-        "Seeds",
-        "Accuracy (single version)",
-        "Versus unlimited",
-        "Sites that train",
-        "Upload, download (MB)");
+    List<String> titles =
+        List.of(
+            "Method",
+            "Seeds",
+            "Accuracy (single version)",
+            "Versus unlimited",
+            "Sites that train",
+            "Upload, download (MB)");
+    int columns = scenario.equals(SAMPLE) ? titles.size() : titles.indexOf("Sites that train");
+    page.header(titles.subList(0, columns).toArray(String[]::new));
     for (String method : runs.methods(scenario)) {
       var row = averaged.of(method, scenario);
-      page.line(
-          "| `%s` | %d | %.1f (%.1f) | %s | %.0f%% | %.0f, %.0f |",
-          method,
-          row.size(),
-          Runs.mean(row.values(), Run::accuracy),
-          Runs.mean(runs.of(method, scenario).values(), Run::accuracy),
-          method.equals(UNLIMITED)
-              ? Page.NOTHING
-              : Page.bounded(Runs.differences(row, unlimited, Cost.ROUNDS)),
-          100 * Runs.mean(row.values(), Run::participation),
-          Runs.mean(row.values(), Run::uplinkBytes) / Page.MEGABYTE,
-          Runs.downlinkBytes(row.values()) / Page.MEGABYTE);
+      List<String> cells =
+          List.of(
+              "`" + method + "`",
+              String.valueOf(row.size()),
+              Page.format(
+                  "%.1f (%.1f)",
+                  Runs.mean(row.values(), Run::accuracy),
+                  Runs.mean(runs.of(method, scenario).values(), Run::accuracy)),
+              method.equals(UNLIMITED)
+                  ? Page.NOTHING
+                  : Page.bounded(Runs.differences(row, unlimited, Cost.ROUNDS)),
+              Page.format("%.0f%%", 100 * Runs.mean(row.values(), Run::participation)),
+              Page.format(
+                  "%.0f, %.0f",
+                  Runs.mean(row.values(), Run::uplinkBytes) / Page.MEGABYTE,
+                  Runs.downlinkBytes(row.values()) / Page.MEGABYTE));
+      page.row(cells.subList(0, columns));
     }
     page.space();
   }

@@ -369,6 +369,7 @@ public final class Innovation extends Experiment<ConfiguredSettings> {
         ```
 
         Ten sites train on Fashion-MNIST, and runs are [paired by seed](README.md#how-methods-are-compared). Only the learning rates of `drift` were tuned.
+        In `drift-of-half`, five sites take part in each round. `-top-k` rows send a quarter of the values, and `-feedback` rows use error feedback.
         The convex problems are softmax regressions (7,850 parameters) with full gradients over
         200 images per site. *Slope* is the change in log₁₀ of the step norm per 1,000 rounds.
         """);
@@ -392,7 +393,7 @@ public final class Innovation extends Experiment<ConfiguredSettings> {
     if (convex) {
       page.header("Method", "Accuracy", "Upload (MB)", "Loss", "Slope");
     } else {
-      page.header("Method", "Settings", "Seeds", "Accuracy", "Versus " + first, "Upload (MB)");
+      page.header("Method", "Seeds", "Accuracy", "Versus " + first, "Upload (MB)");
     }
     for (String method : runs.methods(name)) {
       var row = runs.of(method, name);
@@ -407,9 +408,8 @@ public final class Innovation extends Experiment<ConfiguredSettings> {
             run.figure(SLOPE));
       } else {
         page.line(
-            "| %s | %s | %d | %.2f | %s | %.2f |",
+            "| %s | %d | %.2f | %s | %.2f |",
             method,
-            ConfiguredMethods.cell(scenario.methods().keys(method)),
             row.size(),
             Runs.mean(row.values(), Run::accuracy),
             method.equals(first)

@@ -1,14 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.experiments.method;
 
-import anabranch.experiments.Advice;
 import anabranch.experiments.Cell;
 import anabranch.experiments.ConfiguredSettings;
 import anabranch.experiments.Cost;
 import anabranch.experiments.CurvePlot;
 import anabranch.experiments.ExecutionMode;
 import anabranch.experiments.Experiment;
-import anabranch.experiments.Figures;
 import anabranch.experiments.Hyperparameters;
 import anabranch.experiments.Page;
 import anabranch.experiments.Run;
@@ -185,19 +183,6 @@ public final class Personal extends Experiment<ConfiguredSettings> {
         .orElse(List.of());
   }
 
-  /** The tuned comparison if it is complete, and otherwise the one with default settings. */
-  private static ResidualGains headline(Runs<ConfiguredSettings> runs) {
-    return new ResidualGains(runs, new TunedComparison(runs).isComplete() ? TUNED : IMAGES);
-  }
-
-  private static List<Double> overFineTuned(ResidualGains gains) {
-    return gains.over(
-        FEDAVG,
-        gains.scenario().equals(TUNED)
-            ? new TunedComparison(gains.runs()).fineTunedFedAvg()
-            : PersonalWorkload.PERSONAL);
-  }
-
   @Override
   public void lead(Page page, Runs<ConfiguredSettings> runs) {
     page.line(
@@ -211,24 +196,6 @@ public final class Personal extends Experiment<ConfiguredSettings> {
     return runs.scenarios().contains(IMAGES)
         ? Map.of("common", runs.plot(Cost.ROUNDS, runs.methods(IMAGES), IMAGES))
         : Map.of();
-  }
-
-  @Override
-  public Advice advice(Runs<ConfiguredSettings> runs) {
-    ResidualGains gains = headline(runs);
-    double overFedAvg = Figures.average(gains.over(FEDAVG), gain -> gain);
-    double overFineTuned = Figures.average(overFineTuned(gains), gain -> gain);
-    return new Advice()
-        .choose(
-            "A model per site, with slow links",
-            "`training.method: personal-residual`",
-            "%+.1f points over the global model of FedAvg, without extra training",
-            overFedAvg)
-        .choose(
-            "Sites can fine-tune afterwards",
-            "FedAvg or top-k, then one local epoch",
-            "%+.1f points with FedAvg; tune the epoch's learning rate",
-            overFedAvg - overFineTuned);
   }
 
   @Override

@@ -11,11 +11,6 @@ import java.util.List;
 /** The paired gains of the personal models of {@code personal-residual} in one scenario. */
 record ResidualGains(Runs<ConfiguredSettings> runs, String scenario) {
 
-  /** Over the model that another method's clients use. */
-  List<Double> over(String method) {
-    return over(method, PersonalWorkload.usedModel(method));
-  }
-
   /** Over one figure of another method, for each seed that both have. */
   List<Double> over(String method, String figure) {
     var others = runs.of(method, scenario);

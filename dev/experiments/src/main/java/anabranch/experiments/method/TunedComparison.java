@@ -8,7 +8,6 @@ import static anabranch.experiments.method.PersonalWorkload.ALONE;
 import static anabranch.experiments.method.PersonalWorkload.COMMON;
 import static anabranch.experiments.method.PersonalWorkload.PERSONAL;
 
-import anabranch.experiments.Cell;
 import anabranch.experiments.ConfiguredSettings;
 import anabranch.experiments.Hyperparameters;
 import anabranch.experiments.Page;
@@ -39,21 +38,8 @@ record TunedComparison(Runs<ConfiguredSettings> runs) {
     };
   }
 
-  /** Whether every method was tuned and has run with the seeds of a claim. */
-  boolean isComplete() {
-    return METHODS.stream()
-        .allMatch(
-            method ->
-                isTuned(method) && runs.of(method, SCENARIO).size() >= Cell.CLAIM_SEEDS.size());
-  }
-
   private boolean isTuned(String method) {
     return runs.tuning().tried(method) >= GRID.learningRates().size() + GRID.strengths().size() - 1;
-  }
-
-  /** The figure of FedAvg's fine-tuned model, once FedAvg is tuned. */
-  String fineTunedFedAvg() {
-    return PersonalWorkload.fineTuned(fineTuningRate(FEDAVG).orElseThrow());
   }
 
   /** The best on the tuning seeds; empty if the method was not tuned. */

@@ -197,11 +197,11 @@ public final class Privacy extends Experiment<ConfiguredSettings> {
         var row = runs.of(method, scenario);
         Double epsilon = row.firstEntry().getValue().figures().get(EPSILON);
         page.line(
-            "| %s | %s | %d | %s | %s | %s | %.3f, %.3f |",
+            "| %s | %s | %d | %.2f | %s | %s | %.3f, %.3f |",
             scenario,
             method.equals(PLAIN) ? PLAIN : ConfiguredMethods.cell(METHODS.keys(method)),
             row.size(),
-            Page.plusMinus("%.2f", Runs.accuracies(row)),
+            Runs.mean(row.values(), Run::accuracy),
             method.equals(PLAIN)
                 ? Page.NOTHING
                 : Page.bounded(runs.differences(method, PLAIN, scenario)),

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.experiments.sampling;
 
-import anabranch.experiments.Advice;
 import anabranch.experiments.Cell;
 import anabranch.experiments.Claim;
 import anabranch.experiments.Claim.Kind;
@@ -10,7 +9,6 @@ import anabranch.experiments.Cost;
 import anabranch.experiments.CurvePlot;
 import anabranch.experiments.ExecutionMode;
 import anabranch.experiments.Experiment;
-import anabranch.experiments.Figures;
 import anabranch.experiments.FleetWorkload;
 import anabranch.experiments.Hyperparameters;
 import anabranch.experiments.Measurement;
@@ -176,22 +174,6 @@ public final class Sampling extends Experiment<SamplingSettings> {
 
   private static double uplink(Runs<SamplingSettings> runs, String method) {
     return Runs.mean(runs.of(method, PARTITION).values(), Run::uplinkBytes);
-  }
-
-  @Override
-  public Advice advice(Runs<SamplingSettings> runs) {
-    var figures = new Figures<>(runs, PARTITION);
-    return new Advice()
-        .choose(
-            "Uploads are expensive and training is cheap",
-            "`cohort.sampling: ornstein-uhlenbeck(0.3, 0.98)`",
-            "%+.1f points; all sites still train",
-            figures.difference(SLOW_DECAY, EVERYONE))
-        .choose(
-            "Rounds are expensive",
-            "`training.steps` of 5 to 20",
-            "100 steps instead of 5 change accuracy by %+.1f points",
-            figures.difference(100 + STEPS, 5 + STEPS));
   }
 
   @Override

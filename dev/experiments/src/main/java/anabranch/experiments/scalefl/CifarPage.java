@@ -61,10 +61,10 @@ record CifarPage<S extends Settings>(Runs<S> runs) {
     for (String method : runs.methods(scenario)) {
       var row = runs.of(method, scenario).values();
       page.line(
-          "| `%s` | %d | %s | %s | %s | %.1f | %.0f%% | %.1f |",
+          "| `%s` | %d | %.2f | %s | %s | %.1f | %.0f%% | %.1f |",
           method,
           row.size(),
-          Page.plusMinus("%.2f", Runs.accuracies(runs.of(method, scenario))),
+          Runs.mean(row, Run::accuracy),
           difference(method, UNLIMITED, scenario, Cost.ROUNDS),
           difference(method, UNLIMITED, scenario, Cost.COMPUTE),
           Runs.mean(row, Run::peakMemoryBytes) / Page.MEBIBYTE,

@@ -248,7 +248,9 @@ public final class Scalefl extends Experiment<ScaleflSettings> {
   }
 
   private static void table(Page page, Runs<ScaleflSettings> runs, String partition) {
-    List<String> methods = runs.methods(partition);
+    // The ablations have a table of their own.
+    List<String> methods =
+        runs.methods(partition).stream().filter(method -> !method.startsWith("ablation-")).toList();
     if (methods.isEmpty()) {
       return;
     }
@@ -256,7 +258,7 @@ public final class Scalefl extends Experiment<ScaleflSettings> {
         "Method on `%s`".formatted(partition),
         "Seeds",
         "Accuracy",
-        "Participation (%)",
+        "Sites that train (%)",
         "Memory (MiB)",
         "Upload, download (MB)",
         "TFLOP");
