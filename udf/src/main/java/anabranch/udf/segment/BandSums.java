@@ -7,6 +7,7 @@ import anabranch.udf.aggregation.FixedPointGrid;
 import anabranch.udf.aggregation.rule.SummingRule;
 import java.util.Arrays;
 import java.util.TreeMap;
+import java.util.function.IntFunction;
 
 /**
  * A segment's sums in the {@link Bands} other than 0. Most segments have none.
@@ -16,13 +17,20 @@ import java.util.TreeMap;
  */
 final class BandSums {
   private final Bands bands;
+  private final IntFunction<long[]> zeros;
   private final TreeMap<Integer, long[]> sums = new TreeMap<>();
 
   /**
    * @param stored as {@link #toArrays} returned them, changed in place
    */
   BandSums(Bands bands, long[][] stored) {
+    this(bands, stored, long[]::new);
+  }
+
+  /** The same, with a source of new sums. */
+  BandSums(Bands bands, long[][] stored, IntFunction<long[]> zeros) {
     this.bands = bands;
+    this.zeros = zeros;
     for (int i = 0; stored != null && i < stored.length; i++) {
       sums.put((int) stored[i][stored[i].length - 1], stored[i]);
     }
@@ -38,23 +46,36 @@ final class BandSums {
    *
    * @param ends where the runs of coefficients end that share a band, rising; null if each
    *     coefficient has its own
+   * @return whether it has taken all values
    */
-  void takeFrom(DecodedSegment decoded, int coefficients, int[] ends, double scaledWeight) {
+  boolean takeFrom(DecodedSegment decoded, int coefficients, int[] ends, double scaledWeight) {
     float[] values = decoded.values();
     int count = decoded.count();
+    int taken = 0;
     for (int run = 0, from = 0; from < count; run++) {
       int to = ends == null ? from + 1 : valuesBefore(decoded, ends[run]);
       int band = bands.of(Math.abs(scaledWeight) * largest(values, from, to));
       if (band != 0) {
         long[] sum = sumOf(band, coefficients);
         double factor = scaledWeight / bands.unit(band);
-        for (int i = from; i < to; i++) {
-          sum[decoded.dense() ? i : decoded.indices()[i]] +=
-              FixedPointGrid.units(factor, values[i]);
-          values[i] = 0;
+        if (decoded.dense()) {
+          addDense(sum, values, from, to, factor);
+        } else {
+          for (int i = from; i < to; i++) {
+            sum[decoded.indices()[i]] += FixedPointGrid.units(factor, values[i]);
+          }
         }
+        Arrays.fill(values, from, to, 0);
+        taken += to - from;
       }
       from = to;
+    }
+    return taken == count;
+  }
+
+  private static void addDense(long[] sum, float[] values, int from, int to, double factor) {
+    for (int i = from; i < to; i++) {
+      sum[i] += FixedPointGrid.units(factor, values[i]);
     }
   }
 
@@ -98,7 +119,7 @@ final class BandSums {
     return sums.computeIfAbsent(
         band,
         missing -> {
-          long[] sum = new long[coefficients + 1];
+          long[] sum = zeros.apply(coefficients + 1);
           sum[coefficients] = band;
           return sum;
         });

@@ -31,6 +31,7 @@ import anabranch.udf.aggregation.RunningMean;
 import anabranch.udf.aggregation.optimizer.ControlVariate;
 import anabranch.udf.aggregation.rule.GatheringRule;
 import anabranch.udf.aggregation.rule.SummingRule;
+import anabranch.udf.aggregation.rule.WeightedMean;
 import anabranch.udf.message.Order;
 import anabranch.udf.message.PluginOrigin;
 import anabranch.udf.message.RecordId;
@@ -57,6 +58,7 @@ final class OpenSegment {
   private final MovementProbe probe;
   private final UnchangedPayloads unchanged;
   private final SegmentDownlink downlink;
+  private final SpareSums spare = new SpareSums();
 
   /** Null unless the model is encrypted. */
   private final AdditiveCipher cipher;
@@ -297,7 +299,8 @@ final class OpenSegment {
   }
 
   private BandSums bands(long[][] stored) {
-    return new BandSums(terms().bands() == null ? Bands.OF_OLDER_ROUND : terms().bands(), stored);
+    Bands bands = terms().bands() == null ? Bands.OF_OLDER_ROUND : terms().bands();
+    return new BandSums(bands, stored, spare::take);
   }
 
   private long[][] added(long[][] before, BandSums bands, Order.Fold fold, SegmentPayload payload) {
@@ -318,7 +321,7 @@ final class OpenSegment {
     if (terms().maskBits() > 0) {
       long[][] sum =
           before == null
-              ? new long[1][decoder.transform(terms().transform(), fold.segment()).coefficients()]
+              ? spare.take(1, decoder.transform(terms().transform(), fold.segment()).coefficients())
               : before;
       // Clients have multiplied by their weights themselves.
       new Masks(terms().maskBits())
@@ -327,20 +330,24 @@ final class OpenSegment {
     }
     SummingRule rule = (SummingRule) terms().rule();
     int coefficients = decoder.decodeClipped(payload, fold, this::finiteModel);
-    long[][] sum = before == null ? new long[rule.sums()][coefficients] : before;
+    long[][] sum = before == null ? spare.take(rule.sums(), coefficients) : before;
     double scaledWeight = new FixedPointGrid(terms().unitExponent()).scaledWeight(fold.weight());
-    if (rule.isLinear()) {
-      bands.takeFrom(
-          decoder.decoded(),
-          coefficients,
-          decoder.runsOfOneScale(payload),
-          scaledWeight * fold.scale());
+    boolean hasOnlyZeros =
+        rule.isLinear()
+            && bands.takeFrom(
+                decoder.decoded(),
+                coefficients,
+                decoder.runsOfOneScale(payload),
+                scaledWeight * fold.scale());
+    if (!(hasOnlyZeros && rule instanceof WeightedMean)) {
+      rule.add(sum, decoder.decoded(), fold.weight(), scaledWeight * fold.scale());
     }
-    rule.add(sum, decoder.decoded(), fold.weight(), scaledWeight * fold.scale());
     return sum;
   }
 
   private void forgetContributions() {
+    spare.giveBack(sums.get());
+    spare.giveBack(bandSums.get());
     sums.set(null);
     bandSums.set(null);
     weight = 0;
