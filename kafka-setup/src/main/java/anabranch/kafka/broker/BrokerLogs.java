@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.kafka.broker;
 
+import anabranch.protocol.Internal;
 import java.io.IOException;
 import java.lang.reflect.Field;
 import java.time.Duration;
@@ -9,6 +10,7 @@ import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.stream.Collectors;
 import kafka.log.LogManager;
 import kafka.server.BrokerServer;
 import kafka.server.KafkaRaftServer;
@@ -68,13 +70,40 @@ public final class BrokerLogs {
    */
   public void compact(String topic, Duration lag, Duration delay) throws IOException {
     for (UnifiedLog log : logs(topic)) {
+      new Partition(log).compact(lag, delay, true);
+    }
+  }
+
+  /** A topic's partitions by number. */
+  @Internal
+  public Map<Integer, Partition> partitions(String topic) {
+    return logs(topic).stream()
+        .collect(Collectors.toMap(log -> log.topicPartition().partition(), Partition::new));
+  }
+
+  /** A partition's log. That of a topic which has been created again is another one. */
+  @Internal
+  public record Partition(UnifiedLog log) {
+    /**
+     * As {@link BrokerLogs#compact}.
+     *
+     * @param soon false to leave it until the topic's maximum lag
+     */
+    public void compact(Duration lag, Duration delay, boolean soon) throws IOException {
       override(
           log,
           Map.of(
               TopicConfig.MIN_COMPACTION_LAG_MS_CONFIG, millis(lag),
-              TopicConfig.MIN_CLEANABLE_DIRTY_RATIO_CONFIG, DIRTY_RATIO,
+              TopicConfig.MIN_CLEANABLE_DIRTY_RATIO_CONFIG, soon ? DIRTY_RATIO : "1",
               TopicConfig.FILE_DELETE_DELAY_MS_CONFIG, millis(delay)));
       rollIfLarge(log);
+    }
+
+    /** Deletes the records before an offset. If it is compacted, the broker frees their files. */
+    public void deleteBefore(long offset) throws IOException {
+      log.maybeIncrementLogStartOffset(
+          Math.min(offset, log.lastStableOffset()),
+          LogStartOffsetIncrementReason.ClientRecordDeletion);
     }
   }
 
@@ -83,9 +112,7 @@ public final class BrokerLogs {
     for (UnifiedLog log : logs(topic)) {
       for (LogSegment segment : log.logSegments()) {
         if (segment == log.activeSegment() || segment.largestTimestamp() >= timestamp) {
-          log.maybeIncrementLogStartOffset(
-              Math.min(segment.baseOffset(), log.lastStableOffset()),
-              LogStartOffsetIncrementReason.ClientRecordDeletion);
+          new Partition(log).deleteBefore(segment.baseOffset());
           break;
         }
       }
