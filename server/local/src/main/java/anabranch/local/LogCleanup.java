@@ -9,6 +9,7 @@ import anabranch.job.config.FederationConfig;
 import anabranch.job.kafka.TopicSnapshot;
 import anabranch.kafka.broker.BrokerLogs;
 import anabranch.local.NeededVersions.Needed;
+import anabranch.local.versions.VersionDeletion;
 import anabranch.protocol.Topic;
 import anabranch.protocol.Topics;
 import anabranch.protocol.lowrank.SharedLowRank;
@@ -27,7 +28,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Keeps the disk use of an embedded broker from growing with the rounds: it frees the updates that
- * the job has deleted, has replaced versions compacted, and deletes old deltas.
+ * the job has deleted, and deletes replaced versions and old deltas.
  */
 final class LogCleanup implements AutoCloseable {
 
@@ -54,6 +55,7 @@ final class LogCleanup implements AutoCloseable {
   private final KafkaConnection connection;
   private final Duration longestRound;
   private final NeededVersions sites;
+  private final VersionDeletion replaced;
 
   /** A start without state may fall back to any of these announcements. */
   private final Deque<Needed> ring = new ArrayDeque<>();
@@ -65,12 +67,16 @@ final class LogCleanup implements AutoCloseable {
   /** A block needs its newest directions whenever it is trained next. */
   private long directionsSince;
 
+  /** Zero while a round is open, and otherwise when the last round's version was published. */
+  private long idleSince;
+
   private LogCleanup(BrokerLogs logs, FederationConfig config, KafkaConnection connection) {
     this.logs = logs;
     this.config = config;
     this.connection = connection;
     this.longestRound = config.round().maxDeadline();
     this.sites = new NeededVersions(longestRound);
+    this.replaced = new VersionDeletion(logs, connection, config.topics().model());
   }
 
   static LogCleanup start(BrokerLogs logs, FederationConfig config, KafkaConnection connection) {
@@ -82,9 +88,10 @@ final class LogCleanup implements AutoCloseable {
 
   private void run() {
     BandwidthLimiter unlimited = new BandwidthLimiter(Bandwidth.UNLIMITED);
-    try (AnnouncementReader plans =
-        new AnnouncementReader(
-            connection.parked(), config.topics(), unlimited, Announcement.RING)) {
+    try (replaced;
+        AnnouncementReader plans =
+            new AnnouncementReader(
+                connection.parked(), config.topics(), unlimited, Announcement.RING)) {
       boolean warned = false;
       while (!closed.await(PERIOD_MILLIS, TimeUnit.MILLISECONDS)) {
         try {
@@ -112,6 +119,11 @@ final class LogCleanup implements AutoCloseable {
             .mapToLong(BlockVersion::publishedAt)
             .min()
             .orElse(now);
+    if (announcement.plan() != null) {
+      idleSince = 0;
+    } else if (idleSince == 0) {
+      idleSince = (ring.isEmpty() ? Needed.of(announcement, now) : ring.getLast()).publishedAt();
+    }
     ring.add(Needed.of(announcement, now));
     if (ring.size() > Announcement.RING) {
       ring.remove();
@@ -150,7 +162,13 @@ final class LogCleanup implements AutoCloseable {
               deltas,
               Math.max(needed.get().deltasSince(), logs.timeOfNewest(topics.deltas(), budget)));
     }
-    logs.compact(topics.model(), Duration.ofMillis(now - versions).plus(MARGIN), delay);
+    if (VersionDeletion.isUsedFor(manifest)) {
+      // Between rounds, a rollback may have named the records of a copy that is being renewed.
+      versions = idleSince == 0 ? versions : Math.min(versions, idleSince);
+      replaced.clean(Duration.ofMillis(now - versions).plus(MARGIN), delay);
+    } else {
+      logs.compact(topics.model(), Duration.ofMillis(now - versions).plus(MARGIN), delay);
+    }
     logs.compact(topics.of(Topic.AVERAGE), GRACE, delay);
     logs.deleteBefore(topics.deltas(), deltas);
     logs.freeDeleted(topics.deltas(), delay);

@@ -199,6 +199,42 @@ class BoundedDiskITCase {
     }
   }
 
+  @Test
+  @Tag("full")
+  void replacedVersionsOfALargeModelAreDeletedAndTheKeptOnesStay() throws Exception {
+    SyntheticModel large = new SyntheticModel(32 * Segment.MAX_LENGTH);
+    Path state = folder.resolve("state");
+    try (ServedProcess served =
+        new ServedProcess(state, folder.resolve("serve.log"), large, SYNCHRONOUS)) {
+      served.create();
+      BenchFederation federation = served.federation;
+      federation.checkIn(2);
+      List<Announcement> versions = new ArrayList<>();
+      try (ScriptedSites sites =
+          new ScriptedSites(federation, () -> served.process().requireAlive())) {
+        for (int version = 0; version <= 20; version++) {
+          versions.add(sites.await(version));
+          if (version == 11) {
+            served.process().kill();
+            served.start();
+          }
+          sites.answer(version, version < 20 ? 2 : 0);
+        }
+      }
+      // Compaction would leave the first offset at zero. A version has eight records here.
+      await(() -> firstOffset(federation, federation.topics().model(), 1) > 12 * 8);
+      Path partition = state.resolve("broker").resolve(federation.topics().model() + "-1");
+      await(() -> Files.notExists(partition.resolve("%020d.log".formatted(0))));
+
+      assertThat(partition).isDirectory();
+      assertThat(download(federation, versions.get(0))).isEqualTo(large.initialWeights().get(0));
+      for (Announcement kept : versions.subList(17, 21)) {
+        assertThat(download(federation, kept)).hasSize(large.parameters());
+      }
+      assertThat(served.output()).doesNotContain("cannot keep", "Cannot free", "Exception");
+    }
+  }
+
   private static Digest inMidRound(
       BenchFederation federation, Runnable health, Interruption interruption) throws Exception {
     federation.checkIn(2);
@@ -282,7 +318,12 @@ class BoundedDiskITCase {
   }
 
   private static long firstOffset(BenchFederation federation, String topic) throws Exception {
-    TopicPartition partition = new TopicPartition(topic, 0);
+    return firstOffset(federation, topic, 0);
+  }
+
+  private static long firstOffset(BenchFederation federation, String topic, int number)
+      throws Exception {
+    TopicPartition partition = new TopicPartition(topic, number);
     try (Admin admin = Admin.create(federation.config().kafka().clientProperties())) {
       return admin
           .listOffsets(Map.of(partition, OffsetSpec.earliest()))

@@ -126,6 +126,7 @@ public final class VersionKeeper implements AutoCloseable {
             "model.ring is %d, but the model was published with a ring of %d. The larger one applies"
                 .formatted(config.modelRing(), manifest.ring()));
       }
+      CopyRenewal renewal = new CopyRenewal(config, manifest);
       Set<Integer> wholeStages = stagesOfDeployedModel(manifest);
       List<RoundReport> reported = new ArrayList<>(reports.newest(Announcement.RING));
       try (VersionCopies copies = new VersionCopies(connection, topics, manifest)) {
@@ -161,6 +162,7 @@ public final class VersionKeeper implements AutoCloseable {
             }
           }
           choice.head().ifPresent(head -> markIfFinished(head, copies));
+          renewal.take(news, written.values(), copies);
         } while (!closed.await(PERIOD_MILLIS, TimeUnit.MILLISECONDS));
       }
     }
