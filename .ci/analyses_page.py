@@ -174,7 +174,11 @@ def check_omissions(page):
         scores = {"loss": 1, **{f"metric {index}": 1 for index in range(metrics - 1)}}
         own = [{"clientId": f"site-{index}", "metrics": scores} for index in range(sites)]
         report = {"round": first, "modelVersion": first, "metrics": scores, "contributions": own}
-        return page.evaluate("rounds => { view = { ...view, rounds }; return learning().legend; }", [report])
+        return page.evaluate("""rounds => {
+          const own = view;
+          view = { ...own, rounds };
+          try { return learning().legend; } finally { view = own; }
+        }""", [report])
 
     assert legend(1, 20, 100).endswith("individual sites.")
     assert legend(2001, 21, 101).endswith("Rounds before 2,001 are not shown. Only 20 of 21 sites have a "
