@@ -49,6 +49,13 @@ final class SuiteTables {
               compare("Server's CPU seconds per round", own, peers, SuiteResult::roundServerCpu));
         }
       }
+      for (SeededRuns own : of(task, group -> group.row() == SuiteRow.ANABRANCH_SIGNED)) {
+        if (!task.trains()) {
+          table.append(
+              compare(
+                  "Seconds per round, signed", own, onSameLink(own), SuiteResult::roundSeconds));
+        }
+      }
       if (task.trains() && !ours.isEmpty()) {
         // The fastest link has the fewest bytes of idle polling.
         SeededRuns own = ours.get(ours.size() - 1);

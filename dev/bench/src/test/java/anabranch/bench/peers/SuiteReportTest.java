@@ -66,6 +66,21 @@ class SuiteReportTest {
   }
 
   @Test
+  void signedDenseRoundsHaveARowOfTheirOwn() throws IOException {
+    for (SuiteRow row : List.of(SuiteRow.ANABRANCH_SIGNED, SuiteRow.FLARE_DENSE)) {
+      double round = row == SuiteRow.FLARE_DENSE ? 2 : 3;
+      List<Double> times = List.of(0.0, round, 2 * round);
+      SuiteResult.Key key =
+          new SuiteResult.Key(SuiteTask.LARGE, row, Long.MAX_VALUE, 0, 1, 2, List.of("dense"));
+      new SuiteStore(folder)
+          .add(new SuiteResult(key, "", "", times, times, times, 0, List.of(), 0, 0));
+    }
+
+    assertThat(new SuiteReport(folder).write())
+        .contains("| Seconds per round, signed | 3.0 | 2.0 | – | **1.50** |");
+  }
+
+  @Test
   void onlyCommonSeedsAreCompared() throws IOException {
     store(SuiteRow.REFERENCE, 1, 80, 80);
     store(SuiteRow.REFERENCE, 2, 80, 90);
