@@ -5,6 +5,7 @@ import anabranch.protocol.codec.DecodedSegment;
 import anabranch.udf.aggregation.Bands;
 import anabranch.udf.aggregation.FixedPointGrid;
 import anabranch.udf.aggregation.rule.SummingRule;
+import anabranch.udf.aggregation.rule.WeightedMean;
 import java.util.Arrays;
 import java.util.TreeMap;
 import java.util.function.IntFunction;
@@ -39,6 +40,21 @@ final class BandSums {
   /** Null if no band is in use. */
   long[][] toArrays() {
     return sums.isEmpty() ? null : sums.values().toArray(long[][]::new);
+  }
+
+  /** Adds an update: to its bands, and the rest to the grid's sums, as {@link SummingRule#add}. */
+  void fold(
+      SummingRule rule,
+      long[][] ofGrid,
+      DecodedSegment decoded,
+      int[] ends,
+      long weight,
+      double scaledWeight) {
+    boolean hasOnlyZeros =
+        rule.isLinear() && takeFrom(decoded, ofGrid[0].length, ends, scaledWeight);
+    if (!(hasOnlyZeros && rule instanceof WeightedMean)) {
+      rule.add(ofGrid, decoded, weight, scaledWeight);
+    }
   }
 
   /**

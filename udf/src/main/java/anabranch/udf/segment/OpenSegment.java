@@ -31,7 +31,6 @@ import anabranch.udf.aggregation.RunningMean;
 import anabranch.udf.aggregation.optimizer.ControlVariate;
 import anabranch.udf.aggregation.rule.GatheringRule;
 import anabranch.udf.aggregation.rule.SummingRule;
-import anabranch.udf.aggregation.rule.WeightedMean;
 import anabranch.udf.message.Order;
 import anabranch.udf.message.PluginOrigin;
 import anabranch.udf.message.RecordId;
@@ -332,16 +331,8 @@ final class OpenSegment {
     int coefficients = decoder.decodeClipped(payload, fold, this::finiteModel);
     long[][] sum = before == null ? spare.take(rule.sums(), coefficients) : before;
     double scaledWeight = new FixedPointGrid(terms().unitExponent()).scaledWeight(fold.weight());
-    boolean hasOnlyZeros =
-        rule.isLinear()
-            && bands.takeFrom(
-                decoder.decoded(),
-                coefficients,
-                decoder.runsOfOneScale(payload),
-                scaledWeight * fold.scale());
-    if (!(hasOnlyZeros && rule instanceof WeightedMean)) {
-      rule.add(sum, decoder.decoded(), fold.weight(), scaledWeight * fold.scale());
-    }
+    int[] ends = decoder.runsOfOneScale(payload);
+    bands.fold(rule, sum, decoder.decoded(), ends, fold.weight(), scaledWeight * fold.scale());
     return sum;
   }
 
