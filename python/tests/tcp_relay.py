@@ -28,6 +28,7 @@ class Relay:
         with contextlib.suppress(OSError):
             for number in itertools.count():
                 client, self.connections = self._server.accept()[0], number + 1
+                self._open.add(client)  # now, or it could outlive a cut that comes while it connects
                 threading.Thread(target=self._relay, args=(client, self.is_cut(number)), daemon=True).start()
 
     def _relay(self, client, is_cut):
@@ -37,7 +38,6 @@ class Relay:
                 return
             advertised, own = (b"127.0.0.1" + port.to_bytes(4, "big") for port in (target, self.port))
             with socket.create_connection(("127.0.0.1", target)) as server:
-                self._open.add(client)
                 while True:
                     for source in select.select([client, server], [], [])[0]:
                         if not (data := source.recv(1 << 16)):
