@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.aggregation;
 
+import anabranch.protocol.Internal;
+
 /**
  * The grid of 64-bit fixed-point numbers on which a round adds up, so that the sum does not depend
  * on the order of arrival. One unit is 2^q with
@@ -67,5 +69,13 @@ public record FixedPointGrid(int unitExponent) {
   public static long units(double scaledWeight, float value) {
     return Double.doubleToRawLongBits(scaledWeight * value + ROUND)
         - Double.doubleToRawLongBits(ROUND);
+  }
+
+  /** Adds the {@link #units} of a range of values to the same positions of a sum. */
+  @Internal
+  public static void add(long[] sum, float[] values, int from, int to, double scaledWeight) {
+    for (int i = from; i < to; i++) {
+      sum[i] += units(scaledWeight, values[i]);
+    }
   }
 }

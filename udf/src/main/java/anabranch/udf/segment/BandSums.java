@@ -75,7 +75,7 @@ final class BandSums {
         long[] sum = sumOf(band, coefficients);
         double factor = scaledWeight / bands.unit(band);
         if (decoded.dense()) {
-          addDense(sum, values, from, to, factor);
+          FixedPointGrid.add(sum, values, from, to, factor);
         } else {
           for (int i = from; i < to; i++) {
             sum[decoded.indices()[i]] += FixedPointGrid.units(factor, values[i]);
@@ -87,12 +87,6 @@ final class BandSums {
       from = to;
     }
     return taken == count;
-  }
-
-  private static void addDense(long[] sum, float[] values, int from, int to, double factor) {
-    for (int i = from; i < to; i++) {
-      sum[i] += FixedPointGrid.units(factor, values[i]);
-    }
   }
 
   /** Adds sums that were kept apart. */

@@ -47,15 +47,9 @@ public record WeightedMean() implements SummingRule {
   /** Adds ωx, rounded to whole units, to a sum. */
   static void add(long[] sum, DecodedSegment values, double scaledWeight) {
     if (values.dense()) {
-      addDense(sum, values.values(), values.count(), scaledWeight);
+      FixedPointGrid.add(sum, values.values(), 0, values.count(), scaledWeight);
     } else {
       addSparse(sum, values.indices(), values.values(), values.count(), scaledWeight);
-    }
-  }
-
-  private static void addDense(long[] sum, float[] values, int count, double scaledWeight) {
-    for (int i = 0; i < count; i++) {
-      sum[i] += FixedPointGrid.units(scaledWeight, values[i]);
     }
   }
 
