@@ -364,14 +364,14 @@ public final class CoordinateFunction extends KeyedProcessFunction<Integer, Reco
     }
     republishIfLost();
     progress
-        .take(now, this::showProgress)
+        .take(now, () -> showProgress(now))
         .ifPresent(value -> output.tell(Topic.RECEIPTS, RoundProgress.KEY, value));
     handOverIfAsked();
     armTimer(context, now);
   }
 
-  private Optional<RoundProgress> showProgress() {
-    Optional<RoundProgress> current = new RoundReporter(policy, coordinator.state()).progress();
+  private Optional<RoundProgress> showProgress(long now) {
+    Optional<RoundProgress> current = new RoundReporter(policy, coordinator.state()).progress(now);
     current.ifPresent(open -> status.deliveriesChanged(open.round(), open.deliveries()));
     return current;
   }

@@ -17,6 +17,9 @@ final class ProgressSchedule {
   /** Sites read the partition for their receipts, so a large record is published less often. */
   private static final int BYTES_PER_MILLI = 2;
 
+  /** No record says that a site has stopped working, so a round with details is examined again. */
+  private static final long RECHECK_MILLIS = 10_000;
+
   private RoundProgress published;
   private long notBefore;
   private long dueAt = Long.MAX_VALUE;
@@ -38,7 +41,13 @@ final class ProgressSchedule {
     }
     dueAt = Long.MAX_VALUE;
     RoundProgress progress = current.get().orElse(null);
-    if (progress == null || progress.equals(published)) {
+    if (progress == null) {
+      return Optional.empty();
+    }
+    if (!progress.deliveries().details().isEmpty()) {
+      dueAt = now + RECHECK_MILLIS;
+    }
+    if (progress.equals(published)) {
       return Optional.empty();
     }
     long oldEnoughAt = progress.openedAt().toEpochMilli() + DELAY_MILLIS;
@@ -49,6 +58,7 @@ final class ProgressSchedule {
     byte[] value = JsonRecords.encode(progress);
     published = progress;
     notBefore = now + value.length / BYTES_PER_MILLI;
+    dueAt = Math.max(dueAt, notBefore);
     return Optional.of(value);
   }
 }

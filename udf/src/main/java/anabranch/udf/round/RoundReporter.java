@@ -37,7 +37,7 @@ public record RoundReporter(FederationPolicy policy, CoordinatorState state) {
   private static final int MAX_UNSELECTED_BYTES = 25_000;
 
   /** The status of the open round, if there is one. */
-  public Optional<RoundProgress> progress() {
+  public Optional<RoundProgress> progress(long now) {
     return Optional.ofNullable(state.rounds.open())
         .map(
             round ->
@@ -47,7 +47,7 @@ public record RoundReporter(FederationPolicy policy, CoordinatorState state) {
                     Instant.ofEpochMilli(round.openedAt()),
                     round.quorum(policy.round().quorum()),
                     deliveries(
-                        round, client -> state.features.deadline().isWorking(client, round))));
+                        round, client -> state.features.deadline().isWorking(client, round, now))));
   }
 
   /** Must be called before the round's notices are closed and its late answers carried over. */

@@ -154,11 +154,26 @@ class DeadlineExtensionTest {
     report("a");
     pass(40);
     report("b");
+
+    assertThat(details()).isEqualTo(Map.of("b", "still working"));
+  }
+
+  @Test
+  void lastAwaitedSiteIsNotWorkingOnceItFallsSilent() {
+    plane.answer("a");
+    pass(40);
+    report("b");
+    pass(29);
+    assertThat(details()).containsOnlyKeys("b");
+
+    pass(1);
+    assertThat(details()).isEmpty();
+  }
+
+  private Map<String, String> details() {
     RoundReporter reporter =
         new RoundReporter(plane.coordinator().policy(), plane.coordinator().state());
-
-    assertThat(reporter.progress().orElseThrow().deliveries().details())
-        .isEqualTo(Map.of("b", "still working"));
+    return reporter.progress(plane.now()).orElseThrow().deliveries().details();
   }
 
   @Test

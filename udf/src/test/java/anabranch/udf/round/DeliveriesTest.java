@@ -22,7 +22,9 @@ class DeliveriesTest {
 
   private static RoundProgress progress(ControlPlane plane) {
     Coordinator coordinator = plane.coordinator();
-    return new RoundReporter(coordinator.policy(), coordinator.state()).progress().orElseThrow();
+    return new RoundReporter(coordinator.policy(), coordinator.state())
+        .progress(plane.now())
+        .orElseThrow();
   }
 
   private static void reject(ControlPlane plane, String client, String detail) {

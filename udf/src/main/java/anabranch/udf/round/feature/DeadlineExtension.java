@@ -150,14 +150,13 @@ public final class DeadlineExtension implements RoundFeature, StateSection {
     return Math.max(duration, Math.min(extended, PlanExtras.maxDeadlineMillis(round.plan())));
   }
 
-  /**
-   * Whether a client's last sign is less than half a deadline older than the newest of any client.
-   */
+  /** Whether a client's last sign is less than half a deadline old. It sends four per deadline. */
   @Internal
-  public boolean isWorking(String clientId, OpenRound round) {
+  public boolean isWorking(String clientId, OpenRound round, long now) {
     return round.plan().planId() == planId
         && signs.containsKey(clientId)
-        && signs.get(clientId) + round.plan().durationMillis() / 2 > signs.get(byTime.last());
+        && signs.get(clientId) + round.plan().durationMillis() / 2
+            > now - round.visibleAt() - sumsMillis;
   }
 
   /** Whether only the plan's maximum ends the wait for a client. */
