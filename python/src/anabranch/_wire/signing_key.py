@@ -64,8 +64,8 @@ def run_command(name: str, arguments: Sequence[str]) -> None:
     """`clients key`, for a site that has no Java. Usage errors exit with 2, as in Java."""
     parser = argparse.ArgumentParser(
         " ".join([name, *COMMAND]),
-        description="Generate a client's signing key and print the public key. Send only the public key "
-                    "to the operator. Anyone with the key file can act as the client.")
+        description="Generate a site's signing key and print the public key. Send only the public key "
+                    "to the operator. Anyone with the key file can act as the site.")
     parser.add_argument("--out", metavar="FILE", required=True,
                         help="New key file (PKCS#8 PEM), readable only by its owner.")
     file = parser.parse_args(arguments).out

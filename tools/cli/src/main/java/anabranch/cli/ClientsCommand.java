@@ -7,8 +7,8 @@ import picocli.CommandLine.Command;
 @Command(
     name = "clients",
     description = {
-      "Manage client signing keys and logins.",
-      "With 'auth: signed', the job accepts only records signed with the client's enrolled key."
+      "Manage the signing keys and logins of sites.",
+      "With 'auth: signed', the job accepts only records signed with the site's enrolled key."
     },
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {

@@ -22,22 +22,22 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "enrol",
     description = {
-      "Enroll a client's public key, replacing any previous key for that name.",
-      "Takes effect immediately, also for a client that is already waiting."
+      "Enroll a site's public key, replacing any previous key for that name.",
+      "Takes effect immediately, also for a site that is already waiting."
     })
 final class ClientsEnrolCommand implements Callable<Integer> {
 
   @Spec private CommandSpec spec;
   @Mixin private FederationOptions options;
 
-  @Parameters(paramLabel = "ID", description = "Client name.")
+  @Parameters(paramLabel = "ID", description = "Site name.")
   private String id;
 
   @Option(
       names = "--key",
       paramLabel = "PUBLIC",
       required = true,
-      description = "Public key printed by 'anabranch clients key' on the client's machine.")
+      description = "Public key printed by 'anabranch clients key' on the site's machine.")
   private String key;
 
   @Mixin private SampleBoundOption sampleBound;

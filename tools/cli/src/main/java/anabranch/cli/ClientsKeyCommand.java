@@ -16,9 +16,9 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "key",
     description = {
-      "Generate a client's signing key and print the public key.",
-      "Run this on the client's machine and send only the public key to the operator."
-          + " Anyone with the key file can act as the client."
+      "Generate a site's signing key and print the public key.",
+      "Run this on the site's machine and send only the public key to the operator."
+          + " Anyone with the key file can act as the site."
     })
 final class ClientsKeyCommand implements Callable<Integer> {
 

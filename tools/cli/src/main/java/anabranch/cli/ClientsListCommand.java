@@ -25,7 +25,10 @@ import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Spec;
 
 /** {@code anabranch clients list}. */
-@Command(name = "list", description = "List enrolled clients with their keys and enrollment times.")
+@Command(
+    name = "list",
+    description =
+        "List enrolled sites with their keys and enrollment times, and invited researchers and viewers.")
 final class ClientsListCommand implements Callable<Integer> {
 
   @Spec private CommandSpec spec;
@@ -34,7 +37,7 @@ final class ClientsListCommand implements Callable<Integer> {
   @Option(
       names = "--logins",
       description =
-          "List the logins of 'serve --address', including followers and openers, with the bytes that each has sent.")
+          "List the logins of 'serve --address', including followers and unmasking servers, with the bytes that each has sent.")
   private boolean logins;
 
   @Override

@@ -26,7 +26,7 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "revoke",
     description = {
-      "Revoke a client's key. The client is no longer selected, and its records are rejected.",
+      "Revoke a site's key. The site is no longer selected, and its records are rejected.",
       "With 'serve --address' its login loses all access at once, even on open connections.",
       "It also revokes a researcher or viewer, whose runs stay as they are.",
       "An update that was already complete stays in its round."
@@ -36,7 +36,7 @@ final class ClientsRevokeCommand implements Callable<Integer> {
   @Spec private CommandSpec spec;
   @Mixin private FederationOptions options;
 
-  @Parameters(paramLabel = "ID", description = "Client name.")
+  @Parameters(paramLabel = "ID", description = "Site name.")
   private String id;
 
   @Override

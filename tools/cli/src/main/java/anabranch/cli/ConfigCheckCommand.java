@@ -31,7 +31,7 @@ final class ConfigCheckCommand implements Callable<Integer> {
   @Option(
       names = "--clients",
       paramLabel = "N",
-      description = "Expected number of clients, for warnings (default: cohort.min-available).")
+      description = "Expected number of sites, for warnings (default: cohort.min-available).")
   private Integer clients;
 
   @Option(

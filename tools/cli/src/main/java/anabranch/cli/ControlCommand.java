@@ -62,7 +62,9 @@ abstract class ControlCommand implements Callable<Integer> {
     }
   }
 
-  @Command(name = "finish", description = "End the run after the open round. Clients exit too.")
+  @Command(
+      name = "finish",
+      description = "End the run after the open round. Its sites stop training.")
   static final class Finish extends ControlCommand {
     @Override
     String tell(RemoteControl job) {

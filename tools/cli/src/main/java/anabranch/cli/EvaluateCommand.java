@@ -18,7 +18,7 @@ import picocli.CommandLine.Spec;
 /** {@code anabranch evaluate}. */
 @Command(
     name = "evaluate",
-    description = "Evaluate the latest model on the clients' held-out data and show the results.")
+    description = "Evaluate the latest model on the sites' held-out data and show the results.")
 final class EvaluateCommand implements Callable<Integer> {
 
   @Spec private CommandSpec spec;

@@ -52,7 +52,7 @@ final class InviteCommand implements Callable<Integer> {
   @Spec private CommandSpec spec;
   @Mixin private FederationOptions options;
 
-  @Parameters(paramLabel = "NAME", description = "Unique client name.")
+  @Parameters(paramLabel = "NAME", description = "Unique site name.")
   private String name;
 
   @Option(

@@ -36,7 +36,7 @@ final class KeysCommand {
   @Command(
       name = "new",
       description =
-          "Generate a private key for the job, or for a client that receives a model key,"
+          "Generate a private key for the job, or for a site that receives a model key,"
               + " and print the public key.")
   void fresh(
       @Option(names = "--out", paramLabel = "FILE", required = true, description = NEW_FILE)
@@ -107,7 +107,7 @@ final class KeysCommand {
   @Command(
       name = "deal",
       description =
-          "As the key dealer, encrypt the model key for one client. The output needs no"
+          "As the key dealer, encrypt the model key for one site. The output needs no"
               + " secure channel.")
   void deal(
       @Option(
@@ -120,7 +120,7 @@ final class KeysCommand {
               names = "--to",
               paramLabel = "KEY",
               required = true,
-              description = "Public key that the client got from 'keys new'.")
+              description = "Public key that the site got from 'keys new'.")
           String recipient,
       @Option(
               names = "--out",
@@ -139,8 +139,7 @@ final class KeysCommand {
 
   @Command(
       name = "accept",
-      description =
-          "As a client, decrypt the model key. Compare its fingerprint with the dealer's.")
+      description = "As a site, decrypt the model key. Compare its fingerprint with the dealer's.")
   void accept(
       @Parameters(paramLabel = "DEALT", description = "File from 'keys deal'.") Path dealt,
       @Option(

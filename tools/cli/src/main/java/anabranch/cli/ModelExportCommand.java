@@ -64,7 +64,7 @@ final class ModelExportCommand implements Callable<Integer> {
   @Option(
       names = "--personal",
       paramLabel = "DIR",
-      description = "Export the personal model from the state directory of a stopped client.")
+      description = "Export the personal model from the state directory of a stopped Java client.")
   private Path personal;
 
   /** What {@code --version} takes besides a number. */

@@ -57,7 +57,7 @@ final class ModelInitCommand implements Callable<Integer> {
       names = "--local",
       paramLabel = "PATTERN",
       description =
-          "Tensors of --from that stay local to each client, such as 'head.*'."
+          "Tensors of --from that stay local to each site, such as 'head.*'."
               + " Repeatable. Integer tensors are always local.")
   private List<String> local = List.of();
 

@@ -32,7 +32,7 @@ public final class NetworkOptions {
       names = "--dataset",
       paramLabel = "NAME",
       description = {
-        "Dataset that clients will train on: fashion-mnist or hospital.",
+        "Dataset that sites will train on: fashion-mnist or hospital.",
         "Sets the network's inputs and classes. An incompatible network is refused."
       })
   private String dataset;

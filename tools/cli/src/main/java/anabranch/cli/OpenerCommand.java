@@ -34,7 +34,7 @@ import picocli.CommandLine.Spec;
     sortOptions = false,
     description = {
       "Run an unmasking server for secure aggregation until Ctrl-C. It sees no values"
-          + " and needs a client's ACLs.",
+          + " and needs a site's ACLs.",
       "It records its answers in a file next to its key. Keep that file, or generate" + " new keys."
     })
 final class OpenerCommand implements Callable<Integer> {
@@ -66,16 +66,16 @@ final class OpenerCommand implements Callable<Integer> {
       names = "--members",
       paramLabel = "FILE",
       description =
-          "File with one client name and public key per line, as printed by 'clients list'."
-              + " Only sums of these clients are unmasked; the file is reread for each sum."
-              + " Without it, the job can invent clients.")
+          "File with one site name and public key per line, as printed by 'clients list'."
+              + " Only sums of these sites are unmasked; the file is reread for each sum."
+              + " Without it, the job can invent sites.")
   private Path members;
 
   @Option(
       names = "--min-contributors",
       paramLabel = "N",
       defaultValue = "3",
-      description = "Minimum number of clients in a sum (default: ${DEFAULT-VALUE}).")
+      description = "Minimum number of sites in a sum (default: ${DEFAULT-VALUE}).")
   private int fewest;
 
   private List<String> reported = List.of();

@@ -36,7 +36,7 @@ import picocli.CommandLine.Spec;
     name = "rounds",
     description = {
       "Show the latest round reports.",
-      "accuracy, AUC (binary) and loss are measured on the clients' held-out data,"
+      "accuracy, AUC (binary) and loss are measured on the sites' held-out data,"
           + " with the model that the round started from. training-accuracy and"
           + " training-loss are measured during local training. Empty columns are omitted;"
           + " --metric adds others.",
@@ -46,10 +46,10 @@ import picocli.CommandLine.Spec;
           + RoundsCommand.TRAFFIC
           + " Block-wise"
           + " rounds add stage, lambda, gamma, the measured nHSIC values and the number of"
-          + " eligible clients. Asynchronous rounds add staleness, the mean age of the"
-          + " updates in versions, and at-work, the number of clients that are still"
+          + " eligible sites. Asynchronous rounds add staleness, the mean age of the"
+          + " updates in versions, and at-work, the number of sites that are still"
           + " training.",
-      "epsilon is the largest privacy budget that any client has spent. It is"
+      "epsilon is the largest privacy budget that any site has spent. It is"
           + " self-declared if sites clip or add the noise, and withdrawn if a setting"
           + " invalidates it.",
       "A long note is printed once; later rows refer to its round."
@@ -57,7 +57,7 @@ import picocli.CommandLine.Spec;
 final class RoundsCommand implements Callable<Integer> {
 
   static final String TRAFFIC =
-      "MB is the upload of all clients, and ratio is its compression relative to dense float32."
+      "MB is the upload of all sites, and ratio is its compression relative to dense float32."
           + " Neither includes downloads.";
 
   /** Columns by metric, each shown if a round has it. */
@@ -86,7 +86,7 @@ final class RoundsCommand implements Callable<Integer> {
       names = "--metric",
       paramLabel = "NAME",
       description =
-          "Also show this client metric, such as f1, weighted by sample count. Repeatable.")
+          "Also show this metric of the sites, such as f1, weighted by sample count. Repeatable.")
   private List<String> metrics = List.of();
 
   @Option(

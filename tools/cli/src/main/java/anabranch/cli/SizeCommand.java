@@ -51,7 +51,7 @@ final class SizeCommand implements Callable<Integer> {
   @Option(
       names = "--clients",
       paramLabel = "N",
-      description = "Number of checked-in clients (default: cohort.min-available).")
+      description = "Number of checked-in sites (default: cohort.min-available).")
   private Integer clients;
 
   @Option(names = "--rounds-a-day", paramLabel = "N", description = "Rounds per day.")

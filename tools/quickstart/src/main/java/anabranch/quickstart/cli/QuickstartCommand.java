@@ -129,7 +129,7 @@ final class QuickstartCommand implements Callable<Integer> {
   @Option(
       names = "--method",
       defaultValue = "fedavg",
-      description = "Client algorithm, such as personal-top-k. See docs/methods.md.")
+      description = "Client method, such as personal-top-k. See docs/methods.md.")
   private String method;
 
   @Option(names = "--epochs", description = "Local epochs per round (default: 1).")

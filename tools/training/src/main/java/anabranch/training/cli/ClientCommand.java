@@ -52,7 +52,7 @@ final class ClientCommand implements Callable<Integer> {
       description = "File from 'anabranch invite'. Replaces --id, --config and --set.")
   private Path invitation;
 
-  @Option(names = "--id", paramLabel = "ID", description = "Unique client name.")
+  @Option(names = "--id", paramLabel = "ID", description = "Unique site name.")
   private String id;
 
   @Option(
@@ -122,7 +122,7 @@ final class ClientCommand implements Callable<Integer> {
   @Option(
       names = "--rest",
       description =
-          "Disconnect while the federation has enough other clients, and reconnect"
+          "Disconnect while the federation has enough other sites, and reconnect"
               + " automatically. See cohort.reserve.")
   private boolean rest;
 

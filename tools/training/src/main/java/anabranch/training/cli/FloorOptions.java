@@ -34,7 +34,7 @@ final class FloorOptions {
       names = "--allow-signs",
       description =
           "With --protection masked, also accept the top-binary encoding, whose sum shows the"
-              + " sign at each position that only one client chose.")
+              + " sign at each position that only one site chose.")
   private boolean allowSigns;
 
   @Option(
