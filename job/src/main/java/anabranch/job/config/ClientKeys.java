@@ -51,38 +51,38 @@ final class ClientKeys {
           "training.learning-rate",
           Decimal.above(0),
           "0.05",
-          "Learning rate of the clients' optimizer.");
+          "Learning rate of the sites' optimizer.");
   static final ConfigKey<Double> TRAINING_MOMENTUM =
       TABLE.key(
           "training.momentum",
           Decimal.fromToBelow(0, 1),
           "0.0",
-          "Momentum of the clients' optimizer; reset in every round.");
+          "Momentum of the sites' optimizer; reset in every round.");
   static final ConfigKey<Double> TRAINING_PROXIMAL =
       TABLE.key(
           "training.proximal",
           Decimal.atLeast(0),
           "0.0",
-          "μ of FedProx (arXiv 1812.06127), which keeps clients near the global model.");
+          "μ of FedProx (arXiv 1812.06127), which keeps sites near the global model.");
   static final ConfigKey<Boolean> TRAINING_MASK_ABSENT_LABELS =
       TABLE.key(
           "training.mask-absent-labels",
           new Toggle(),
           "false",
-          "Set the logits of labels that a client lacks to 0 in its loss (arXiv" + " 2010.01264).");
+          "Set the logits of labels that a site lacks to 0 in its loss (arXiv" + " 2010.01264).");
   static final ConfigKey<MemoryUse> TRAINING_MEMORY =
       TABLE.key(
           "training.memory",
           new Choice<>(MemoryUse.class),
           "auto",
-          "How [low-memory clients](memory.md#settings) take part when rounds train the"
+          "How [low-memory sites](memory.md#settings) take part when rounds train the"
               + " whole model.");
   static final ConfigKey<TrainingMethod> TRAINING_METHOD =
       TABLE.key(
           "training.method",
           new Method<>(TrainingMethods.ALL),
           "fedavg",
-          "[Client algorithm](methods.md). It also sets the keys that it depends on.");
+          "[Client method](methods.md). It also sets the keys that it depends on.");
 
   static final ConfigKey<Map<String, String>> TRAINING_EXTRA =
       TABLE.key(

@@ -36,7 +36,7 @@ final class DownlinkKeys {
           new WholeNumber(1, 1_000_000),
           "10",
           "versions",
-          "Also publish a full version at this interval, for new clients and starts without"
+          "Also publish a full version at this interval, for new sites and starts without"
               + " state.");
   static final ConfigKey<Duration> DOWNLINK_RETENTION =
       TABLE.key(

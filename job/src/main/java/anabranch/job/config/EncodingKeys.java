@@ -41,7 +41,7 @@ final class EncodingKeys {
           "encoding.lookahead",
           new Toggle(),
           "false",
-          "Clients [train ahead](presets.md#lookahead) by most of their residual, which keeps small shares stable.");
+          "Sites [train ahead](presets.md#lookahead) by most of their residual, which keeps small shares stable.");
   static final ConfigKey<Lossless> ENCODING_LOSSLESS =
       TABLE.key(
           "encoding.lossless",
@@ -53,7 +53,7 @@ final class EncodingKeys {
           "encoding.reference",
           new Choice<>(Reference.class),
           "delta",
-          "Whether clients send deltas or trained weights.");
+          "Whether sites send deltas or trained weights.");
   static final ConfigKey<Transformation.Transform> ENCODING_TRANSFORM =
       TABLE.key(
           "encoding.transform",

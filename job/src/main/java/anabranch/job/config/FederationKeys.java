@@ -44,7 +44,7 @@ final class FederationKeys {
           "auth",
           new Choice<>(Auth.class),
           "open",
-          "Client authentication. `open` accepts any client name; `signed` requires a key"
+          "How sites are authenticated. `open` accepts any name; `signed` requires a key"
               + " registered with `invite` or `clients enrol`.");
 
   static final ConfigKey<String> KAFKA_BOOTSTRAP_SERVERS =
@@ -62,7 +62,7 @@ final class FederationKeys {
           "kafka.users.clients",
           USERS,
           "none",
-          "Kafka principals of the clients, for `topics create --acls`. `User:*` is every"
+          "Kafka principals of the sites, for `topics create --acls`. `User:*` is every"
               + " authenticated user. See [security](security.md).");
   static final ConfigKey<Optional<List<String>>> KAFKA_USERS_JOB =
       TABLE.key("kafka.users.job", USERS, "none", "Kafka principal of the Flink job.");

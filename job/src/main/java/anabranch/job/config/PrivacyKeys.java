@@ -119,14 +119,11 @@ final class PrivacyKeys {
           new WholeNumber(1, 1_000_000),
           "1",
           "clients",
-          "Number of clients in a hidden sum that are trusted to add their share of the"
+          "Number of sites in a hidden sum that are trusted to add their share of the"
               + " noise. 1 is local DP.");
   static final ConfigKey<Double> EPSILON =
       TABLE.key(
-          "noise.epsilon",
-          Decimal.atLeast(0),
-          "0.0",
-          "Privacy budget per client; 0 means no limit.");
+          "noise.epsilon", Decimal.atLeast(0), "0.0", "Privacy budget per site; 0 means no limit.");
   static final ConfigKey<Double> DELTA =
       TABLE.key(
           "noise.delta",

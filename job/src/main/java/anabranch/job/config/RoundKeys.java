@@ -68,13 +68,13 @@ final class RoundKeys {
           "round.deadline",
           new DurationRange(Duration.ofSeconds(1), Duration.ofDays(30)),
           "2min",
-          "Time that clients have to answer, from when the plan is readable.");
+          "Time that sites have to answer, from when the plan is readable.");
   static final ConfigKey<Optional<Duration>> ROUND_MAX_DEADLINE =
       TABLE.key(
           "round.max-deadline",
           new OrWord<>("none", new DurationRange(Duration.ofSeconds(1), Duration.ofDays(30))),
           "none",
-          "Clients that train or transfer [extend the deadline](triggers.md#deadline) up to this."
+          "Limit up to which sites that are still training or transferring [extend the deadline](triggers.md#deadline)."
               + " `24h` under `serve` without `round.deadline`.");
   static final ConfigKey<Long> COHORT_SIZE =
       TABLE.key(
@@ -95,7 +95,7 @@ final class RoundKeys {
           "round.wait-for-quorum",
           new Toggle(),
           "false",
-          "A round [stays open](triggers.md#deadline) for absent clients and unmasking servers that"
+          "A round [stays open](triggers.md#deadline) for absent sites and unmasking servers that"
               + " it needs, up to `round.max-deadline`. `true` in a submitted run that needs all its"
               + " sites.");
   static final ConfigKey<Long> ROUND_LIMIT =
@@ -119,7 +119,7 @@ final class RoundKeys {
           new ValueType.OrWord<>(
               "none", new ValueType.Text(Pattern.compile("\\S{1,64}"), "the name of a metric")),
           "none",
-          "Client metric that selects the best version, such as `heldOutAuc`.");
+          "Metric of the sites that selects the best version, such as `heldOutAuc`.");
 
   static final ConfigKey<StopPolicy.Direction> STOP_DIRECTION =
       TABLE.key(
@@ -158,7 +158,7 @@ final class RoundKeys {
           new WholeNumber(1, EvaluationPolicy.MOST_CLIENTS),
           "100",
           "clients",
-          "Maximum number of clients in an evaluation round.");
+          "Maximum number of sites in an evaluation round.");
 
   static final ConfigKey<Duration> EVALUATION_DEADLINE =
       TABLE.sameAs(
@@ -181,7 +181,7 @@ final class RoundKeys {
           new OrWord<>("none", Decimal.between(1, 1_000_000_000)),
           "none",
           "factor",
-          "Caps the weight of an update at this multiple of the 75th percentile of the sample counts in its cohort. Set it, for example to 20, if clients are not trusted.");
+          "Caps the weight of an update at this multiple of the 75th percentile of the sample counts in its cohort. Set it, for example to 20, if sites are not trusted.");
   static final ConfigKey<DiscardReporting> ROUND_LATE =
       unused("round.late", "records that miss the deadline");
   static final ConfigKey<DiscardReporting> ROUND_SURPLUS =
@@ -207,50 +207,50 @@ final class RoundKeys {
           "5",
           "rounds",
           "Pause after this many consecutive failures. A paused federation retries after"
-              + " `round.retry.max-backoff`, or when a client returns or starts a new session.");
+              + " `round.retry.max-backoff`, or when a site returns or starts a new session.");
 
   static final ConfigKey<ClientSampling> COHORT_SAMPLING =
       TABLE.key(
           "cohort.sampling",
           new Method<>(ClientSamplings.ALL),
           "uniform",
-          "How eligible clients are selected. See [sampling](triggers.md#sampling).");
+          "How eligible sites are selected. See [sampling](triggers.md#sampling).");
   static final ConfigKey<Double> COHORT_OVER_SELECTION =
       TABLE.key(
           "cohort.over-selection",
           Decimal.between(1, 1_000),
           "1.0",
           "factor",
-          "Clients selected per expected update. Values above 1 hide stragglers but waste"
+          "Sites selected per expected update. Values above 1 hide stragglers but waste"
               + " their work. Failed rounds raise it temporarily.");
   static final ConfigKey<Long> COHORT_MIN_AVAILABLE =
       TABLE.sameAs(
           COHORT_SIZE,
           "cohort.min-available",
           "clients",
-          "Eligible clients needed to open a round. At least `round.quorum`.");
+          "Eligible sites needed to open a round. At least `round.quorum`.");
   static final ConfigKey<Long> COHORT_MIN_SAMPLES =
       TABLE.key(
           "cohort.min-samples",
           new WholeNumber(1, Long.MAX_VALUE),
           "1",
           "samples",
-          "Samples that a client must declare to be eligible.");
+          "Samples that a site must declare to be eligible.");
   static final ConfigKey<Long> COHORT_RESERVE =
       TABLE.key(
           "cohort.reserve",
           new WholeNumber(0, 1_000_000),
           "0",
           "clients",
-          "Connected clients wanted per update; the others [may"
+          "Sites to keep connected for each expected update; the others [may"
               + " disconnect](triggers.md#idle-clients). 0 keeps all connected.");
   static final ConfigKey<List<Long>> COHORT_REQUIRED_MEMORY =
       TABLE.key(
           "cohort.required-memory",
           new Listed<>(new SizeRange(0, TEBIBYTE)),
           "0b",
-          "Memory that a client must declare to be eligible: one size, or one per stage."
-              + " Clients that declare none are eligible.");
+          "Memory that a site must declare to be eligible: one size, or one per stage."
+              + " Sites that declare none are eligible.");
 
   static final ConfigKey<AggregationRule> AGGREGATION_RULE =
       TABLE.key(
@@ -295,14 +295,14 @@ final class RoundKeys {
           new WholeNumber(1, BILLION),
           Long.toString(WeightingPolicy.DEFAULT.maxSteps()),
           "steps",
-          "Caps the optimizer steps that a client can report to `aggregation.weighting`. Lower it if clients are not trusted.");
+          "Caps the optimizer steps that a site can report to `aggregation.weighting`. Lower it if sites are not trusted.");
 
   static final ConfigKey<Boolean> AGGREGATION_DAMPING =
       TABLE.key(
           "aggregation.damping",
           new Toggle(),
           "false",
-          "Scale down the step of blocks that few clients trained. See"
+          "Scale down the step of blocks that few sites trained. See"
               + " [damping](memory.md#damping).");
 
   static final ConfigKey<GridMode> AGGREGATION_GRID =

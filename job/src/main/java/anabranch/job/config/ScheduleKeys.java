@@ -60,7 +60,7 @@ final class ScheduleKeys {
           "schedule.unfit-stage",
           new Choice<>(StageSchedule.Unfit.class),
           "hold",
-          "Whether to wait or skip if fewer than `round.quorum` clients have the memory for"
+          "Whether to wait or skip if fewer than `round.quorum` sites have the memory for"
               + " a stage.");
   static final ConfigKey<Long> SCHEDULE_FREEZE_WINDOW =
       TABLE.key(

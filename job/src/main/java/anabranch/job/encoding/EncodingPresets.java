@@ -79,7 +79,7 @@ public final class EncodingPresets {
               "random-mask",
               List.of(SHARE),
               "random-mask(0.1)",
-              "A random subset per client and round; only it is trained",
+              "A random subset per site and round; only it is trained",
               "32·p",
               "Partial training. Keep `weighted-mean`",
               KONECNY + ", section 3.1",
@@ -90,7 +90,7 @@ public final class EncodingPresets {
               "subsample(0.1)",
               "A random subset, scaled by 1/p; unbiased",
               "32·p",
-              "Stateless clients",
+              "Stateless sites",
               KONECNY + ", section 3.2",
               given -> drawn(given, true)),
           new EncodingPreset(
@@ -100,7 +100,7 @@ public final class EncodingPresets {
               "Stochastic min-max quantization, after a randomized Hadamard transform unless"
                   + " `plain`; unbiased",
               "bits",
-              "Stateless clients; `plain` suffices with many bits",
+              "Stateless sites; `plain` suffices with many bits",
               KONECNY + ", section 3.2; Suresh et al., arXiv 1611.00429",
               given ->
                   dense(given)
@@ -154,7 +154,7 @@ public final class EncodingPresets {
               "qsgd(4)",
               "Stochastic symmetric quantization; unbiased; omits zeros if that is shorter",
               "At most bits",
-              "Stateless clients with mostly small values",
+              "Stateless sites with mostly small values",
               "Alistarh et al., arXiv 1610.02132, with max-norm scaling",
               given ->
                   dense(given)

@@ -9,7 +9,7 @@ import anabranch.udf.choice.Choice;
     name = "coordinate-count-mean",
     purpose =
         "The weighted mean over only the updates that contain an element; if none does,"
-            + " it keeps its value. For clients that train part of the model.",
+            + " it keeps its value. For sites that train part of the model.",
     source = "Diao et al., arXiv 2010.01264")
 public record CoordinateCountMean() implements SummingRule {
 

@@ -7,7 +7,7 @@ import anabranch.udf.choice.Choice;
 @Choice(
     name = "median",
     purpose =
-        "The unweighted coordinate-wise median. Tolerates fewer than half Byzantine" + " clients.",
+        "The unweighted coordinate-wise median. Tolerates fewer than half Byzantine" + " sites.",
     source = "Yin et al., arXiv 1803.01498, definition 1")
 public record Median() implements GatheringRule {
 

@@ -13,7 +13,7 @@ import anabranch.udf.choice.Parameter;
     name = "trimmed-mean",
     purpose =
         "The unweighted coordinate-wise mean without the lowest and the highest `share`"
-            + " of values. Tolerates a smaller share of Byzantine clients.",
+            + " of values. Tolerates a smaller share of Byzantine sites.",
     source = "Yin et al., arXiv 1803.01498, definition 2")
 public record TrimmedMean(@Parameter(fallback = 0.2, to = 0.5, below = true) double share)
     implements GatheringRule {

@@ -13,7 +13,7 @@ import anabranch.udf.choice.Parameter;
     name = "relative",
     purpose =
         "Clips sample count × update norm to `factor` times the round's 75th percentile. This also"
-            + " clips an honest client that is much larger than the others.")
+            + " clips an honest site that is much larger than the others.")
 public record Relative(@Parameter(fallback = 30, from = 1) double factor) implements Clipping {
 
   @Override

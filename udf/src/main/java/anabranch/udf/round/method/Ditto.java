@@ -10,7 +10,7 @@ import anabranch.udf.choice.Parameter;
 @Choice(
     name = "ditto",
     purpose =
-        "FedAvg, and each client also trains a personal model that is regularized towards the"
+        "FedAvg, and each site also trains a personal model that is regularized towards the"
             + " global one. This doubles the training time.",
     source = "Li et al., arXiv 2012.04221")
 public record Ditto(@Parameter(fallback = 0.5) double pull) implements TrainingMethod {}

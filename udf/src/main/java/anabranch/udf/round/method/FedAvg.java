@@ -8,7 +8,7 @@ import java.util.Set;
 /** Plain training; plans say nothing of it. */
 @Choice(
     name = "fedavg",
-    purpose = "Plain local training. Clients keep no state except the residual of error feedback.",
+    purpose = "Plain local training. Sites keep no state except the residual of error feedback.",
     source = "McMahan et al., arXiv 1602.05629")
 public record FedAvg() implements TrainingMethod {
 

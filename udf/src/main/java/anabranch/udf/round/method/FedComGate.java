@@ -12,8 +12,8 @@ import java.util.List;
 @Choice(
     name = "fedcomgate",
     purpose =
-        "`fedcom` with gradient tracking: each client corrects its gradients by how its"
-            + " updates differed from the mean. Intended for non-IID clients that take part in every"
+        "`fedcom` with gradient tracking: each site corrects its gradients by how its"
+            + " updates differed from the mean. Intended for non-IID sites that take part in every"
             + " round.",
     source = "Haddadpour et al., arXiv 2007.01154")
 public record FedComGate(@Parameter(fallback = 1, above = true) double rate)

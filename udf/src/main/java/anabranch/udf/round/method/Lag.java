@@ -13,8 +13,8 @@ import java.util.List;
 @Choice(
     name = "lag",
     purpose =
-        "The server reuses a client's last update until the next one differs enough. Intended"
-            + " for full-batch gradients and the same clients in every round.",
+        "The server reuses a site's last update until the next one differs enough. Intended"
+            + " for full-batch gradients and the same sites in every round.",
     source = "Chen et al., arXiv 1805.09965")
 public record Lag(
     @Parameter(fallback = 0.8, to = 100) double laziness,

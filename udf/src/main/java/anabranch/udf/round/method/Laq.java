@@ -14,7 +14,7 @@ import java.util.List;
 @Choice(
     name = "laq",
     purpose =
-        "Like `lag`, with the difference quantized to a few bits. With too few bits clients"
+        "Like `lag`, with the difference quantized to a few bits. With too few bits sites"
             + " stop sending, and reports show `stalled`.",
     source = "Sun et al., arXiv 1909.07588")
 public record Laq(

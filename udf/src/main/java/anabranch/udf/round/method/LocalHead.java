@@ -8,7 +8,7 @@ import java.util.List;
 @Choice(
     name = "local-head",
     purpose =
-        "The last block stays with each client (FedPer), so the global model is not usable by"
+        "The last block stays with each site (FedPer), so the global model is not usable by"
             + " itself.",
     source = "Arivazhagan et al., arXiv 1912.00818")
 public record LocalHead() implements TrainingMethod {

@@ -13,8 +13,8 @@ import java.util.List;
 @Choice(
     name = "lotteryfl",
     purpose =
-        "Each client prunes its own subnetwork, resets it to the initial weights, and uploads"
-            + " only that subnetwork. All clients download the whole model.",
+        "Each site prunes its own subnetwork, resets it to the initial weights, and uploads"
+            + " only that subnetwork. All sites download the whole model.",
     source = "Li et al., arXiv 2008.03371")
 public record LotteryFl(
     @Parameter(fallback = 0.5, above = true, to = 1) double keep,

@@ -14,7 +14,7 @@ import java.util.List;
 @Choice(
     name = "personal-residual",
     purpose =
-        "Plain top-k with this `fraction` of the deltas. Each client's personal model"
+        "Plain top-k with this `fraction` of the deltas. Each site's personal model"
             + " is the global model plus `scale` · `fraction` times the deltas that it has"
             + " not sent yet.")
 public record PersonalResidualTopK(

@@ -11,7 +11,7 @@ import java.util.List;
 @Choice(
     name = "personal-top-k",
     purpose =
-        "Each client's model is the global model plus a personal offset. It uploads the"
+        "Each site's model is the global model plus a personal offset. It uploads the"
             + " largest 10% of its deltas.")
 public record PersonalTopK(@Parameter(fallback = 0.25, to = 1) double own)
     implements TrainingMethod {

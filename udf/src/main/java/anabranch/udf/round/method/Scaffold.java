@@ -13,9 +13,9 @@ import java.util.List;
     name = "scaffold",
     purpose =
         "Control variates against client drift, with equal weights and no more traffic than"
-            + " FedAvg. `share` is the fraction of all clients in a round; at 1, the job derives it."
+            + " FedAvg. `share` is the fraction of all sites in a round; at 1, the job derives it."
             + " With `memory` below 1,"
-            + " the variates of clients that have left decay.",
+            + " the variates of sites that have left decay.",
     source = "Karimireddy et al., arXiv 1910.06378")
 public record Scaffold(
     @Parameter(fallback = 1, above = true, to = 1) double share,

@@ -16,8 +16,8 @@ import java.util.SplittableRandom;
 @Choice(
     name = "by-samples",
     purpose =
-        "Selects clients in proportion to their declared sample counts and weights them"
-            + " equally. The counts are not bounded, so use it with trusted clients only.",
+        "Selects sites in proportion to their declared sample counts and weights them"
+            + " equally. The counts are not bounded, so use it with trusted sites only.",
     source = "Li et al., arXiv 1907.02189, section 3.3")
 public record BySamples() implements ClientSampling {
 

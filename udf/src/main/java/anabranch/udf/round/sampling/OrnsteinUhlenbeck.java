@@ -22,8 +22,8 @@ import java.util.Objects;
 @Choice(
     name = "ornstein-uhlenbeck",
     purpose =
-        "All selected clients train, but only the share `rate` with the least predictable"
-            + " updates uploads. Suits cheap training and recurring clients.",
+        "All selected sites train, but only the share `rate` with the least predictable"
+            + " updates uploads. Suits cheap training and recurring sites.",
     source = "Ribero and Vikalo, arXiv 2007.15197")
 public record OrnsteinUhlenbeck(
     @Parameter(fallback = 0.3, to = 1, above = true) double rate,

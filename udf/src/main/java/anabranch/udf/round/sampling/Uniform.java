@@ -12,7 +12,7 @@ import java.util.SplittableRandom;
 /** The first steps of a Fisher–Yates shuffle, without a copy of what may be millions of clients. */
 @Choice(
     name = "uniform",
-    purpose = "Selects clients with equal probability and weights them by sample count.")
+    purpose = "Selects sites with equal probability and weights them by sample count.")
 public record Uniform() implements ClientSampling {
 
   @Override

@@ -13,7 +13,7 @@ import java.util.Arrays;
     name = "geometric-median",
     purpose =
         "The unweighted geometric median, which gives distant updates little weight."
-            + " Tolerates fewer than half Byzantine clients.",
+            + " Tolerates fewer than half Byzantine sites.",
     source = "Pillutla et al., arXiv 1912.13445")
 public record GeometricMedian() implements Selection {
 

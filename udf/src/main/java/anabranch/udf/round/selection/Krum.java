@@ -13,8 +13,7 @@ import java.util.Arrays;
 @Choice(
     name = "krum",
     purpose =
-        "Keeps only the update closest to its neighbors. Tolerates `hostile` Byzantine"
-            + " clients.",
+        "Keeps only the update closest to its neighbors. Tolerates `hostile` Byzantine" + " sites.",
     source = "Blanchard et al., NeurIPS 2017")
 public record Krum(@Parameter(fallback = 1, from = 0, to = 200) int hostile) implements Selection {
 

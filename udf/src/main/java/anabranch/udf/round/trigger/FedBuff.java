@@ -13,7 +13,7 @@ import anabranch.udf.choice.Parameter;
 @Choice(
     name = "fedbuff",
     purpose =
-        "Publishes a version after every `updates` updates, from any clients. Set"
+        "Publishes a version after every `updates` updates, from any sites. Set"
             + " `cohort.size` to about three times that number.",
     source = "Nguyen et al., arXiv 2106.06639, algorithm 1")
 public record FedBuff(

@@ -12,8 +12,7 @@ import anabranch.udf.choice.Parameter;
 @Choice(
     name = "semi-synchronous",
     purpose =
-        "Ends when `round.quorum` updates have arrived. Slower clients count in a later"
-            + " round.")
+        "Ends when `round.quorum` updates have arrived. Slower sites count in a later" + " round.")
 public record SemiSynchronous(@Parameter(fallback = 4, from = 1, to = 1000) int staleness)
     implements RoundTrigger {
 
