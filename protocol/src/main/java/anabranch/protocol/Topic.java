@@ -26,12 +26,12 @@ import java.util.Set;
 public enum Topic {
   CLIENTS(
       "check-ins, key = client id",
-      COMPACT.because("a job without state needs each client's latest check-in"),
+      COMPACT.because("a job without state needs each site's latest check-in"),
       CONFIGURED.because("check-ins are small and infrequent"),
       EnumSet.of(CLIENT),
       EnumSet.of(JOB, OPERATOR)),
   UPDATES(
-      "client updates, key = client id",
+      "updates, key = client id",
       DELETE.because("updates do not replace each other"),
       CONFIGURED.because("limits the number of parallel source subtasks"),
       EnumSet.of(CLIENT),
@@ -39,12 +39,12 @@ public enum Topic {
   MODEL(
       "manifest and model segments, key = slot in the version ring",
       COMPACT.because("the latest full version never expires"),
-      CONFIGURED.because("clients fetch from all partitions in parallel"),
+      CONFIGURED.because("sites fetch from all partitions in parallel"),
       EnumSet.of(JOB, OPERATOR),
       EnumSet.of(CLIENT, JOB, OPERATOR)),
   DELTAS(
       "segment deltas between versions, no key",
-      DELETE.because("a returning client must replay every delta"),
+      DELETE.because("a returning site must replay every delta"),
       CONFIGURED.because("deltas are small, and each partition adds a transaction marker"),
       EnumSet.of(JOB),
       EnumSet.of(CLIENT, JOB, OPERATOR)),
@@ -74,13 +74,13 @@ public enum Topic {
       EnumSet.of(JOB)),
   RECEIPTS(
       "receipts for plans that do not list their cohort, key = client id",
-      COMPACT.because("a returning client finds its latest receipt"),
-      CONFIGURED.because("same as check-ins; a client reads only its own partition"),
+      COMPACT.because("a returning site finds its latest receipt"),
+      CONFIGURED.because("same as check-ins; a site reads only its own partition"),
       EnumSet.of(JOB),
       EnumSet.of(CLIENT, JOB, OPERATOR)),
   ROSTER(
-      "client public keys, key = client id",
-      COMPACT.because("a job without state needs each client's current key"),
+      "public keys of sites, key = client id",
+      COMPACT.because("a job without state needs each site's current key"),
       ONE.because("preserves order"),
       EnumSet.of(OPERATOR),
       EnumSet.of(JOB, OPERATOR)),

@@ -105,13 +105,13 @@ public final class TopicTable {
     return switch (topic) {
       case CLIENTS ->
           List.of(
-              brokerClock("a wrong client clock would get records rejected or roll the log"),
+              brokerClock("a wrong clock at a site would get records rejected or roll the log"),
               segmentBytes(64, "the active log segment is never compacted"),
               compactionLag(HOUR),
               millis(
                       "delete.retention.ms",
                       parameters.updatesRetention(),
-                      "same as updates, so a restarted job learns which clients left")
+                      "same as updates, so a restarted job learns which sites left")
                   .asTuning());
       case UPDATES ->
           List.of(
@@ -119,7 +119,7 @@ public final class TopicTable {
                   parameters.updatesRetention(),
                   "must exceed the job's longest outage, or updates are lost"),
               segmentTime(parameters.updatesRetention(), "an update"),
-              brokerClock("retention must not depend on client clocks"));
+              brokerClock("retention must not depend on site clocks"));
       case MODEL, AVERAGE ->
           List.of(
               dirtyRatio("0.5", "keeps the topic near twice its live size"),
@@ -131,12 +131,12 @@ public final class TopicTable {
           List.of(
               retention(
                   parameters.deltasRetention(),
-                  "clients that were offline for longer start from a snapshot"),
+                  "sites that were offline for longer start from a snapshot"),
               segmentTime(parameters.deltasRetention(), "a delta"),
               timeOfPublishing());
       case PLANS ->
           List.of(
-              dirtyRatio("0.1", "compaction is cheap, and every client reads this topic"),
+              dirtyRatio("0.1", "compaction is cheap, and every site reads this topic"),
               segmentBytes(16, "the active log segment is never compacted"),
               compactionLag(Duration.ofMinutes(10)),
               markers());

@@ -103,6 +103,10 @@ class TopicsPageTest {
                 .collect(Collectors.joining("; ")));
   }
 
+  private static String words(Topic.Party party) {
+    return party == Topic.Party.CLIENT ? "site" : party.name().toLowerCase(Locale.ROOT);
+  }
+
   private static String words(Enum<?> constant) {
     return constant.name().toLowerCase(Locale.ROOT).replace('_', ' ');
   }

@@ -28,10 +28,10 @@ public enum RoundOutcome {
       case QUORUM_MISSED ->
           "Too few updates arrived. Fix the cause of any skip or rejection; if sites are slow, raise round.deadline.";
       case NO_ELIGIBLE_CLIENTS ->
-          "Too few clients are eligible. Training resumes when more check in.";
+          "Too few sites are eligible. Training resumes when more check in.";
       case ALL_REJECTED -> "Every update was skipped or rejected. Fix the reported causes.";
       case ABANDONED ->
-          "The job restarted, or a record or a client is missing. The next round replaces this one.";
+          "The job restarted, or a record or a site is missing. The next round replaces this one.";
       case NOT_OPENED -> "Too few unmasking servers answered. Check their logs.";
     };
   }
