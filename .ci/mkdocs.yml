@@ -65,7 +65,7 @@ nav:
       - Aggregation: docs/aggregation.md
       - Round triggers and sampling: docs/triggers.md
       - Compression: docs/presets.md
-      - Client algorithms: docs/methods.md
+      - Client methods: docs/methods.md
       - Block-wise training: docs/scalefl.md
       - Privacy: docs/privacy.md
       - Secure aggregation: docs/secure-aggregation.md

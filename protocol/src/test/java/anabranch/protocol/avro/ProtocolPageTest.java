@@ -51,7 +51,7 @@ class ProtocolPageTest {
             SampleRecords.update(0, 1, Map.of("loss", 0.5), List.of(SampleRecords.RICE)));
     String shown =
         Pattern.compile("^([0-9a-f ]+)  ", Pattern.MULTILINE)
-            .matcher(PAGE.substring(PAGE.indexOf("`ClientUpdate` of client `anna`")))
+            .matcher(PAGE.substring(PAGE.indexOf("`ClientUpdate` of site `anna`")))
             .results()
             .map(line -> line.group(1).replace(" ", ""))
             .collect(Collectors.joining());
