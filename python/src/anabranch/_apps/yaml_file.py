@@ -73,8 +73,8 @@ class _Flattener:
 
     def _entries(self, node: Any, path: str) -> Entries:
         if node.id == "mapping":
-            is_named = path.partition(".")[0] == self._named
-            return self.section(node, f"{path}.") or ({path: []} if is_named else {})
+            is_kept = "." not in path or path.partition(".")[0] == self._named  # {} is like no value there
+            return self.section(node, f"{path}.") or ({path: []} if is_kept else {})
         if node.id == "sequence" and path == self._named:  # it has no names
             return {path: []}
         if node.id == "sequence":
