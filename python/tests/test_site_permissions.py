@@ -23,6 +23,7 @@ from anabranch._daemon import analysis_runs, question_text, run_process
 from anabranch._daemon.gate import RUNNING, UNAPPROVED, UNAPPROVED_RUN
 from anabranch._daemon.question_text import words_of
 from anabranch._daemon.supervisor import Supervisor
+from anabranch._tables import table_format
 from anabranch._totals.query import Column, Query
 
 FIXTURES = pathlib.Path(__file__).parent / "fixtures"
@@ -139,6 +140,33 @@ def test_an_app_gets_the_datasets_of_one_permission_and_keeps_to_it(hospital):
     assert [each["permission"] for each in hospital.status()["runs"][0]["answers"]] == ["renal", "renal-2"]
     hospital.configure(first)
     assert [status.state for status in hospital.statuses()] == ["refused", "running"]
+
+
+@pytest.mark.parametrize("given, described, file", [
+    ("inside", "folder", "export/rows.csv"), ("folder", "inside", "export/rows.csv"),
+    ("link", "inside", "link.csv"), ("link", "folder", "link.csv")])
+def test_a_run_gets_the_formats_that_apply_to_its_dataset(hospital, given, described, file):
+    (folder := hospital.site.home / "export").mkdir()
+    (folder / "rows.csv").write_text("age\n50\n999\n")
+    (hospital.site.home / "link.csv").symlink_to(folder / "rows.csv")
+    hospital.site.configure(
+        "data: {folder: export, inside: export/rows.csv, link: link.csv, labs: labs.csv}\n"
+        f"tables: {{{described}: {{missing: [999]}}, labs: {{decimal: comma}}}}\n"
+        f"permissions:\n{permission(datasets=f'[{given}]', **TRAINS)}")
+    hospital.site.offer(approved=True, submitter="alice")
+    assert hospital.statuses() == [RUNNING]
+
+    with table_format.declared(hospital.started[0]["tables"]):
+        assert table_format.format_of(hospital.site.home / file).missing
+    assert given == "folder" or "labs.csv" not in json.dumps(hospital.started[0])
+
+
+@pytest.mark.parametrize("empty", ["", "{}", "[]"])
+def test_an_empty_list_of_columns_permits_none(hospital, empty):
+    hospital.configure(permission(kinds="[statistics, glm]"), more=f"statistics: {empty}\nanalyses: {empty}")
+    hospital.ask("statistics", query("age"))
+    hospital.ask("analysis", glm("age"))
+    assert [status.state for status in hospital.statuses()] == ["refused"] * 2
 
 
 def test_a_permission_does_not_replace_the_approval_of_code(hospital):

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
+import os
 import pathlib
 from collections.abc import Callable, Collection, Sequence
 
@@ -238,7 +239,7 @@ class Supervisor:
             "floor": {**config.privacy, **keys}, "journal": str(self._folder.journal),
             "min_cell": min_cell_of(config, offer.task), "needs_masks": config.protection == "masked",
             "min_pooled_cell": config.min_pooled_cell if offer.task == ANALYSIS else None,
-            "tables": {path: each for path, each in config.tables.items() if path in paths.values()},
+            "tables": _formats(config, data.values()),
             "subsets": str(self._folder.path / subsets.FILE) if config.prepared["where"] else None,
             "token_callback": named_callback(),
             "max_memory": config.max_memory, "launch": config.launch, "share_errors": config.share_errors}
@@ -257,6 +258,15 @@ def _data(offer: Offer, given: Document | None, config: SiteConfig, permission: 
         raise AnabranchError("its permission has just ended")
     dataset = Use.of(offer.task, given, offer.has_app).dataset
     return {name: config.data[name] for name in permission.datasets if dataset in (None, name)}
+
+
+def _formats(config: SiteConfig, paths: Collection[pathlib.Path]) -> dict[str, Document]:
+    """The table formats that `format_of` can find for these datasets. A folder may link to any other."""
+    if any(map(os.path.isdir, paths)):
+        return config.tables
+    return {described: each for described, each in config.tables.items()
+            if any(pathlib.Path(canonical(path)).is_relative_to(canonical(described))
+                   for path in paths for canonical in (os.path.abspath, os.path.realpath))}
 
 
 def _after_setback(status: Status, process: RunProcess) -> Status:
