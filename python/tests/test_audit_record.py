@@ -73,6 +73,15 @@ def test_the_servers_decoding_and_an_export_have_no_reader(tmp_path, monkeypatch
     assert not reads(state) and not (tmp_path / "audit.jsonl").exists()
 
 
+def test_an_export_of_a_resumed_run_records_no_model_that_it_leaves_out(tmp_path):
+    status = (state := copy_of("suspended-1", tmp_path)) / "run-store/7/status.json"
+    remote.documents.write(status, remote.documents.read(status) | {"state": "QUEUED", "outcome": None})
+    status.with_name("final.safetensors").write_bytes(b"stored at the suspension")
+    with pytest.warns(AnabranchWarning, match="no model or result yet"):
+        anabranch.Runs(state).export(7, tmp_path / "out")
+    assert not reads(state)
+
+
 def test_a_store_that_cannot_be_written_is_read_with_a_warning(tmp_path):
     state = copy_of("runs-1", tmp_path)
     (state / "run-store/audit.jsonl").mkdir()

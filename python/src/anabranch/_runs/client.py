@@ -488,7 +488,8 @@ class Runs:
         elif target:
             require_new(target)
             for name in FILES:
-                found._file(name)  # fetches a researcher's copy, and records the operator's read
+                if found.state in ENDED or not name.endswith(".safetensors"):  # as in export_folder
+                    found._file(name)  # fetches a researcher's copy, and records the operator's read
             export_folder(found, result, target)
             if found.state not in ENDED:
                 warnings.warn(f"run {found.id} is {found.phase}, so the folder has no model or result yet",
