@@ -116,6 +116,13 @@ def test_the_score_of_a_partial_network_is_labelled_and_is_not_the_runs(store):
     assert store.runs.compare([8])[0]["heldOutAccuracy"] == float(store.rows("list")["8"]["value"]) == 0.17
 
 
+def test_show_counts_the_failed_rounds_that_it_does_not_list(store):
+    last = store.runs.show(8).reports()[-1]
+    store.write_reports(8, [last | {"round": number, "outcome": "ABANDONED" if number == 2 else "COMPLETED"}
+                            for number in range(1, 14)])
+    assert "earlier rounds: 3, of which 1 failed" in store.command("show", 8)
+
+
 def test_a_rounds_note_is_shown_as_text(store):
     reports = store.runs.show(8).reports()
     reports[-1]["note"] = "west: update shortened\x1b[2J"

@@ -121,6 +121,9 @@ def describe(run: Run) -> None:
                  [_round(run, report) for report in run.reports()[-LAST_ROUNDS:]]):
         print()
         print_rows(rows, "table")
+    if earlier := run.reports()[:-LAST_ROUNDS]:
+        failed = sum(report["outcome"] != "COMPLETED" for report in earlier)
+        print(f"earlier rounds: {len(earlier)}, of which {failed} failed; 'run export' writes them all")
     for report in run.reports()[-LAST_ROUNDS:]:
         if report.get("note"):
             print(printable(f"round {report['round']}: {report['note']}"))
