@@ -55,7 +55,8 @@ def test_each_operation_waits_for_a_held_file(tmp_path, sharing):
     state.save()
     state.close()
     briefly_held("state.json")
-    assert State(tmp_path, "f", "a").samples == 7
+    with contextlib.closing(State(tmp_path, "f", "a")) as state:
+        assert state.samples == 7
     SentLog(briefly_held("sent.jsonl").parent)("status")
     append(briefly_held("releases"), b"spent")
     delete(briefly_held("gone"))
