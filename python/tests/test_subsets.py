@@ -22,7 +22,9 @@ from anabranch._base import documents
 from anabranch._base.shareable import RefusalError
 from anabranch._daemon import analysis_runs, failure, provenance
 from anabranch._daemon.question_text import words_of
+from anabranch._tables.csv_table import CsvTable
 from anabranch._tables.preparation import Preparation
+from anabranch._tables.tables import TableError
 from anabranch._totals.prepared_query import query_of
 from anabranch._totals.statistics import SiteStatistics
 from anabranch._totals.subsets import FILE, SubsetRule
@@ -115,6 +117,36 @@ def test_a_damaged_memory_answers_nothing(folder):
     (folder / FILE).write_text('{"format": 1}')
     with pytest.raises(AnabranchError, match="damaged"):
         rule(folder, {"age": {"min": 50}}).check()
+
+
+@pytest.mark.parametrize("problem", [OSError(errno.EIO, "Input/output error"), EOFError()])
+def test_a_failed_read_never_lets_a_close_subset_pass(folder, problem):
+    assert answers(folder, {"age": {"min": 50}})
+    with mock.patch.object(CsvTable, "_text", autospec=True, side_effect=CsvTable._text) as text:
+        assert not answers(folder, {"age": {"min": 51}})
+    original = CsvTable._text
+    for failing in range(text.call_count):
+        effects = itertools.chain([mock.DEFAULT] * failing, [problem], itertools.repeat(mock.DEFAULT))
+        read = mock.Mock(wraps=original, side_effect=effects)
+        with (mock.patch.object(CsvTable, "_text", autospec=True, side_effect=read),
+              pytest.raises(TableError) as raised):
+            rule(folder, {"age": {"min": 51}}).check()
+        assert failure.is_temporary(raised.value) == isinstance(problem, OSError)
+
+
+@pytest.mark.parametrize(("low", "high", "criterion", "bad"), [
+    ("1", "2", {"min": 2}, "n/k"), ("general", "icu", {"in": "icu"}, "ICU"),
+    ("2020-01-01", "2021-01-01", {"min": "2020-06-01"}, "9999-12-31")])
+def test_a_bad_cell_does_not_make_the_site_forget_a_subset(tmp_path, low, high, criterion, bad):
+    def write(cells):
+        pd.DataFrame({"id": range(100), "x": cells}).to_csv(tmp_path / "rows.csv")
+
+    write([low] * 50 + [high] * 50)
+    assert answers(tmp_path, {"x": criterion})
+    write([low] * 50 + [high] * 49 + [bad])
+    assert not answers(tmp_path, {"id": {"min": 52}})
+    write([bad] * 100)
+    assert answers(tmp_path, {"id": {"min": 52}})
 
 
 def full_disk(*_):

@@ -25,6 +25,13 @@ CELLS = "cells"  # the form of a column that is passed on as it is
 OUTSIDE = "the row does not meet the criterion"
 
 
+class Lenient(ScoredTable):
+    """Makes `read_sources` take a bad cell for missing, and another spelling for the listed value."""
+
+    def reject(self, name: str, index: int, cell: str, fault: str) -> None:
+        pass
+
+
 def read_sources(table: Table, sources: Iterable[Source], scored: ScoredTable | None = None
                  ) -> Iterator[dict[Source, Any]]:
     """Yields each chunk of rows. A column can be read in several forms."""
@@ -38,7 +45,7 @@ def read_sources(table: Table, sources: Iterable[Source], scored: ScoredTable | 
             reject = functools.partial(scored.reject, source.name) if scored else None
             return DateColumn(table, source.name, reject).read
         if isinstance(source.form, tuple):
-            return _listed(scan, source.name, source.form)
+            return _listed(scan, source.name, source.form, isinstance(scored, Lenient))
         return {PRESENCE: _presence, CELLS: lambda cells, _: cells}.get(source.form) or scan.reader(
             source.name, None)
 
@@ -57,14 +64,17 @@ def _presence(cells: Cells, first_row: int) -> Array:
     return np.where(np.fromiter(map(absent.__contains__, cells), bool, len(cells)), np.nan, 0.0)
 
 
-def _listed(scan: Scan, name: str, values: Sequence[str]) -> Callable[[Cells, int], Array]:
+def _listed(scan: Scan, name: str, values: Sequence[str], is_lenient: bool) -> Callable[[Cells, int], Array]:
     read_indices, similar = scan.reader(name, values), {caseless(each): each for each in values}
 
     def read(cells: Cells, first_row: int) -> Array:
         indices = read_indices(cells, first_row)
         others = [] if isinstance(cells, Stored) else np.flatnonzero(indices == len(values)).tolist()
         for cell, row in {cells[row]: row for row in reversed(others)}.items():
-            if caseless(cell) in similar:  # its rows would silently count as others
+            if caseless(cell) in similar and is_lenient:
+                indices[[each for each in others if cells[each] == cell]] = values.index(
+                    similar[caseless(cell)])
+            elif caseless(cell) in similar:  # its rows would silently count as others
                 raise TableError(f"the column {name!r} has {similar[caseless(cell)]!r} in another spelling: "
                                  "list each spelling, or correct the table",
                                  Sample(first_row + row, cell).describe(scan.table))

@@ -22,8 +22,8 @@ from anabranch._base.vectors import Array
 from anabranch._tables.columns import open_table
 from anabranch._tables.derivations import PRESENCE, Source
 from anabranch._tables.preparation import NONE, Preparation
-from anabranch._tables.prepared_table import read_sources
-from anabranch._tables.tables import TableError
+from anabranch._tables.prepared_table import Lenient, read_sources
+from anabranch._tables.tables import Table, TableError
 from anabranch._totals.small_cells import DEFAULT_MIN_CELL, is_small
 from anabranch.errors import AnabranchError
 
@@ -40,6 +40,15 @@ def _recording(file: pathlib.Path) -> Iterator[None]:
     except (OSError, AnabranchError) as problem:
         raise ShareableError(f"the site cannot record the subset in {FILE}, so it does not answer yet",
                              f"make room in {file.parent}, or give this user access") from problem
+
+
+def _fits(earlier: Preparation, table: Table) -> bool:
+    """Criteria on a column that is gone were answered for another table. This reads no file."""
+    try:
+        table.places(earlier.sources(earlier.selecting))
+    except TableError:
+        return False
+    return True
 
 
 class SubsetRule:
@@ -110,7 +119,7 @@ class SubsetRule:
                    if any(each.get(key) == value for key, value in self._table.items())]
         size, left_out = self._differences([NONE])
         differences = [found for start in range(0, len(earlier), AT_ONCE)
-                       for found in self._if_readable(earlier[start:start + AT_ONCE])]
+                       for found in self._differences(earlier[start:start + AT_ONCE], is_lenient=True)[1:]]
         if is_small(size, self.least).any() or is_small(left_out, self.least).any():
             raise RefusalError(f"the subset has, or leaves out, fewer than {self.least} of this site's rows",
                                _OTHER_CRITERIA)
@@ -120,24 +129,20 @@ class SubsetRule:
                                f"use the earlier criteria, {_OTHER_CRITERIA}")
         self._checked = stored
 
-    def _if_readable(self, earlier: Sequence[Preparation]) -> list[Array]:
-        """Criteria that no longer fit the table were answered for another one."""
-        try:
-            return list(self._differences(earlier)[1:])
-        except TableError:
-            return [found for each in earlier if earlier[1:] for found in self._if_readable([each])]
+    def _differences(self, others: Sequence[Preparation], is_lenient: bool = False) -> Array:
+        """Counts the subset and its difference from each other one, in all rows and in complete ones.
 
-    def _differences(self, others: Sequence[Preparation]) -> Array:
-        """Counts the subset and its difference from each other one, in all rows and in complete ones."""
+        is_lenient: a bad cell in the columns of an earlier question must neither void it nor block this one
+        """
         presence = [Source(name, PRESENCE) for name in self._required]
-        subsets = [self._subset, *others]
-        leaves = [leaf for each in subsets for leaf in each.leaves(own.source for own in each.criteria)]
         table = open_table(self._source, self._subset.sources([*self._subset.selecting]) + self._required)
+        subsets = [self._subset, *(each for each in others if _fits(each, table))]
+        leaves = [leaf for each in subsets for leaf in each.leaves(own.source for own in each.criteria)]
         total = np.zeros((len(subsets), 2), np.int64)
         # Two questions can spell a column differently.
         titled = {each: each._replace(name=table.titles[table.places([each.name])[0]])
                   for each in [*leaves, *presence]}
-        for chunk in read_sources(table, titled.values()):
+        for chunk in read_sources(table, titled.values(), Lenient(table) if is_lenient else None):
             read = {each: chunk[own] for each, own in titled.items()}
             every = np.ones(len(read[leaves[0]]), bool)
             own, *rest = (functools.reduce(operator.and_, each.meets(each.evaluator(read)), every)
