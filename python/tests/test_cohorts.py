@@ -142,6 +142,25 @@ def test_excluded_rows_need_no_valid_values_and_errors_name_the_files_line(tmp_p
         kinds.rows_of(tmp_path / "rows.csv", Analysis.of(given | {"where": {"x": {"min": 1}}}))
 
 
+@pytest.mark.parametrize("excluded", ["100", "n/k", "-99"])
+def test_a_row_of_totals_is_found_although_where_excludes_some_of_its_rows(tmp_path, excluded):
+    file, where = tmp_path / "rows.csv", {"ward": {"not_in": ["icu"]}}
+    rows, total = f"ward,cost\nicu,{excluded}\n" + "icu,100\ngen,10\n" * 20, 2200 + 100 * (excluded == "100")
+    analysis = Analysis.of({"kind": "glm", "family": "gaussian", "outcome": "cost", "terms": ["ward"],
+                            "categories": {"ward": ["gen", "icu", "Total"]}, "where": where})
+    model = FittedModel.of(analysis, {"params": [0, 1]})
+    file.write_text(f"{rows}Total,{total}\n")
+    with declared({str(file): {"missing": ["-99"]}}):
+        for read in (lambda: SiteStatistics(file, query_of("train", "cost", None, None, where)),
+                     lambda: kinds.rows_of(file, analysis), lambda: model.rows(file)):
+            with pytest.raises(AnabranchError, match="row of totals.*line 43"):
+                read()
+        without = Analysis.of({"kind": "app", "columns": ["cost"], "where": {"ward": {"in": "gen"}}})
+        assert len(kinds.rows_of(file, without)) == 20
+        file.write_text(f"{rows}Total,15\n")  # a category
+        assert len(kinds.rows_of(file, analysis)) == 21
+
+
 @pytest.mark.parametrize(("keys", "message"), [
     ({"where": "age > 18"}, "where must have an entry"), ({"where": {"age": 18}}, "must be a range"),
     ({"where": {"age": {"minimum": 18}}}, "no key 'minimum'"), ({"where": {"age": {"min": None}}}, "a range"),

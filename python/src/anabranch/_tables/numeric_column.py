@@ -34,6 +34,12 @@ _FOREIGN = {mark: re.compile(rf"[{other}](?:\d|(?<=\d.))") for mark, other in OT
 _TOTAL = re.compile(r"(?i)(grand )?total[es]?|totaal|sum|summ?a|summe|somme|gesamt(summe|ergebnis)?")
 
 
+def total_label(table: Table) -> str:
+    """The first cell of the last row that has been read, if it is a word such as `Total`."""
+    label = next(filter(None, map(str.strip, table.last_row)), "")
+    return label if _TOTAL.fullmatch(label.rstrip(": ")) else ""
+
+
 class NumericColumn:
     """marks: receives what the column shows of its decimal mark, unless the site has stated that
 
@@ -67,9 +73,8 @@ class NumericColumn:
 
     def require_no_total(self) -> None:
         """Call this after the last chunk. The label alone proves nothing, since `Total` can be a category."""
-        label = next(filter(None, map(str.strip, self._table.last_row)), "")
-        if (_TOTAL.fullmatch(label.rstrip(": ")) and self._nonzero > 2
-                and math.isclose(self._sum, 2 * self._last, rel_tol=1e-6)):
+        label = total_label(self._table)
+        if label and self._nonzero > 2 and math.isclose(self._sum, 2 * self._last, rel_tol=1e-6):
             raise TableError("the table ends with a row of totals: remove it",
                              f"{Sample(self._rows - 1, label).describe(self._table)} and the sum of the "
                              f"column {self._name!r}")

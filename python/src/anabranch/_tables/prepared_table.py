@@ -14,8 +14,9 @@ from anabranch._base.vectors import Array
 from anabranch._tables.cells import ABSENT, is_missing
 from anabranch._tables.columns import Scan, open_table
 from anabranch._tables.dates import DateColumn
-from anabranch._tables.decimal_marks import Sample
+from anabranch._tables.decimal_marks import Marks, Sample
 from anabranch._tables.derivations import DATE, NUMBER, PRESENCE, Source
+from anabranch._tables.numeric_column import NumericColumn, total_label
 from anabranch._tables.preparation import Preparation
 from anabranch._tables.scored_table import ScoredTable
 from anabranch._tables.table_format import TableFormat
@@ -148,6 +149,23 @@ class PreparedTable(Table):
         self.listed = [int(count) for count in itertools.chain(*listed)]
         # A row of totals that has been selected must be found among the selected rows.
         self.last_row = self._base.last_row if first_row and kept[-1:].any() else ()
+        if total_label(self) and any(self.excluded) and not self._scored:
+            self._require_no_total([each for each in wanted if each.form == CELLS])
+
+    def _require_no_total(self, sources: Sequence[Source]) -> None:
+        """The total includes the excluded rows. These need no valid values, and a column may be text."""
+        columns = {each: NumericColumn(self._base, each.name, self._places[each.name], Marks(),
+                                       lambda *_: None) for each in sources}
+        first_row = 0
+        for read in read_sources(self._base, sources) if sources else ():
+            for source, column in list(columns.items()):
+                try:
+                    column.read(read[source], first_row)
+                except TableError:
+                    del columns[source]
+            first_row += len(read[sources[0]])
+        for column in columns.values():
+            column.require_no_total()
 
     def _reject(self, rows: Array, first_row: int, reason: str) -> None:
         for row in np.flatnonzero(rows).tolist() if self._scored else ():
