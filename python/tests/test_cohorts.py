@@ -116,6 +116,41 @@ def test_a_missing_value_meets_only_a_criterion_that_says_so(criterion, kept):
                          analysis)["id"].tolist() == kept
 
 
+@pytest.mark.parametrize("dtype", ["float32", "float16", "Float32", "float[pyarrow]", "category", "parquet"])
+def test_a_narrow_float_is_on_the_side_of_a_bound_that_its_text_is(tmp_path, dtype):
+    exact = pd.DataFrame({"id": range(40), "x": np.arange(1, 41) / 10})
+    rows = source = exact.astype({"x": "float32"}).astype({"x": dtype.replace("parquet", "float32")})
+    if dtype == "parquet":
+        rows.to_parquet(source := tmp_path / "rows")
+    derive = {"y": {"scale": "x", "multiply": 10}, "band": {"cut": "y", "at": [7, 13, 19]}}
+    for key in "min", "above", "max", "below":
+        for bound in 1.2, 1.3, np.float32(1.2):
+            given = {"kind": "app", "columns": ["id", "band", "x"], "derive": derive}
+            assert (kinds.rows_of(source, Analysis.of(given | {"where": {"x": {key: bound}}})).digest() ==
+                    kinds.rows_of(exact, Analysis.of(given | {"where": {"x": {key: str(bound)}}})).digest())
+    query = query_of("train", [], None, {"band": {"cut": "x", "at": np.float32([1.2, 1.3])}}, None)
+    assert SiteStatistics(source, query)([])["band: categories"] == [11, 1, 28, 0]
+    model = FittedModel.of(Analysis.of({
+        "kind": "glm", "family": "gaussian", "outcome": "id", "terms": ["band"],
+        "derive": {"band": {"cut": "x", "at": 1.9}}, "where": {"x": {"min": 1.3}}}), {"params": [1., 1]})
+    np.testing.assert_array_equal(model.predict(source).values, [np.nan] * 12 + [1] * 6 + [2] * 22)
+    assert len(model.rows(source)) == 28
+
+
+def test_derived_columns_take_a_narrow_float_for_its_shortest_text():
+    bits = np.random.default_rng(0).integers(0, 2**32, 30_000, np.uint32)
+    for values in (np.arange(2**16).astype(np.uint16).view(np.float16), bits.view(np.float32),
+                   np.float32([*2.0 ** np.arange(-149, 99), *10.0 ** np.arange(-40, 30)])):
+        values = values[np.isfinite(values)]
+        values = values[np.abs(values.astype(float)) < 1e30]
+        analysis = Analysis.of({"kind": "app", "columns": "y", "derive": {"y": {"scale": "x", "divide": 1}}})
+        assert kinds.rows_of(pd.DataFrame({"x": values}), analysis)["y"].tolist() == [
+            float(str(each)) for each in values]
+        # The digests of analyses that have started under release 0.4 depend on this.
+        plain = kinds.rows_of(pd.DataFrame({"x": values}), Analysis.of({"kind": "app", "columns": ["x"]}))
+        assert plain["x"].tolist() == values.tolist()
+
+
 @pytest.mark.parametrize(("cells", "keys", "message"), [
     (["1", "0"], {"derive": {"y": {"log": "x"}}}, "'y' has no value where 'x' is not positive.*line 3"),
     (["1", "0"], {"derive": {"y": {"ratio": ["id", "x"]}}}, "where 'x' is 0"),

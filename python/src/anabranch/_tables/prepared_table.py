@@ -16,6 +16,7 @@ from anabranch._tables.columns import Scan, open_table
 from anabranch._tables.dates import DateColumn
 from anabranch._tables.decimal_marks import Marks, Sample
 from anabranch._tables.derivations import DATE, NUMBER, PRESENCE, Source
+from anabranch._tables.narrow_floats import is_narrow, widened
 from anabranch._tables.numeric_column import NumericColumn, total_label
 from anabranch._tables.preparation import Preparation
 from anabranch._tables.scored_table import ScoredTable
@@ -52,7 +53,16 @@ def read_sources(table: Table, sources: Iterable[Source], scored: ScoredTable | 
 
     def together(own: Sequence[Source]) -> Callable[[Cells, int], Any]:
         readers = {source: reader(source) for source in own}
-        return lambda cells, first_row: {source: read(cells, first_row) for source, read in readers.items()}
+        is_number = any(source.form == NUMBER for source in own)
+
+        def read_all(cells: Cells, first_row: int) -> dict[Source, Any]:
+            # The column is also passed on like this, so that its relations to derived ones stay exact.
+            wide = (Stored(widened(cells.values), cells.missing)
+                    if is_number and isinstance(cells, Stored) and is_narrow(cells.values.dtype) else cells)
+            return {source: read(wide if source.form in (NUMBER, CELLS) else cells, first_row)
+                    for source, read in readers.items()}
+
+        return read_all
 
     for chunk in scan.read(list(map(together, forms.values()))):
         yield {source: values for each in chunk for source, values in dict(each).items()}

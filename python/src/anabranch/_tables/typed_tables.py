@@ -13,6 +13,7 @@ from typing import Any
 import numpy as np
 
 from anabranch._base.optional import optional
+from anabranch._tables.narrow_floats import is_narrow
 from anabranch._tables.table_format import TableFormat
 from anabranch._tables.tables import Cells, Printed, Stored, Table, TableError, chunk_rows, reading
 
@@ -148,6 +149,8 @@ def _of_arrow(column: Any) -> Cells:
 
 
 def _of_series(series: Any) -> Cells:
+    if series.dtype.name == "category" and is_narrow(series.cat.categories.dtype):
+        series = series.astype(series.cat.categories.dtype)
     kind, missing = series.dtype.kind, series.isna().to_numpy()
     if kind in "iu":
         return Stored(series.to_numpy("u8" if kind == "u" else "i8", na_value=0), missing)
