@@ -13,8 +13,11 @@ import pytest
 from analysis_sites import fitted, pd, tables
 
 from anabranch import AnabranchError, PrivacyFloor
+from anabranch._analysis import kinds
 from anabranch._analysis.definition import Analysis
 from anabranch._analysis.limits import Limits
+from anabranch._analysis.prediction import FittedModel
+from anabranch._analysis.scoring import ModelScorer
 from anabranch._analysis.site import AnalysisSite
 from anabranch._apps.site_config import SiteConfig
 from anabranch._apps.site_rules import ANALYSIS, objection
@@ -26,7 +29,7 @@ from anabranch._tables.csv_table import CsvTable
 from anabranch._tables.preparation import Preparation
 from anabranch._tables.tables import TableError
 from anabranch._totals.prepared_query import query_of
-from anabranch._totals.statistics import SiteStatistics
+from anabranch._totals.statistics import SiteStatistics, left_out
 from anabranch._totals.subsets import FILE, SubsetRule
 
 FIXTURE = pathlib.Path(__file__).parent / "fixtures/subsets-1"
@@ -213,6 +216,45 @@ def test_no_derived_column_sets_a_few_rows_apart(seed, limits):
     with pytest.raises(RefusalError):  # the category is common, but not at one site
         fitted({name: rows.assign(icu=rows.icu * ((name != "a") | (rows.icu.cumsum() <= few)))
                 for name, rows in sites.items()}, GLM | {"terms": ["icu", "@site"]}, limits)
+
+
+def with_pole(rows, beside):
+    random = np.random.default_rng(rows)
+    table = pd.DataFrame({"age": random.uniform(20, 80, rows), "lab": random.normal(100, 20, rows),
+                          "cost": random.normal(size=rows)})
+    return table, {"gap": {"scale": "age", "subtract": table.age[rows // 3] - 1e-9 if beside else -5},
+                   "ratio": {"ratio": ["lab", "gap"]}, "x": {"scale": "ratio", "subtract": 1e6}}
+
+
+@pytest.mark.parametrize("rows", [12, 300, 120_000])
+@pytest.mark.parametrize("run", ["statistics", "table1", "evaluation"])
+def test_no_kind_of_run_shows_the_row_beside_a_pole(tmp_path, rows, run):
+    def start(table, derive, min_cell=10):
+        if run == "statistics":
+            return SiteStatistics(table, query_of("train", "x", None, derive, None), min_cell=min_cell)
+        if run == "table1":
+            analysis = Analysis.of({"kind": "table1", "columns": "x", "derive": derive})
+            return kinds.start(analysis, kinds.rows_of(table, analysis), Limits(min_cell))
+        model = FittedModel.of(Analysis.of(GLM | {"terms": ["x"], "derive": derive}), {"params": [0., 1]})
+        return ModelScorer("a", tmp_path, model, model.rows(table), PrivacyFloor(), min_cell, False, False)
+
+    start(*with_pole(rows, False))
+    start(*with_pole(rows, True), min_cell=1)
+    with pytest.raises(RefusalError, match="outweigh all others in 'x'"):
+        start(*with_pole(rows, True))
+
+
+def test_statistics_judge_a_pole_by_the_sites_limit_and_the_values_that_they_sum():
+    table, derive = with_pole(300, True)
+    query = query_of("train", "x", None, derive, None)
+    with pytest.raises(RefusalError, match="outweigh"):  # a site that has set no limit
+        SiteStatistics(table, query, subsets=SubsetRule(table, Preparation(), (), None))
+    SiteStatistics(table, query_of("train", [], None, derive | {"band": {"cut": "x", "at": 0}}, None), 1, 10)
+    table.loc[left_out(300, 299, 10), "age"] = table.age[100]
+    SiteStatistics(table, query, min_cell=10)
+    table.loc[299, "lab"] = None  # to hide it, the site leaves out nine of the ten rows at the pole
+    with pytest.raises(RefusalError, match="outweigh"):
+        SiteStatistics(table, query, min_cell=10)
 
 
 ASKED = Analysis.of(GLM | {"terms": ["x", "@site"],

@@ -7,8 +7,10 @@ import pathlib
 
 import numpy as np
 
+from anabranch._analysis.limits import Limits
 from anabranch._analysis.prediction import FittedModel
 from anabranch._analysis.rows import Rows
+from anabranch._analysis.selection import require_no_outliers
 from anabranch._base.documents import Document
 from anabranch._data.metrics import auc, explained
 from anabranch._loop.score import Score
@@ -24,6 +26,7 @@ from anabranch.invitation import Invitation
 from anabranch.privacy.floor import PrivacyFloor
 
 FLOW_FEATURE = "evaluation-flow"  # in a site's report
+R_SQUARED = "R²"
 
 
 def counts_flow(given: Document | None) -> bool:
@@ -56,13 +59,16 @@ def scored(model: FittedModel, rows: Rows) -> tuple[Outcomes, Score]:
         correct = int((margins.argmax(axis=0) == truth).sum())
         return Outcomes(len(rows), correct, len(rows)), Score("accuracy", correct / len(rows), truth=truth)
     with np.errstate(all="ignore"):
-        return Outcomes(len(rows)), Score("R²", explained(model.predictions(margins), truth), truth=truth)
+        value = explained(model.predictions(margins), truth)
+    return Outcomes(len(rows)), Score(R_SQUARED, value, truth=truth)
 
 
 class ModelScorer(OutcomeSender):
     def __init__(self, site: str, folder: pathlib.Path, model: FittedModel, rows: Rows, floor: PrivacyFloor,
                  min_cell: int | None, needs_masks: bool, sends_flow: bool) -> None:
         least, (outcomes, score) = min_cell or max(floor.min_rows, DEFAULT_MIN_CELL), scored(model, rows)
+        if score.name == R_SQUARED:  # the other scores rest on counts and ranks, not on sums
+            require_no_outliers(model.analysis, rows, Limits(min_cell))
         counts = flow.shared([*rows.excluded, rows.dropped], rows.listed, least) if sends_flow else ()
         super().__init__(site, folder, floor, least, needs_masks, print, counts)
         self._folder, self._outcomes, self._scores = folder, outcomes._replace(least=least), score.metrics()

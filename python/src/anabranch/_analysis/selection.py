@@ -10,28 +10,21 @@ from anabranch._analysis.limits import Limits
 from anabranch._analysis.program import Program, Request, counts
 from anabranch._analysis.rows import Rows
 from anabranch._base.documents import Document
-from anabranch._base.shareable import RefusalError
-from anabranch._tables.derivations import LOG, RATIO
+from anabranch._tables.tables import CHUNK_CELLS
 from anabranch._totals import flow
+from anabranch._totals.outliers import Outliers, has_pole
 from anabranch._totals.small_cells import DEFAULT_MIN_CELL, is_small
-
-DOMINANCE = 10  # times the norm of all but the few largest values
 
 
 def require_no_outliers(analysis: Analysis, rows: Rows, limits: Limits) -> None:
-    """A researcher can put the pole of a ratio beside one row's value. Sums would then be that row's."""
-    preparation, few = analysis.preparation, limits.pooled - 1 if limits.checks_design else 0
-    for name in analysis.columns if few else ():
+    for name in analysis.columns if limits.checks_design and limits.pooled > 1 else ():
         is_weight = name == analysis.options.get("weights")
-        has_pole = any(preparation.derived[each].function in (LOG, RATIO)
-                       for each in preparation.closure([name]) if each in preparation.derived)
-        if (is_weight or has_pole) and name not in analysis.categories:
-            values = rows[name][~np.isnan(rows[name])]
-            center = 0 if is_weight or not len(values) else np.median(values)
-            sizes = np.sort(np.abs(values - center))
-            if len(sizes) > 2 * few and sizes[-1] > DOMINANCE * np.linalg.norm(sizes[:-few]) > 0:
-                raise RefusalError(f"a few of this site's rows outweigh all others in {name!r}, so the sums "
-                                   "would show them", "cut it into categories, or exclude extreme values")
+        if (is_weight or has_pole(analysis.preparation, name)) and name not in analysis.categories:
+            outliers = Outliers(limits.pooled)
+            for start in range(0, len(rows), CHUNK_CELLS):
+                values = rows[name][start:start + CHUNK_CELLS]
+                outliers.add(values[~np.isnan(values)])
+            outliers.require_none(name, 0 if is_weight else None)
 
 
 def with_flow(program: Program[Document], rows: Rows, limits: Limits) -> Program[Document]:

@@ -13,6 +13,7 @@ from anabranch._tables.prepared_table import PreparedTable
 from anabranch._tables.tables import TableError
 from anabranch._totals import flow
 from anabranch._totals.digits import Totals
+from anabranch._totals.outliers import Outliers, has_pole
 from anabranch._totals.prepared_query import preparation_of
 from anabranch._totals.query import Column, Query
 from anabranch._totals.small_cells import GroupedRanks, is_small, rounded_ranks, without_small_categories
@@ -59,7 +60,7 @@ class SiteStatistics:
                  subsets: SubsetRule | None = None) -> None:
         if query.layout == 1 and min_cell > 1:
             raise RefusalError(f"privacy.min_cell {NEEDS_LAYOUT}", _UPGRADE)
-        preparation = preparation_of(query)
+        self._preparation = preparation = preparation_of(query)
         self._subsets = subsets or SubsetRule(source, preparation, (), min_cell)
         self._subsets.check()
         if preparation:
@@ -68,7 +69,7 @@ class SiteStatistics:
         self._least = max(min_rows, min_cell, FEWEST_VALUES)
         self._categories = {each.name: CategoryCounts(each.categories)
                             for each in query.columns if each.categories is not None}
-        self._moments = {each.name: Moments(self._cuts(each, []))
+        self._moments = {each.name: Moments(self._cuts(each, []), None, self._outliers(each.name))
                          for each in query.columns if each.categories is None}
         self._rows = scan(source, {**self._moments, **self._categories})
         self._flow = ({"flow": flow.shared(source.excluded, source.listed, self._subsets.least)}
@@ -80,11 +81,18 @@ class SiteStatistics:
         if query.layout == 1 and self._withheld:
             raise RefusalError(f"the column {self._withheld[0]!r} has fewer than {self._least} values, the "
                                f"minimum for this site. To withhold it, the site {NEEDS_LAYOUT}", _UPGRADE)
+        for name, own in self._moments.items():
+            if own.outliers and name not in self._withheld:
+                own.outliers.require_none(name)
 
     @property
     def shared_rows(self) -> int | None:
         """None if the site's limits keep that number out of its totals, or if it is the size of a subset."""
         return self._rows if self._rows >= self._least and not self._flow else None
+
+    def _outliers(self, name: str) -> Outliers | None:
+        least = self._subsets.least  # which, unlike min_cell, has the same default as in an analysis
+        return Outliers(least) if least > 1 and has_pole(self._preparation, name) else None
 
     def _cuts(self, column: Column, earlier: list[Totals]) -> Array:
         asked = Progress(column, earlier, self._query.layout).asked
@@ -94,7 +102,7 @@ class SiteStatistics:
         again = {}
         for name, own in self._moments.items():
             if len(places := left_out(self._rows, own.count, self._cell)) and own.count >= self._least:
-                again[name] = Moments(own.cuts, places)
+                again[name] = Moments(own.cuts, places, self._outliers(name))
         self._scan_again(again, {name: self._rows - self._cell for name in again})
         self._moments |= again
 

@@ -11,6 +11,7 @@ import numpy as np
 
 from anabranch._base.vectors import Array
 from anabranch._tables.columns import count_indices, read_columns
+from anabranch._totals.outliers import Outliers
 
 UNIT_BITS = 160  # of a sum, after the binary point
 MAX_DISTINCT = 1_000
@@ -58,10 +59,12 @@ class Moments(Ranks):
     """Also sums the values and their squares.
 
     values, counts: the different values and how often each occurs, or empty if there are too many
+    outliers: receives the values that are summed
     """
 
-    def __init__(self, cuts: Array, left_out: Array | None = None) -> None:
+    def __init__(self, cuts: Array, left_out: Array | None = None, outliers: Outliers | None = None) -> None:
         super().__init__(cuts, left_out)
+        self.outliers = outliers
         self.sum = self.squares = 0
         self.values, self.counts, self.is_discrete = np.zeros(0), np.zeros(0, np.int64), True
 
@@ -69,6 +72,8 @@ class Moments(Ranks):
         if not len(values):
             return
         super()._add_present(values)
+        if self.outliers:
+            self.outliers.add(values)
         # Floats sum only the deviations from a value of the chunk. The rest is done in integers.
         center = float(np.partition(values, len(values) // 2)[len(values) // 2])
         deviations = values - center
