@@ -42,6 +42,8 @@ def test_a_low_rank_run_and_analyses_end_as_they_do_undisturbed(tmp_path):
         assert {str(run.id): run.digest for run in ended} == digests
         for run, reports in zip(ended, earlier, strict=True):
             assert run.reports()[:len(reports)] == reports
+            # The server's folder, and with it the job's key file, is not where release 0.4 has left it.
+            assert {each["outcome"] for each in run.reports()} == {"COMPLETED"}
         for run, name in (2, "boosting-binary"), (3, "cox-shared"):
             expected = json.loads((exports / name / "result.json").read_text("utf-8"))["fit"]
             assert study.runs.analysis(run)._fit == expected

@@ -280,8 +280,9 @@ final class RoundOpening {
   /** Whether the open plan was made under this configuration, which its id tells. */
   boolean madeOpenPlan() {
     Plan plan = state.rounds.open().plan();
-    return plan.planId()
-        == state.rounds.planId(state.incarnation(), plan.round(), policy.settings());
+    return Stream.concat(Stream.of(policy.settings()), state.features.unchangedSettings().stream())
+        .anyMatch(
+            text -> plan.planId() == state.rounds.planId(state.incarnation(), plan.round(), text));
   }
 
   /**

@@ -141,6 +141,20 @@ class RestoreTest {
   }
 
   @Test
+  void restartWithTheKeyFileInAnotherFolderKeepsThePlan() {
+    String text = "protection.job-key: %s\nprotection.key-file: /%s/job.key\nseed: 2";
+    ControlPlane old = ControlPlane.running(policy().build(text.formatted("ab", "old")), "a", "b");
+    ControlPlane moved = old.twin(policy().build(text.formatted("ab", "new")));
+    ControlPlane rekeyed = old.twin(policy().build(text.formatted("cd", "new")));
+
+    moved.coordinator().resumeAfterRestore(moved.now());
+    rekeyed.coordinator().resumeAfterRestore(rekeyed.now());
+
+    assertThat(moved.output.drafts).isEmpty();
+    assertThat(rekeyed.lastReport().outcome()).isEqualTo(RoundOutcome.ABANDONED);
+  }
+
+  @Test
   void rewindMakesTheOldValuesTheNewestVersion() {
     ControlPlane old = plane.twin();
     advance(plane, 2);

@@ -313,7 +313,7 @@ public final class PolicyBuilder {
     return build(build("").toString());
   }
 
-  private FederationPolicy build(String settings) {
+  public FederationPolicy build(String settings) {
     return new FederationPolicy(
         settings,
         Models.FEDERATION,

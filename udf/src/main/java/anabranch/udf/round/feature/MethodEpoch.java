@@ -40,7 +40,7 @@ final class MethodEpoch implements RoundFeature, StateSection {
   /** What a plan for this cohort says: with other clients or settings the next epoch begins. */
   @Override
   public TrainingSettings addTerms(TrainingSettings training, List<String> cohort) {
-    if (!settings.equals(configured)
+    if (!isSame(settings, configured)
         || cohort.size() != weights.size()
         || !weights.keySet().containsAll(cohort)) {
       end();
@@ -49,6 +49,20 @@ final class MethodEpoch implements RoundFeature, StateSection {
     return continuity(training) == Continuity.NONE
         ? training
         : training.withExtra(MethodTerms.STEP, Long.toString(step));
+  }
+
+  /** The settings text of the last training plan, unless other settings have taken effect since. */
+  Optional<String> unchangedSettings() {
+    return Optional.of(settings).filter(text -> isSame(text, configured));
+  }
+
+  /** The key file moves with a server's folder. Another key has another protection.job-key. */
+  private static boolean isSame(String one, String other) {
+    return one.equals(other) || withoutKeyFile(one).equals(withoutKeyFile(other));
+  }
+
+  private static List<String> withoutKeyFile(String text) {
+    return text.lines().filter(line -> !line.startsWith("protection.key-file:")).toList();
   }
 
   @Override

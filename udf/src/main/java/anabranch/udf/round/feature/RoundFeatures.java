@@ -25,6 +25,7 @@ public final class RoundFeatures implements RoundFeature {
   private final SchemaDigests schemas;
   private final SchemaConflicts conflicts;
   private final SlowLinks links;
+  private final MethodEpoch epoch = new MethodEpoch();
   private final List<DeferringFeature> deferring;
   private final List<RoundFeature> all;
 
@@ -50,7 +51,7 @@ public final class RoundFeatures implements RoundFeature {
             conflicts,
             new Weighting(context.notices()),
             sections.add(new Innovations(context)),
-            sections.add(new MethodEpoch()),
+            sections.add(epoch),
             sections.add(new AdaptiveWork()),
             privacy,
             averaging,
@@ -72,6 +73,12 @@ public final class RoundFeatures implements RoundFeature {
   @Internal
   public Optional<String> schemaMismatch(String clientId) {
     return conflicts.objection(clientId);
+  }
+
+  /** The settings text of the last training plan, if at most the key file has moved since. */
+  @Internal
+  public Optional<String> unchangedSettings() {
+    return epoch.unchangedSettings();
   }
 
   public SecureAggregation masking() {
