@@ -113,6 +113,8 @@ class MemoryReader:
         self._next = sum(record.timestamp < (since or 0) for record in self._cluster.topics[self._topic])
         self._next = self._offsets.get(0, self._next)
 
+    begin_with_copies = begin
+
     def begin_at(self, offsets):
         self._next = offsets[0]
 

@@ -345,6 +345,19 @@ class Reader:
         found = self._offsets_at(since, ends)
         self.begin_at({number: offset if offset >= 0 else ends[number] for number, offset in found.items()})
 
+    def begin_with_copies(self, since: int) -> None:
+        """Like `begin`, for a topic on which the copy of a record has the time of the original.
+
+        Kafka searches only the first file that reaches the time. While the files of deleted records remain,
+        it therefore finds no such copy, and nothing for the time 0 either.
+        """
+        ends = self._offsets_at(OFFSET_END, range(self.partitions()))
+        found = self._offsets_at(since, ends)
+        if unfound := [number for number, offset in found.items() if offset < 0]:
+            for number, oldest in self._offsets_at(0, unfound).items():
+                found[number] = ends[number] if oldest >= 0 else OFFSET_BEGINNING
+        self.begin_at(found)
+
     def begin_with_existing(self, since: int) -> None:
         """Like `begin` in one round trip, but leaves out the partitions that have no such record yet."""
         found = self._offsets_at(since, range(self.partitions()))

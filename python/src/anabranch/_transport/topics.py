@@ -82,7 +82,10 @@ class Topics:
                 reader.begin_with_existing(since)
                 yield from reader.there()
                 reader.stop()
-            reader.begin(since)
+            if since is not None and topic == self.name("model"):
+                reader.begin_with_copies(since)
+            else:
+                reader.begin(since)
             yield from reader.there(patience)
 
     def _expect_deltas(self, blocks: list[Fields]) -> None:

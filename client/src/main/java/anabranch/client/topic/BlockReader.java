@@ -17,7 +17,6 @@ import java.util.Map;
 import java.util.Set;
 import java.util.stream.Collectors;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
-import org.apache.kafka.clients.consumer.OffsetAndTimestamp;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.errors.TimeoutException;
 
@@ -178,13 +177,13 @@ final class BlockReader {
         partitions.stream()
             .filter(partition -> !download.read.positions().containsKey(partition))
             .collect(Collectors.toMap(partition -> partition, partition -> time));
-    Map<TopicPartition, OffsetAndTimestamp> start =
-        times.isEmpty() ? Map.of() : fetcher.ask(consumer -> consumer.offsetsForTimes(times));
+    Map<TopicPartition, Long> start =
+        times.isEmpty()
+            ? Map.of()
+            : fetcher.ask(consumer -> VersionOffsets.find(consumer, times, end));
     for (TopicPartition partition : partitions) {
       Long position = download.read.positions().get(partition);
-      OffsetAndTimestamp found = start.get(partition);
-      long begin = found == null ? end.get(partition) : found.offset();
-      fetcher.seek(partition, position == null ? begin : position);
+      fetcher.seek(partition, position == null ? start.get(partition) : position);
     }
   }
 

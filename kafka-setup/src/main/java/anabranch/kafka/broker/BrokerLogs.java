@@ -99,11 +99,17 @@ public final class BrokerLogs {
       rollIfLarge(log);
     }
 
-    /** Deletes the records before an offset. If it is compacted, the broker frees their files. */
-    public void deleteBefore(long offset) throws IOException {
-      log.maybeIncrementLogStartOffset(
-          Math.min(offset, log.lastStableOffset()),
-          LogStartOffsetIncrementReason.ClientRecordDeletion);
+    /**
+     * Deletes the segments that end before an offset. If the log is compacted, the broker frees
+     * their files. Deleted records in a segment that stays would end searches by time too early.
+     */
+    public void deleteSegmentsBefore(long offset) throws IOException {
+      long limit = Math.min(offset, log.lastStableOffset());
+      long start = 0;
+      for (LogSegment segment : log.logSegments()) {
+        start = segment.baseOffset() <= limit ? segment.baseOffset() : start;
+      }
+      log.maybeIncrementLogStartOffset(start, LogStartOffsetIncrementReason.ClientRecordDeletion);
     }
   }
 
@@ -112,7 +118,7 @@ public final class BrokerLogs {
     for (UnifiedLog log : logs(topic)) {
       for (LogSegment segment : log.logSegments()) {
         if (segment == log.activeSegment() || segment.largestTimestamp() >= timestamp) {
-          new Partition(log).deleteBefore(segment.baseOffset());
+          new Partition(log).deleteSegmentsBefore(segment.baseOffset());
           break;
         }
       }

@@ -7,6 +7,7 @@ import anabranch.client.topic.ModelCache;
 import anabranch.client.topic.ModelIncompleteException;
 import anabranch.client.topic.ProducerActivity;
 import anabranch.client.topic.Uploader;
+import anabranch.client.topic.VersionOffsets;
 import anabranch.protocol.Bytes;
 import anabranch.protocol.Topics;
 import anabranch.protocol.avro.Records;
@@ -87,10 +88,7 @@ final class VersionCopies implements AutoCloseable {
     }
     consumer.assign(times.keySet());
     Map<TopicPartition, Long> ends = consumer.endOffsets(times.keySet());
-    consumer
-        .offsetsForTimes(times)
-        .forEach(
-            (each, first) -> consumer.seek(each, first == null ? ends.get(each) : first.offset()));
+    VersionOffsets.find(consumer, times, ends).forEach(consumer::seek);
     long deadline = System.nanoTime() + PATIENCE.toNanos();
     while (!missing.isEmpty()) {
       if (System.nanoTime() > deadline

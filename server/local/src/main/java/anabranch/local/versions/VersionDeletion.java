@@ -55,7 +55,7 @@ public final class VersionDeletion implements AutoCloseable {
     for (Map.Entry<Integer, BrokerLogs.Partition> each : partitions.entrySet()) {
       ReplacedRecords replaced = recordsOf(each.getKey());
       replaced.advanceTo(replaceBefore);
-      each.getValue().deleteBefore(replaced.firstNeeded());
+      each.getValue().deleteSegmentsBefore(replaced.firstNeeded());
       each.getValue().compact(lag, delay, replaced.needsCompaction());
     }
   }

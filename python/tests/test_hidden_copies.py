@@ -1,0 +1,30 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A site finds the copy of a kept version while the broker still has the files of deleted records."""
+
+import pytest
+from confluent_kafka import Producer, TopicPartition
+from confluent_kafka.admin import AdminClient, NewTopic
+from test_simulate import built
+
+from anabranch import Invitation
+from anabranch._transport.topics import Topics
+from anabranch.jvm import Jvm
+
+
+@pytest.mark.full
+def test_a_copy_is_found_behind_deleted_records_of_a_later_time():
+    if missing := built():
+        pytest.skip(missing)
+    with Jvm({"federation": "f", "auth": "open"}, reuse=True) as jvm:
+        admin, producer = (kind({"bootstrap.servers": jvm.brokers}) for kind in (AdminClient, Producer))
+        one_record_per_file = {"segment.bytes": str(2**20), "retention.ms": "-1"}
+        admin.create_topics([NewTopic("kept.model", 2, config=one_record_per_file)])["kept.model"].result()
+        for partition, key, time in (0, b"deleted", 3000), (0, b"copy", 2000), (1, b"older", 1000):
+            producer.produce("kept.model", bytes(700_000), key, partition, timestamp=time)
+            producer.flush()
+        for deletion in admin.delete_records([TopicPartition("kept.model", 0, 1)]).values():
+            deletion.result()
+
+        records = Topics(Invitation("kept", [jvm.brokers])).read("model", since=2000)
+
+        assert [record.key for record in records] == [b"copy"]
