@@ -133,7 +133,10 @@ final class LocalFederationMain {
       }
       VersionKeeper keeper =
           VersionKeeper.startForBest(
-              federation.connection(), config, LoggerFactory.getLogger(VersionKeeper.class)::warn);
+              federation.connection(),
+              config,
+              true,
+              LoggerFactory.getLogger(VersionKeeper.class)::warn);
       try (keeper;
           LocalFederation job = cluster.submit(config)) {
         say("job " + job.webUi());

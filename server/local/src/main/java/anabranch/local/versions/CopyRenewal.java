@@ -1,18 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.local.versions;
 
+import anabranch.client.topic.ModelIncompleteException;
 import anabranch.job.config.FederationConfig;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.BlockVersion;
 import anabranch.protocol.model.ModelManifest;
 import java.util.Collection;
 import java.util.List;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Writes the copies of kept versions again from time to time. At the start of the log, they would
  * stand in the way of a {@link VersionDeletion}.
  */
 final class CopyRenewal {
+
+  private static final Logger LOG = LoggerFactory.getLogger(CopyRenewal.class);
   private final boolean isOn;
 
   /** In full versions. A partition is compacted if it grows to twice the ring and the copies. */
@@ -21,8 +26,12 @@ final class CopyRenewal {
   private List<BlockVersion> newest = List.of();
   private int fullVersions;
 
-  CopyRenewal(FederationConfig config, ModelManifest manifest) {
-    isOn = !config.kafka().topics().keepUpdates() && VersionDeletion.isUsedFor(manifest);
+  /**
+   * @param isEmbedded whether the broker runs in this JVM; other brokers only compact
+   */
+  CopyRenewal(FederationConfig config, ModelManifest manifest, boolean isEmbedded) {
+    isOn =
+        isEmbedded && !config.kafka().topics().keepUpdates() && VersionDeletion.isUsedFor(manifest);
     period = 2 * manifest.ring() - 1;
   }
 
@@ -44,11 +53,16 @@ final class CopyRenewal {
   }
 
   private static void renew(KeptVersion kept, VersionCopies copies) {
-    copies.copy(
-        kept.announcement(),
-        kept.announcement().blocks().stream()
-            .filter(block -> block.isWhole() && kept.copied().get(block.block()))
-            .toList(),
-        kept.slot());
+    try {
+      copies.copy(
+          kept.announcement(),
+          kept.announcement().blocks().stream()
+              .filter(block -> block.isWhole() && kept.copied().get(block.block()))
+              .toList(),
+          kept.slot());
+    } catch (ModelIncompleteException e) {
+      // Renewing only saves compaction, so this must not interrupt the keeping of new versions.
+      LOG.warn("Cannot renew the copy of version {}: {}", kept.version(), e.getMessage());
+    }
   }
 }

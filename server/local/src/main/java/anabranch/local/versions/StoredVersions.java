@@ -138,6 +138,12 @@ public final class StoredVersions {
     return find(name, key, byJob, use).orElseThrow(() -> notHeld(name, byJob));
   }
 
+  /** Whether the server has chosen a best version, which the topics may no longer hold. */
+  @Internal
+  public boolean hasChosenBest() {
+    return keptBest != null;
+  }
+
   /** Uses the best version of an unencrypted model, if the topics hold one. */
   public <T> Optional<T> best(Use<T> use) throws IOException {
     Optional<Located> byJob = bestOfJob();

@@ -54,6 +54,7 @@ public final class VersionKeeper implements AutoCloseable {
   private final Set<Long> gone = new HashSet<>();
 
   private final boolean onlyBest;
+  private final boolean isEmbedded;
   private long closedRound;
   private long judgedRound;
   private volatile long markedSequence = -1;
@@ -62,25 +63,34 @@ public final class VersionKeeper implements AutoCloseable {
       KafkaConnection connection,
       FederationConfig config,
       Consumer<String> warnings,
-      boolean onlyBest) {
+      boolean onlyBest,
+      boolean isEmbedded) {
     this.onlyBest = onlyBest;
+    this.isEmbedded = isEmbedded;
     this.connection = connection;
     this.config = config;
     this.topics = config.topics();
     this.warnings = warnings;
   }
 
-  /** Call this once the federation has a model. */
+  /** Call this once the federation has a model, which is on an embedded broker. */
   public static VersionKeeper start(
       KafkaConnection connection, FederationConfig config, Consumer<String> warnings) {
-    return started(new VersionKeeper(connection, config, warnings, false));
+    return started(new VersionKeeper(connection, config, warnings, false, true));
   }
 
-  /** For a run that nobody can roll back. */
+  /**
+   * For a run that nobody can roll back.
+   *
+   * @param isEmbedded whether the broker runs in this JVM
+   */
   @Internal
   public static VersionKeeper startForBest(
-      KafkaConnection connection, FederationConfig config, Consumer<String> warnings) {
-    return started(new VersionKeeper(connection, config, warnings, true));
+      KafkaConnection connection,
+      FederationConfig config,
+      boolean isEmbedded,
+      Consumer<String> warnings) {
+    return started(new VersionKeeper(connection, config, warnings, true, isEmbedded));
   }
 
   private static VersionKeeper started(VersionKeeper keeper) {
@@ -126,7 +136,7 @@ public final class VersionKeeper implements AutoCloseable {
             "model.ring is %d, but the model was published with a ring of %d. The larger one applies"
                 .formatted(config.modelRing(), manifest.ring()));
       }
-      CopyRenewal renewal = new CopyRenewal(config, manifest);
+      CopyRenewal renewal = new CopyRenewal(config, manifest, isEmbedded);
       Set<Integer> wholeStages = stagesOfDeployedModel(manifest);
       List<RoundReport> reported = new ArrayList<>(reports.newest(Announcement.RING));
       try (VersionCopies copies = new VersionCopies(connection, topics, manifest)) {

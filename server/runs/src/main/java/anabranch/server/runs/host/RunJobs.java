@@ -63,6 +63,11 @@ public interface RunJobs {
   /** Returns once the run has no job. Its checkpoints are kept. */
   void cancel(Owner run) throws Exception;
 
+  /** Whether Flink and the broker run in this JVM. */
+  default boolean isEmbedded() {
+    return false;
+  }
+
   /** Has the run's next job start from a savepoint or checkpoint that the operator names. */
   default void startNextFrom(String savepoint, Owner run) throws IOException {
     throw new IllegalArgumentException(

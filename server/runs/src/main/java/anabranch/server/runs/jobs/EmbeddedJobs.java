@@ -32,6 +32,11 @@ public final class EmbeddedJobs implements RunJobs {
   }
 
   @Override
+  public boolean isEmbedded() {
+    return true;
+  }
+
+  @Override
   public Job start(Map<String, String> settings, Owner owner, boolean hasBegun) throws Exception {
     Path checkpoints = owner.checkpoints();
     DiskSpace disk = new DiskSpace(checkpoints, "Free some space, and the run continues");

@@ -53,11 +53,16 @@ public record FlinkJobs(
           if (run.status().startedAt() == null || run.status().isDeleted()) {
             return new RunEvent.Archived(null, null, false);
           }
-          RunStatus.Result result = new RunArchive(run, host.admin()).store();
+          RunStatus.Result result =
+              new RunArchive(run, host.admin()).store(text -> warn(run, text));
           Scores scores = new Scores(run);
           scores.refresh();
           return new RunEvent.Archived(result, scores.tally(), scores.hasTotals());
         });
+  }
+
+  void warn(Run run, String text) {
+    out.printf("warning  run %d: %s%n", run.id(), text);
   }
 
   @Override

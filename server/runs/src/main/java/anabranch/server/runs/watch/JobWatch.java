@@ -142,7 +142,9 @@ final class JobWatch implements Watch {
               .reduce((older, newer) -> newer)
               .orElseThrow(() -> new IllegalStateException("the run has no initial model"));
       try (RunJobs.Job job = host.jobs().start(settings, jobs.owner(run), first.sequence() > 0);
-          VersionKeeper keeper = VersionKeeper.startForBest(host.admin(), config, this::warn)) {
+          VersionKeeper keeper =
+              VersionKeeper.startForBest(
+                  host.admin(), config, host.jobs().isEmbedded(), this::warn)) {
         activeAt = System.nanoTime();
         seen = new Seen(first, activeAt);
         jobs.threads().execute(progress);
@@ -186,7 +188,7 @@ final class JobWatch implements Watch {
   }
 
   private void warn(String text) {
-    jobs.out().printf("warning  run %d: %s%n", run.id(), text);
+    jobs.warn(run, text);
   }
 
   private void follow(List<Announcement> news) {

@@ -34,6 +34,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.function.Consumer;
 import java.util.stream.Collectors;
 
 /** Copies a run's reports and models from its topics to its folder. */
@@ -60,7 +61,7 @@ public record RunArchive(Run run, KafkaConnection connection) {
   }
 
   /** Call this once the job has ended. Everything is on the disk when it returns. */
-  public RunStatus.Result store() throws IOException {
+  public RunStatus.Result store(Consumer<String> warnings) throws IOException {
     Topics topics = run.topics();
     Announcement head;
     ModelManifest manifest;
@@ -78,12 +79,15 @@ public record RunArchive(Run run, KafkaConnection connection) {
     if (ExactSum.isSummed(manifest, manifest.blocks().size() - 1)) {
       StoredSums.write(run, connection);
     }
-    Long best =
-        run.definition().task().equals(RunDefinition.TRAINING)
-            ? new StoredVersions(connection, topics, manifest)
-                .best(model -> storeBest(head, model))
-                .orElse(null)
-            : null;
+    Long best = null;
+    if (run.definition().task().equals(RunDefinition.TRAINING)) {
+      StoredVersions versions = new StoredVersions(connection, topics, manifest);
+      best = versions.best(model -> storeBest(head, model)).orElse(null);
+      if (best == null && versions.hasChosenBest()) {
+        warnings.accept(
+            "the best version is no longer on the topics, so it is not stored. Raise model.ring");
+      }
+    }
     if (Double.parseDouble(run.definition().effective().get("average.decay")) > 0) {
       try (GlobalModelReader reader =
           GlobalModelReader.ofDeployedBlocks(connection, topics, ModelKey.NONE)) {
