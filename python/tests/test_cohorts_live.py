@@ -91,6 +91,27 @@ def test_a_restart_changes_no_bit_of_the_effects_by_site(study):
     assert json.loads(own[0].read_text())["fit"] == expected._fit
 
 
+@pytest.mark.parametrize("protection, message", [
+    ("plain", "has sums of all its sites"), ("masked", "has begun a sum of all its sites")])
+def test_no_site_is_left_out_in_the_middle_of_a_round_of_sums(study, protection, message):
+    (script := study.home("south") / "holds.py").write_text(HOLDS)
+    (marker := study.home("south") / "holding").unlink(missing_ok=True)
+    study.kill("south")
+    study.start_site("south", f"{OPT_INS}launch: {json.dumps([sys.executable, str(script), '3'])}\n")
+    run = study.runs.submit_analysis(GLM, settings={"protection.kind": protection}, sites=SITES)
+    study.until(marker.exists)
+    study.command("operator", "run", "drain")
+
+    try:
+        with pytest.raises(AnabranchError, match=message):
+            study.runs.resume(run, without=["south"])
+    finally:
+        study.kill("south")
+        study.start_site("south", OPT_INS)
+        study.command("operator", "run", "drain", "--undo")
+    assert study.runs.analysis(study.ended(run))._fit == study.runs.analysis(study.model)._fit
+
+
 def test_a_site_answers_a_subset_only_once_its_disk_has_room_for_it(study):
     memory, where = study.home("west") / "site-state/subsets.json", {"age": {"min": 70}}
     before = json.loads(memory.read_text())["subsets"]

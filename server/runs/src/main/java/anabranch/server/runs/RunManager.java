@@ -83,7 +83,7 @@ public final class RunManager implements AutoCloseable {
             new FlinkJobs(host, settings, keys, threads, out),
             RunClock.SYSTEM,
             audit::record,
-            (run, absent) -> RunAdmission.requireViableWithout(run, absent, settings),
+            (run, absent) -> RunAdmission.requireViableWithout(run, absent, settings, host.admin()),
             () -> gateway == null ? null : gateway.researchers(),
             host.maxRuns(),
             host.release(),

@@ -3,14 +3,18 @@ package anabranch.server.runs.admission;
 
 import static anabranch.server.runs.store.Problems.require;
 
+import anabranch.client.topic.AnnouncementReader;
+import anabranch.client.topic.KafkaConnection;
 import anabranch.protocol.message.Protection;
 import anabranch.server.runs.host.RunSettings;
 import anabranch.server.runs.store.Run;
 import anabranch.server.runs.store.RunDefinition;
 import java.io.IOException;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
+import java.util.function.BooleanSupplier;
 
 /** Chooses how a masked run's sums are unmasked, and checks what masks between sites need. */
 final class MaskScheme {
@@ -42,12 +46,22 @@ final class MaskScheme {
   }
 
   /** The sites would refuse too. They can shorten a training update, but not an exact sum. */
-  static void requireNoOpenSum(Run run) throws IOException {
+  static void requireNoOpenSum(Run run, BooleanSupplier hasOpenRound) throws IOException {
     require(
         !run.definition().masksBetweenSites()
             || run.trains()
-            || !run.hasCompletedRound() && run.status().round() == null,
+            || !run.hasCompletedRound() && !hasOpenRound.getAsBoolean(),
         "run %d has begun a sum of all its sites, and a second one without some would reveal their values: bring them back, or submit it again with --sites",
         run.id());
+  }
+
+  /** Asks the topics, because the run store has the open round only while the run has a job. */
+  static boolean hasOpenRound(Run run, KafkaConnection admin) {
+    if (run.status().startedAt() == null) {
+      return false;
+    }
+    try (AnnouncementReader plans = new AnnouncementReader(admin, run.topics())) {
+      return plans.poll(Duration.ZERO).stream().anyMatch(head -> head.plan() != null);
+    }
   }
 }

@@ -3,6 +3,7 @@ package anabranch.server.runs.admission;
 
 import static anabranch.server.runs.store.Problems.require;
 
+import anabranch.client.topic.KafkaConnection;
 import anabranch.job.config.ConfigException;
 import anabranch.job.config.ConfigWarnings;
 import anabranch.job.config.FederationConfig;
@@ -293,7 +294,8 @@ public record RunAdmission(
   }
 
   /** Refuses to leave out sites that the run does not have, or that it cannot do without. */
-  public static void requireViableWithout(Run run, List<String> absent, RunSettings settings)
+  public static void requireViableWithout(
+      Run run, List<String> absent, RunSettings settings, KafkaConnection admin)
       throws ConfigException, IOException {
     for (String site : absent) {
       require(
@@ -307,15 +309,17 @@ public record RunAdmission(
         !run.definition().task().equals(RunDefinition.ANALYSIS) || !run.hasCompletedRound(),
         "run %d has sums of all its sites, and a sum without some would reveal their values: bring them back, or submit the analysis again with --sites",
         run.id());
-    MaskScheme.requireNoOpenSum(run);
+    MaskScheme.requireNoOpenSum(run, () -> MaskScheme.hasOpenRound(run, admin));
     RunDefinition rest = run.current().without(absent);
     int fewest = rest.hasMasks() ? Masks.FEWEST_CONTRIBUTORS : 1;
     require(
         rest.sites().size() >= fewest,
-        "run %d needs at least %d of its sites, and %d would be left",
+        "run %d needs at least %d of its sites%s, and %d would be left: stop it, and submit another run%s",
         run.id(),
         fewest,
-        rest.sites().size());
+        rest.hasMasks() ? " for secure aggregation" : "",
+        rest.sites().size(),
+        run.trains() && run.hasCompletedRound() ? " with --from " + run.id() : "");
     settings.validate(RunSettings.usable(rest), rest.sites().size());
   }
 

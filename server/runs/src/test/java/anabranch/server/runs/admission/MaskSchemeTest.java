@@ -22,7 +22,15 @@ class MaskSchemeTest {
   void siteCannotBeLeftOutOfAnExactSumThatHasBegun() throws IOException {
     Run run = stored("statistics", true);
 
-    assertThatThrownBy(() -> MaskScheme.requireNoOpenSum(run))
+    assertThatThrownBy(() -> MaskScheme.requireNoOpenSum(run, () -> false))
+        .hasMessageContaining("has begun a sum of all its sites");
+  }
+
+  @Test
+  void siteCannotBeLeftOutOfAnOpenRoundWhileTheRunHasNoJob() throws IOException {
+    Run run = stored("statistics", false);
+
+    assertThatThrownBy(() -> MaskScheme.requireNoOpenSum(run, () -> true))
         .hasMessageContaining("has begun a sum of all its sites");
   }
 
@@ -30,14 +38,14 @@ class MaskSchemeTest {
   void siteCanBeLeftOutBeforeTheFirstSum() throws IOException {
     Run run = stored("statistics", false);
 
-    assertThatCode(() -> MaskScheme.requireNoOpenSum(run)).doesNotThrowAnyException();
+    assertThatCode(() -> MaskScheme.requireNoOpenSum(run, () -> false)).doesNotThrowAnyException();
   }
 
   @Test
   void siteCanBeLeftOutOfATraining() throws IOException {
     Run run = stored("training", true);
 
-    assertThatCode(() -> MaskScheme.requireNoOpenSum(run)).doesNotThrowAnyException();
+    assertThatCode(() -> MaskScheme.requireNoOpenSum(run, () -> false)).doesNotThrowAnyException();
   }
 
   private Run stored(String task, boolean hasSum) throws IOException {
