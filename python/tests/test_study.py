@@ -320,7 +320,8 @@ def test_a_privacy_budget_spans_runs_and_revocation_covers_them(study):
     site = study.processes.pop("careful")
     study.command("operator", "clients", "revoke", "careful")
     assert site.wait(120) == 1 and "has been revoked" in study.output("careful")
-    assert "careful (revoked)" in study.ended(study.runs.resume(runs[2])).reason
+    suspended = study.ended(study.runs.resume(runs[2]))
+    assert "careful (revoked)" in suspended.reason and "--without careful" in suspended.remedy
     with pytest.raises(anabranch.AnabranchError, match="denies access"):
         read(study, "careful", f"{shared.federation}.plans")
     assert study.runs.stop(shared).state == "stopped"

@@ -29,7 +29,8 @@ record Attendance(Run run) {
     List<String> absent = new ArrayList<>(run.current().sites());
     absent.removeAll(willing());
     return absent.size() > spare()
-        ? new Reason(Reason.Code.AWAITING_SITES, "waiting for " + describe(absent, sites()))
+        ? new Reason(
+            Reason.Code.AWAITING_SITES, "waiting for " + describe(absent, sites()), ifRevoked())
         : Reason.NONE;
   }
 
@@ -42,7 +43,9 @@ record Attendance(Run run) {
     List<String> refusing = run.sitesIn(Kind.REFUSED);
     if (refusing.size() <= spare()) {
       return new Reason(
-          Reason.Code.SITES_LOST, "too few sites are left: " + describe(lost, sites()));
+          Reason.Code.SITES_LOST,
+          "too few sites are left: " + describe(lost, sites()),
+          ifRevoked());
     }
     String remedies =
         refusing.stream()
@@ -57,6 +60,15 @@ record Attendance(Run run) {
         Reason.Code.REFUSED,
         "refused by " + list(refusing, site -> sites().get(site).cause()),
         remedies);
+  }
+
+  /** Null if no site is revoked. Resuming alone would only wait for them. */
+  private String ifRevoked() {
+    List<String> revoked = run.sitesIn(Kind.REVOKED);
+    return revoked.isEmpty()
+        ? null
+        : "add '--without %s' to 'anabranch run resume %d', or submit another run"
+            .formatted(String.join(",", revoked), run.id());
   }
 
   private Map<String, SiteState> sites() {
