@@ -10,8 +10,11 @@ import anabranch.bench.testbed.BenchFederation;
 import anabranch.bench.testbed.SyntheticModel;
 import anabranch.client.topic.ModelCache;
 import anabranch.local.LocalFederation;
+import anabranch.local.RemoteControl;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.ClientUpdate;
+import anabranch.protocol.message.Plan;
+import anabranch.protocol.message.RunCommand;
 import anabranch.protocol.model.Digest;
 import anabranch.protocol.model.Segment;
 import java.io.IOException;
@@ -38,6 +41,9 @@ class BoundedDiskITCase {
 
   /** An update has three records. */
   private static final SyntheticModel MODEL = new SyntheticModel(3 * Segment.MAX_LENGTH);
+
+  /** Its replaced versions are deleted instead of compacted. */
+  private static final SyntheticModel LARGE = new SyntheticModel(32 * Segment.MAX_LENGTH);
 
   /** An incomplete update waits in Kafka, so a restart has to read its records again. */
   private static final List<String> ASYNCHRONOUS =
@@ -202,37 +208,106 @@ class BoundedDiskITCase {
   @Test
   @Tag("full")
   void replacedVersionsOfALargeModelAreDeletedAndTheKeptOnesStay() throws Exception {
-    SyntheticModel large = new SyntheticModel(32 * Segment.MAX_LENGTH);
     Path state = folder.resolve("state");
-    try (ServedProcess served =
-        new ServedProcess(state, folder.resolve("serve.log"), large, SYNCHRONOUS)) {
+    try (ServedProcess served = serveLarge(state)) {
+      deleteVersions(served, state, unused -> served.process().kill());
+    }
+  }
+
+  @Test
+  @Tag("endurance")
+  @EnabledIfSystemProperty(named = "endurance", matches = "true")
+  void keptVersionsOfALargeModelSurviveAFullDisk() throws Exception {
+    Path disk = Files.createDirectory(folder.resolve("disk"));
+    assumeTrue(
+        succeeds("mount", "-t", "tmpfs", "-o", "size=2g", "tmpfs", disk.toString()),
+        "mounting is not permitted");
+    Path state = disk.resolve("state");
+    try (ServedProcess served = serveLarge(state)) {
+      deleteVersions(
+          served,
+          state,
+          unused -> {
+            // Deletion frees space by itself, so the disk is filled until the server gives up.
+            Path fillers = Files.createDirectory(disk.resolve("fillers"));
+            await(
+                () -> {
+                  fill(fillers.resolve(Integer.toString(names(fillers).size())));
+                  return ProcessHandle.of(served.process().pid()).isEmpty();
+                });
+            requireFullDiskExit(served);
+            for (String name : names(fillers)) {
+              Files.delete(fillers.resolve(name));
+            }
+          });
+    } finally {
+      assertThat(succeeds("umount", "-l", disk.toString())).isTrue();
+    }
+  }
+
+  /** Copies are renewed every seven versions, so the rollbacks meet each phase of that. */
+  @Test
+  @Tag("full")
+  void rollbacksFindTheKeptCopyWhileItIsRenewed() throws Exception {
+    try (ServedProcess served = serveLarge(folder.resolve("state"))) {
       served.create();
       BenchFederation federation = served.federation;
+      RemoteControl job = new RemoteControl(federation.connection(), federation.topics());
       federation.checkIn(2);
-      List<Announcement> versions = new ArrayList<>();
-      try (ScriptedSites sites =
-          new ScriptedSites(federation, () -> served.process().requireAlive())) {
-        for (int version = 0; version <= 20; version++) {
-          versions.add(sites.await(version));
-          if (version == 11) {
-            served.process().kill();
-            served.start();
-          }
-          sites.answer(version, version < 20 ? 2 : 0);
+      try (ScriptedSites sites = new ScriptedSites(federation, served.process()::requireAlive)) {
+        for (int version = 0; version < 6; version++) {
+          sites.answer(version, 2);
+        }
+        for (int version = 6; version < 22; version += 2) {
+          Plan plan = sites.await(version).plan();
+          job.send(RunCommand.Action.PAUSE, 0);
+          sites.send(sites.update(plan, 0));
+          sites.send(sites.update(plan, 1));
+          job.rollBack("0");
+          job.send(RunCommand.Action.RESUME, 0);
+
+          assertThat(download(federation, sites.await(version + 2)))
+              .isEqualTo(LARGE.initialWeights().get(0));
         }
       }
-      // Compaction would leave the first offset at zero. A version has eight records here.
-      await(() -> firstOffset(federation, federation.topics().model(), 1) > 12 * 8);
-      Path partition = state.resolve("broker").resolve(federation.topics().model() + "-1");
-      await(() -> Files.notExists(partition.resolve("%020d.log".formatted(0))));
-
-      assertThat(partition).isDirectory();
-      assertThat(download(federation, versions.get(0))).isEqualTo(large.initialWeights().get(0));
-      for (Announcement kept : versions.subList(17, 21)) {
-        assertThat(download(federation, kept)).hasSize(large.parameters());
-      }
+      assertThat(firstOffset(federation, federation.topics().model(), 1)).isPositive();
       assertThat(served.output()).doesNotContain("cannot keep", "Cannot free", "Exception");
     }
+  }
+
+  private ServedProcess serveLarge(Path state) throws Exception {
+    return new ServedProcess(state, folder.resolve("serve.log"), LARGE, SYNCHRONOUS);
+  }
+
+  /** Plays 20 rounds. The interruption ends the server in the twelfth. */
+  private static void deleteVersions(ServedProcess served, Path state, Interruption interruption)
+      throws Exception {
+    served.create();
+    BenchFederation federation = served.federation;
+    federation.checkIn(2);
+    List<Announcement> versions = new ArrayList<>();
+    try (ScriptedSites sites =
+        new ScriptedSites(federation, () -> served.process().requireAlive())) {
+      for (int version = 0; version <= 20; version++) {
+        versions.add(sites.await(version));
+        if (version == 11) {
+          interruption.happen(federation);
+          served.start();
+        }
+        sites.answer(version, version < 20 ? 2 : 0);
+      }
+    }
+    // Compaction would leave the first offset at zero. A version has eight records here.
+    await(() -> firstOffset(federation, federation.topics().model(), 1) > 12 * 8);
+    Path partition = state.resolve("broker").resolve(federation.topics().model() + "-1");
+    await(() -> Files.notExists(partition.resolve("%020d.log".formatted(0))));
+
+    assertThat(partition).isDirectory();
+    assertThat(download(federation, versions.get(0))).isEqualTo(LARGE.initialWeights().get(0));
+    for (Announcement kept : versions.subList(17, 21)) {
+      assertThat(download(federation, kept)).hasSize(LARGE.parameters());
+    }
+    assertThat(served.output()).doesNotContain("cannot keep", "Cannot free", "Exception");
   }
 
   private static Digest inMidRound(
