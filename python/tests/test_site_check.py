@@ -125,3 +125,17 @@ def test_a_misspelled_permitted_metric_gets_a_warning(check):
     assert status == 0 and [line for line in lines if "privacy.metrics" in line] == [
         "warning: privacy.metrics has heldoutAUC, which does not permit heldOutAuc",
         "warning: privacy.metrics has scorehistgram, which does not permit scoreHistogram"]
+
+
+@pytest.mark.parametrize("section", ["where", "derive", "statistics"])
+@pytest.mark.parametrize("entry", ["{train: {sex: {in: [F]}}}", "{train: {age: 0}}", "{age: {min: 18}}"])
+def test_a_criterion_in_site_yaml_is_explained(check, section, entry):
+    message, _ = check(f"{TRAIN}{section}: {entry}")
+    assert "never excludes rows" in message and "remove them from the file" in message
+    assert "data.train." not in message
+
+
+def test_the_columns_for_criteria_do_not_read_like_a_filter(check):
+    _, lines = check(TRAIN + "where: {train: [age]}\nderive: {train: [sex]}")
+    assert {"researchers may select rows by age (where); this list itself excludes no row",
+            "researchers may derive columns from sex (derive)"} <= set(lines)

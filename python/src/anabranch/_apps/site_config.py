@@ -123,7 +123,7 @@ class SiteConfig:
             raise AnabranchError(f"{file}: privacy.epsilon needs privacy.noise, one of {', '.join(NOISES)}")
         for section, listed in {"statistics": config.statistics, **config.prepared}.items():
             if unknown := listed.keys() - config.data.keys():
-                raise AnabranchError(f"{file}: {section}.{min(unknown)} needs the path data.{min(unknown)}")
+                raise AnabranchError(f"{file}: {_not_a_dataset(section, min(unknown), config.data)}")
         return config
 
     def require_data(self) -> None:
@@ -191,6 +191,16 @@ class _Keys:
             if key not in self._known and key not in SECTIONS:
                 known = [each for each in self._known if each not in self.starting_with("data.")]
                 raise AnabranchError(f"{self._file}: unknown key {key!r}. The keys are {', '.join(known)}")
+
+
+def _not_a_dataset(section: str, name: str, data: Collection[str]) -> str:
+    """A researcher's `where` has criteria, so a site may take its own for a filter."""
+    dataset = next((each for each in data if name.startswith(f"{each}.")), None)
+    fault = (f"{section}.{dataset} must be a list of columns" if dataset
+             else f"{section}.{name} needs the path data.{name}")
+    return (f"{fault}. In {FILE}, {section} lists the columns that researchers may use, as in `{section}: "
+            f"{{{dataset or next(iter(data), 'train')}: [age, sex]}}`, and never excludes rows. To exclude "
+            "rows, remove them from the file")
 
 
 def _analyses(file: pathlib.Path, keys: _Keys, data: Collection[str]) -> dict[str, dict[str, list[str]]]:

@@ -31,6 +31,8 @@ METRICS = "heldOutAuc", "heldOutAccuracy", "heldOutScore", "heldOutLoss", "heldO
 MAX_FILES = 20  # of a folder that is not one table
 MAX_CODES = 8  # a numeric column with more values shows its range
 SEPARATORS = {",": "commas", ";": "semicolons", "\t": "tabs", "|": "bars"}
+PREPARED = {"derive": "researchers may derive columns from {} (derive)",
+            "where": "researchers may select rows by {} (where); this list itself excludes no row"}
 
 
 def check(config: SiteConfig) -> None:
@@ -111,7 +113,7 @@ def _check_prepared(report: _Report, path: pathlib.Path, permitted: Mapping[str,
         try:
             if columns and path.exists():
                 open_table(path, columns).places(columns)
-                print(f"permits {printable(', '.join(columns))} in {section}")
+                print(PREPARED[section].format(printable(", ".join(columns))))
         except AnabranchError as problem:
             report.fail(f"{section}: {problem}")
 
