@@ -139,3 +139,25 @@ def test_the_columns_for_criteria_do_not_read_like_a_filter(check):
     _, lines = check(TRAIN + "where: {train: [age]}\nderive: {train: [sex]}")
     assert {"researchers may select rows by age (where); this list itself excludes no row",
             "researchers may derive columns from sex (derive)"} <= set(lines)
+
+
+@pytest.mark.parametrize(("setting", "default", "stated"), [
+    ("privacy.protection: masked", "Secure aggregation is not required", "is required, with either scheme"),
+    ("privacy: {protection: masked, scheme: between-sites}", "aggregation is not", "scheme between-sites"),
+    ("privacy.noise: job", "Noise is not required", "There is no privacy budget"),
+    ("privacy: {noise: clients, epsilon: 2.5}", "Noise is not required", "epsilon 2.5 at delta 1e-05"),
+    ("privacy.min_rows: 50", "privacy.min_rows is 1 (the default)", "privacy.min_rows is 50."),
+    ("privacy.min_rows: 50", "evaluations at least 5 own", "evaluations at least 50 own"),
+    ("privacy.min_cell: 10", "privacy.min_cell is not set", "privacy.min_cell is 10."),
+    ("privacy.min_pooled_cell: 9", "privacy.min_cell is not set", "privacy.min_pooled_cell is 9."),
+    ("privacy.metrics: [heldOutAuc]", "All metrics may", "that may be sent are heldOutAuc"),
+    ("researchers: [alice, bob]", "from every researcher", "only from alice, bob"),
+    ("researchers: []", "from every researcher", "from nobody"),
+    ("analyses_need_approval: true", "need no approval", "waits for 'site approve'"),
+    ("permissions.a: {researchers: al, datasets: train, columns: all, kinds: glm, until: 2400-01-01}",
+     "approved code may use every dataset, without an end date", "Every run must fit")])
+def test_it_states_the_rules_that_apply(check, setting, default, stated):
+    without, given = (" ".join(check(TRAIN + each)[1]) for each in ("", setting))
+    assert default in without and default not in given
+    assert stated in given and stated not in without
+    assert "warning" not in without

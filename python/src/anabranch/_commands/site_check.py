@@ -15,6 +15,7 @@ from anabranch._apps.site_config import SiteConfig
 from anabranch._apps.site_rules import conflicts
 from anabranch._base.printable import printable
 from anabranch._commands.output import print_table
+from anabranch._commands.site_rules_text import rules_of
 from anabranch._tables.cells import exact_number
 from anabranch._tables.columns import open_table
 from anabranch._tables.csv_table import CsvTable
@@ -58,7 +59,9 @@ def check(config: SiteConfig) -> None:
             except (AnabranchError, OSError) as problem:
                 report.fail(problem)
         _check_permissions(report, config)
-    _explain_rules(config)
+    print("\nThe site's rules:")
+    for rule in rules_of(config):
+        print(f"  {printable(rule)}")
     if report.problems:
         raise AnabranchError(f"found {_plural(report.problems, 'problem')}")
     print("\nFound no problem.")
@@ -151,17 +154,6 @@ def _check_permitted_columns(report: _Report, permission: Permission, config: Si
     for found in faults.values():
         if len(found) == len(permission.datasets):
             report.fail(f"permissions.{permission.name}.columns: {found[0]}")
-
-
-def _explain_rules(config: SiteConfig) -> None:
-    if config.analyses_need_approval:
-        print("\nEach analysis, statistics run and evaluation of a fitted model waits for 'site approve'. "
-              "Training and evaluations with an app need only approved code.")
-    if config.min_pooled_cell:
-        print(f"\nprivacy.min_pooled_cell is {config.min_pooled_cell}. It applies to the rows of all sites "
-              "in masked analyses, and to this site's own rows in other analyses, statistics and "
-              "evaluations. It does not limit training or an app's analysis, and survival curves stay exact, "
-              "with each event's time. To group those times, set privacy.min_cell instead.")
 
 
 def _check_folder(report: _Report, folder: pathlib.Path) -> None:
