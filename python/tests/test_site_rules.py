@@ -194,3 +194,8 @@ def test_the_pooled_limit_takes_effect_in_every_kind_of_totals(read):
     for text, message in ("{min_pooled_cell: 0}", "from 1"), ("{min_pooled_cell: 9, min_cell: 5}", "remove"):
         with pytest.raises(AnabranchError, match=message):
             read(more=f"privacy: {text}")
+
+
+def test_the_advice_for_an_ended_permission_keeps_the_site_closed(read):
+    warning, = conflicts(read(permission(until="2020-02-02")))
+    assert "remove it" not in warning and "leave it in place" in warning

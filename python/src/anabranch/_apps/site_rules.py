@@ -121,7 +121,8 @@ def conflicts(config: SiteConfig) -> Iterator[str]:
     for each in config.permissions:
         start = f"the permission {each.name}"
         if each.has_ended:
-            yield f"{start} has ended, at {each.end}: extend it, or remove it"
+            yield (f"{start} has ended, at {each.end}: extend it, or leave it in place. Without any "
+                   "permission, the site would accept whatever its other keys permit")
             continue
         for other in config.permissions:
             if other is not each and not other.has_ended and _includes(other, each):
