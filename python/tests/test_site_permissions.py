@@ -18,10 +18,12 @@ from anabranch._analysis.definition import KINDS, Analysis
 from anabranch._apps import permissions, scaffold
 from anabranch._apps.site_config import SiteConfig
 from anabranch._base import documents
+from anabranch._base.file_lock import locked
 from anabranch._commands.site_command import site as site_command
-from anabranch._daemon import analysis_runs, question_text, run_process
+from anabranch._daemon import analysis_runs, pruning, question_text, run_process
 from anabranch._daemon.gate import RUNNING, UNAPPROVED, UNAPPROVED_RUN
 from anabranch._daemon.question_text import words_of
+from anabranch._daemon.status_file import StatusFile
 from anabranch._daemon.supervisor import Supervisor
 from anabranch._tables import table_format
 from anabranch._totals.query import Column, Query
@@ -423,3 +425,66 @@ def test_the_status_of_an_earlier_release_has_its_questions(hospital, release, q
     assert [each["question"]["kind"] for each in answers] == questions
     assert hospital.command("status").count("without a named permission") == len(questions)
     assert "Run 2" in hospital.command("review")
+
+
+def started_run(hospital):
+    hospital.site.offer(approved=True)
+    assert hospital.statuses() == [RUNNING]
+    (state := hospital.site.folder.run(hospital.site.folder.offers()[0]) / "state").mkdir()
+    for name in "local.npz", "update-1.records", "sent.jsonl":
+        (state / name).write_text("{}")
+    return state
+
+
+@pytest.mark.parametrize("is_suspended", [False, True])
+def test_a_declined_run_can_be_pruned_and_then_never_continues(hospital, is_suspended):
+    state, folder = started_run(hospital), hospital.site.folder
+    with pytest.raises(AnabranchError, match="cannot be pruned.*'anabranch site decline 1'"):
+        hospital.command("prune", "1")
+    hospital.command("decline", "1")
+    with pytest.raises(AnabranchError, match="a process is still using it"):  # it has not locked its state
+        hospital.command("prune", "1")
+    hospital.statuses()
+    if is_suspended:
+        folder.keep_inbox({"runs": [], "groups": {}, "suspended": [hospital.site.runs[0]["uid"]]})
+    assert "kept run 1" in hospital.command("prune", "--older-than", "0")
+    assert "would prune run 1" in hospital.command("prune", "1", "--dry-run")
+    hospital.command("decline", "1", "--undo")
+    hospital.command("decline", "1")
+
+    assert "pruned run 1" in hospital.command("prune", "1")
+    assert [each.name for each in state.iterdir()] == ["sent.jsonl"] and folder.journal.exists()
+    hospital.command("decline", "1", "--reason", "another one")
+    with pytest.raises(AnabranchError, match="run 1 has been pruned"):
+        hospital.command("decline", "1", "--undo")
+    hospital.change(attempt=1)
+    hospital.restart()
+    assert hospital.statuses()[0].state == "refused" and len(hospital.started) == 1
+
+
+def test_a_partly_pruned_run_stays_declined(hospital, monkeypatch):
+    state, remove = started_run(hospital), pruning.held_files.remove
+    hospital.command("decline", "1")
+    hospital.statuses()
+    monkeypatch.setattr(pruning.held_files, "remove",
+                        lambda path: path.rmdir() if path.suffix == ".records" else remove(path))
+    with pytest.raises(AnabranchError, match="only partly pruned"):
+        hospital.command("prune", "1")
+    assert not (state / "local.npz").exists()
+    with pytest.raises(AnabranchError, match="run 1 has been pruned"):
+        hospital.command("decline", "1", "--undo")
+
+
+def test_a_running_site_must_have_seen_the_decline_before_the_run_is_pruned(hospital):
+    started_run(hospital)
+    hospital.restart()
+    folder = hospital.site.folder
+    offer, = folder.offers()
+    with open(folder.path / "lock", "a") as lock, StatusFile(folder) as status:
+        assert locked(lock)
+        status.update(None, [offer], {offer.uid: {"state": "ready"}})
+        hospital.command("decline", "1")
+        with pytest.raises(AnabranchError, match="has not stopped it yet"):
+            hospital.command("prune", "1")
+        status.update(None, [offer], {offer.uid: {"state": "refused"}})
+        assert "pruned run 1" in hospital.command("prune", "1")

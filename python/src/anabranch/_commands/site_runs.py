@@ -27,6 +27,9 @@ def decline(folder: SiteFolder, name: str, reason: str, undo: bool) -> None:
             raise AnabranchError(f"this site has not declined run {run.name}")
         if not run.is_open:
             raise AnabranchError(f"run {run.name} has ended, so the site cannot join it any more")
+        if pruning.is_pruned(run):
+            raise AnabranchError(f"run {run.name} has been pruned, so the site lacks the state to continue "
+                                 "it: ask for a new run")
         folder.undo_decline(run.folder.name)
         print(f"run {run.name} is no longer declined. If that has suspended it, the operator must resume it")
         return
@@ -43,13 +46,13 @@ def prune(folder: SiteFolder, name: str | None, days: float | None, dry_run: boo
     """Without a run's name, it takes all that have not changed for so many days."""
     days = DEFAULT_DAYS if days is None else days
     runs = [run_named(folder, name)] if name else all_runs(folder)
-    if name and (obstacle := pruning.obstacle(runs[0], folder)):
+    if name and (obstacle := pruning.obstacle(runs[0], folder, is_named=True)):
         raise AnabranchError(f"run {runs[0].name} cannot be pruned, because {obstacle}")
     freed, recent = 0, 0
     for run in runs:
         if not (paths := pruning.disposable(run)):
             continue
-        if obstacle := pruning.obstacle(run, folder):
+        if obstacle := pruning.obstacle(run, folder, is_named=bool(name)):
             print(f"kept run {run.name}, because {obstacle}")
         elif not name and days and run.changed_at > time.time() - days * DAY_SECONDS:
             recent += 1

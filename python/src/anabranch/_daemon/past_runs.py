@@ -48,9 +48,11 @@ class SiteRun:
 
     @property
     def is_in_use(self) -> bool:
-        """Whether a process holds its state."""
-        with contextlib.suppress(FileNotFoundError), open(self.folder / "state" / "lock", "r+") as lock:
-            return not locked(lock)
+        """Whether a process holds its state. One that still loads its data has only a lease."""
+        for file in self.folder / "state" / "lock", *self.folder.glob("lease-*"):
+            with contextlib.suppress(FileNotFoundError), open(file, "r+") as lock:
+                if not locked(lock):
+                    return True
         return False
 
 
