@@ -488,3 +488,11 @@ def test_a_running_site_must_have_seen_the_decline_before_the_run_is_pruned(hosp
             hospital.command("prune", "1")
         status.update(None, [offer], {offer.uid: {"state": "refused"}})
         assert "pruned run 1" in hospital.command("prune", "1")
+
+
+@pytest.mark.parametrize("task", ["training", "evaluation"])
+def test_the_review_says_that_masks_do_not_hide_the_metrics(hospital, task):
+    hospital.site.offer(task=task, protection="masked")
+    printed = hospital.review()
+    assert "only the sum over the sites" not in printed
+    assert "row count" in printed and "round reports" in printed

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from anabranch._analysis.definition import EVALUATION
 from anabranch._apps.permissions import TRAINING
 from anabranch._apps.site_config import SiteConfig
 from anabranch._apps.site_rules import TASKS, Use
@@ -22,6 +23,8 @@ PROTECTIONS = {"plain": "the server can read what this site sends",
                "sealed": "the server's job can read what this site sends, but its broker cannot",
                "masked": "the server learns only the sum over the sites",
                "encrypted": "the weights are encrypted with the sites' model key"}
+UNMASKED = ("masks do not hide the row count and metrics that this site sends, such as its loss and held-out "
+            "scores: they are in the round reports, which the run's researchers and viewers can read")
 
 
 def summary(offer: Offer, config: SiteConfig, folder: SiteFolder) -> Iterator[str]:
@@ -50,8 +53,12 @@ def summary(offer: Offer, config: SiteConfig, folder: SiteFolder) -> Iterator[st
     meaning = PROTECTIONS.get(offer.protection, "unknown to this release") + in_words(offer.scheme)
     if is_by_site and offer.protection == "masked":
         meaning = f"the sums are masked{in_words(offer.scheme)}, but that does not hide the totals by @site"
+    has_open_metrics = offer.protection == "masked" and offer.task in (TRAINING, EVALUATION)
+    if has_open_metrics:
+        meaning = f"the server learns the updates only as the sum over the sites{in_words(offer.scheme)}"
     lines += [f"submitted by {offer.submitter}", readers_text(offer.readers),
               f"protection.kind={offer.protection}, noise.by={offer.noise}: {meaning}"]
+    lines += [UNMASKED] if has_open_metrics else []
     lines += [_encoding(offer)] if offer.task == TRAINING else []
     lines += [f"fits the permission {permission.name}: {permission}"] if permission else []
     if obstacle or UNREADABLE not in lines:
