@@ -161,3 +161,18 @@ def test_it_states_the_rules_that_apply(check, setting, default, stated):
     assert default in without and default not in given
     assert stated in given and stated not in without
     assert "warning" not in without
+
+
+@pytest.mark.parametrize(("setting", "ending"), [
+    ("privacy:\n  min_cell:", "privacy.min_cell is empty, but must be a whole number from 1"),
+    ("privacy: {min_cel: 5}", "Did you mean privacy.min_cell?"),
+    ("min_cell: 5", "Did you mean privacy.min_cell?"),
+    ("privacy: {researchers: [al]}", "Did you mean researchers?"),
+    ("wehre: {train: [age]}", "Did you mean where.NAME?")])
+def test_a_slip_in_a_key_gets_a_short_answer(check, setting, ending):
+    assert check(TRAIN + setting)[0].endswith(ending)
+
+
+def test_the_list_of_keys_leaves_out_the_sites_own_entries(check):
+    message, _ = check(STATISTICS + "where: {train: [age]}\nanalyses.train.glm: [age]\nzzz: 1")
+    assert "privacy.min_cell" in message and "where.NAME" in message and ".train" not in message

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import dataclasses
+import difflib
 import math
 import os
 import pathlib
@@ -160,7 +161,8 @@ class _Keys:
                 raise ValueError(value)
             return default if value is None else convert(value)
         except ValueError:
-            raise AnabranchError(f"{self._file}: {key} is {value!r}, but must be {expected}") from None
+            found = "empty" if value == [] else repr(value)
+            raise AnabranchError(f"{self._file}: {key} is {found}, but must be {expected}") from None
 
     def many(self, key: str, split: Callable[[str], list[str]]) -> list[str]:
         if isinstance(value := self._entries.get(key), list):
@@ -189,8 +191,17 @@ class _Keys:
                 raise AnabranchError(f"{self._file}: {key} takes indented lines of the form `name: value`, "
                                      "with a space after the colon")
             if key not in self._known and key not in SECTIONS:
-                known = [each for each in self._known if each not in self.starting_with("data.")]
-                raise AnabranchError(f"{self._file}: unknown key {key!r}. The keys are {', '.join(known)}")
+                raise AnabranchError(f"{self._file}: unknown key {key!r}. {self._instead_of(key)}")
+
+    def _instead_of(self, key: str) -> str:
+        """Compares without "privacy.", so that it also finds a key that is wrongly indented."""
+        known = [each for each in self._known if "NAME" in each.split(".")
+                 or each.startswith("privacy.") or "." not in each]
+        by_word = {each.removeprefix("privacy.").partition(".")[0]: each for each in known}
+        for word in key.lower().split("."):
+            for similar in difflib.get_close_matches(word, by_word, 1, 0.75):
+                return f"Did you mean {by_word[similar]}?"
+        return f"The keys are {', '.join(known)}"
 
 
 def _not_a_dataset(section: str, name: str, data: Collection[str]) -> str:
