@@ -222,3 +222,8 @@ def test_a_running_site_of_release_0_3_must_restart_to_decline(home):
         assert locked(lock) and home.status()["connection"]["state"] == "unknown"
         with pytest.warns(AnabranchWarning, match="restart it"):
             home.command("decline", "7")
+
+
+def test_an_undone_decline_names_all_who_can_resume(home):
+    home.command("decline", "7")
+    assert "its researcher or the operator must resume it" in home.command("decline", "7", "--undo")

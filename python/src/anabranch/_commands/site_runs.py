@@ -31,7 +31,8 @@ def decline(folder: SiteFolder, name: str, reason: str, undo: bool) -> None:
             raise AnabranchError(f"run {run.name} has been pruned, so the site lacks the state to continue "
                                  "it: ask for a new run")
         folder.undo_decline(run.folder.name)
-        print(f"run {run.name} is no longer declined. If that has suspended it, the operator must resume it")
+        print(f"run {run.name} is no longer declined. If that has suspended it, its researcher or the "
+              "operator must resume it")
         return
     if not run.is_open or run.state == "finished":
         raise AnabranchError(f"run {run.name} has already ended, so there is nothing to decline")
