@@ -496,3 +496,12 @@ def test_the_review_says_that_masks_do_not_hide_the_metrics(hospital, task):
     printed = hospital.review()
     assert "only the sum over the sites" not in printed
     assert "row count" in printed and "round reports" in printed
+
+
+def test_the_status_does_not_show_the_dataset_of_statistics_as_an_app(hospital):
+    hospital.configure(more=f"{LISTS}analyses_need_approval: true")
+    hospital.ask("statistics", query("age"), app="train")
+    hospital.command("approve", hospital.approval())
+    printed = hospital.command("status")
+    assert "train" not in printed.split() and printed.count("none (statistics)") == 2
+    assert [hospital.status()[key][0]["app"] for key in ("runs", "approvals")] == ["train"] * 2

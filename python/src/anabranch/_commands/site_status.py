@@ -39,9 +39,14 @@ def print_status(config: SiteConfig, folder: SiteFolder, style: str, command: st
         ("privacy", _budget_text(status["privacy"])),
         ("disk", f"{byte_count(disk['bytes'])} in {folder.path}, of which runs take "
                  f"{byte_count(disk['run_bytes'])}; {byte_count(disk['free_bytes'])} free")])
-    for rows in ([{"approval": each["kind"], "of": each["id"][:SHORT_HASH], "app": each["app"],
+    # The server states the dataset of statistics as their app, and "train" would read like training.
+    shown = {(run["run"].partition("-")[0], run["app"]): "none (statistics)"
+             for run in status["runs"] if run["task"] == "statistics"}
+    for rows in ([{"approval": each["kind"], "of": each["id"][:SHORT_HASH],
+                   "app": shown.get((each["id"].partition("-")[0], each["app"]), each["app"]),
                    "decision": each["decision"], "at": each["at"]} for each in status["approvals"]],
                  [{**{key: run[key] for key in ("run", "task", "app", "submitter")},
+                   "app": shown.get((run["run"].partition("-")[0], run["app"]), run["app"]),
                    "code": run["code"][:SHORT_HASH],
                    "state": run["state"], "changed": run["changed_at"], "disk": byte_count(run["bytes"]),
                    "detail": _detail_text(run)} for run in status["runs"]]):
