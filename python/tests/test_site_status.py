@@ -227,3 +227,30 @@ def test_a_running_site_of_release_0_3_must_restart_to_decline(home):
 def test_an_undone_decline_names_all_who_can_resume(home):
     home.command("decline", "7")
     assert "its researcher or the operator must resume it" in home.command("decline", "7", "--undo")
+
+
+def test_the_log_keeps_the_decisions_that_later_ones_replace(home):
+    code, earlier = next(iter(SiteFolder(home.state).decisions().items()))
+    (log := home.state / "sent.jsonl").write_text("")
+    for arguments in (["reject", code], ["approve", code], ["decline", "7", "--reason", "no vote"],
+                      ["decline", "7", "--undo"]):
+        home.command(*arguments)
+    with pytest.raises(AnabranchError, match="not a SHA-256"):
+        home.command("approve", "abc")
+    lines = list(map(json.loads, log.read_text().splitlines()))
+    assert [(each["record"], each["decision"], each.get("code") or each["run"]) for each in lines] == [
+        ("decision", "rejected", code), ("decision", "approved", code),
+        ("decision", "declined", "7-5a9bce6f"), ("decision", "decline undone", "7-5a9bce6f")]
+    assert lines[0]["replaces"] == {"approved": True, "at": earlier["at"]} and lines[2]["reason"] == "no vote"
+
+
+def test_a_site_that_cannot_log_can_still_withdraw_but_not_permit(home):
+    (home.state / "sent.jsonl").unlink(missing_ok=True)
+    (home.state / "sent.jsonl").mkdir()
+    for arguments in ["reject", "c" * 64], ["decline", "7"]:
+        with pytest.warns(AnabranchWarning, match="is not in the log"):
+            home.command(*arguments)
+    for arguments in ["approve", "c" * 64], ["decline", "7", "--undo"]:
+        with pytest.raises(AnabranchError):
+            home.command(*arguments)
+    assert SiteFolder(home.state).decision("c" * 64) is False and home.states()["7"][0] == "declined"

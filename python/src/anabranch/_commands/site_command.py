@@ -14,7 +14,7 @@ from anabranch._commands import site_runs
 from anabranch._commands.site_check import check
 from anabranch._commands.site_export import export
 from anabranch._commands.site_status import print_status
-from anabranch._daemon import review
+from anabranch._daemon import decisions, review
 from anabranch._daemon.service import serve
 from anabranch._daemon.site_folder import SiteFolder
 from anabranch.errors import AnabranchError
@@ -114,7 +114,7 @@ def site(program: str, arguments: Sequence[str]) -> None:
                                  f"'{program} site{option} decline {given.value.partition('-')[0]}'")
         print(f"approved run {folder.name_of(review.approve_run(config, folder, given.value))}")
     else:
-        folder.decide(given.value, given.action == "approve")
+        decisions.decide(folder, given.value, given.action == "approve")
         print(f"{'approved' if given.action == 'approve' else 'rejected'} {given.value}"
               + ("" if folder.archive(given.value) else ", which this site has not received yet"))
 

@@ -8,7 +8,7 @@ import warnings
 
 from anabranch._base.printable import printable
 from anabranch._commands.output import byte_count
-from anabranch._daemon import pruning, status_file
+from anabranch._daemon import decisions, pruning, status_file
 from anabranch._daemon.past_runs import all_runs, run_named, size_of
 from anabranch._daemon.site_folder import SiteFolder
 from anabranch.errors import AnabranchError, AnabranchWarning
@@ -30,13 +30,13 @@ def decline(folder: SiteFolder, name: str, reason: str, undo: bool) -> None:
         if pruning.is_pruned(run):
             raise AnabranchError(f"run {run.name} has been pruned, so the site lacks the state to continue "
                                  "it: ask for a new run")
-        folder.undo_decline(run.folder.name)
+        decisions.undo_decline(folder, run.folder.name)
         print(f"run {run.name} is no longer declined. If that has suspended it, its researcher or the "
               "operator must resume it")
         return
     if not run.is_open or run.state == "finished":
         raise AnabranchError(f"run {run.name} has already ended, so there is nothing to decline")
-    folder.decline(run.folder.name, reason)
+    decisions.decline(folder, run.folder.name, reason)
     print(f"declined run {run.name}; the operator sees that" + (" and your reason" if reason else ""))
     if status_file.connection(folder) == status_file.UNKNOWN:
         warnings.warn("the running site may be of release 0.3, which ignores this: restart it",
