@@ -86,10 +86,15 @@ def effect_of_limits(totals: Totals, sites: Mapping[str, Mapping[str, float]]) -
              "sensitivity": share(wrong, positive), "specificity": share(wrong, negative),
              "accuracy": share(wrong, totals["labelled"][0]) if totals["labelled"][0]
              else share(wrong + rows(MISCOUNTED), negative + positive)}
+    usual, error["calibration"] = _calibration_errors(
+        np.add(totals["negative"], totals["positive"], dtype=float), moved,
+        [own[GROUPED] for own in sites.values() if GROUPED in own])
     changed = "accuracy", *(("sensitivity", "specificity") if negative + positive else ())
     notes = {
         GROUPED: f"grouped rows with similar outputs ({LIMIT}). In the worst case, that changes the pooled "
-                 f"AUC by {error['auc']:.2g}. Average precision and calibration are approximate too",
+                 f"AUC by {error['auc']:.2g}. Average precision and calibration are approximate too: "
+                 f"a decile's observed frequency can be off by about {usual:.2g}, and by "
+                 f"{error['calibration']:.2g} in the worst case",
         MISCOUNTED: f"had too few right or wrong predictions to count them exactly ({LIMIT}), so a few "
                     "errors may be counted as none. In the worst case, that changes the pooled "
                     + ", ".join(f"{name} by {error[name]:.2g}" for name in changed),
@@ -100,7 +105,24 @@ def effect_of_limits(totals: Totals, sites: Mapping[str, Mapping[str, float]]) -
                   "secure aggregation and fewer than three sites send totals"}
     return {"grouped": named(GROUPED, MISCOUNTED), "withheld": named(RARE_LABEL, WITHHELD),
             "max_error": error,
-            "notes": [f"{', '.join(named(name))} {text}" for name, text in notes.items() if named(name)]}
+            "notes": [f"{', '.join(named(name))} {text}" for name, text in notes.items() if named(name)],
+            "usual_calibration_error": usual}
+
+
+def _calibration_errors(both: Array, moved: float, groups: list[float]) -> tuple[float, float]:
+    """Returns about two standard deviations of the smallest decile's observed frequency, and a bound.
+
+    A group counts whole on one side of a decile's edge. That miscounts each label by at most `moved` rows at
+    each of the two edges, and at each site by a number that is about uniform within half a group.
+
+    groups: the size of the groups at each site that has any
+    """
+    if not both.any():
+        return 0, 0
+    rows = np.bincount(_deciles(both), both)
+    fewest = float(rows[rows > 0].min())
+    worst = min(1, 2 * moved / fewest)
+    return min(worst, 2 * math.hypot(*groups) / math.sqrt(6) / fewest), worst
 
 
 def with_effect_of_ties(result: Document, rounds: list[Totals]) -> Document:
@@ -136,8 +158,13 @@ def _roc(negative: Array, positive: Array) -> list[list[float]]:
     return list(points[kept].tolist())
 
 
+def _deciles(both: Array) -> Array:
+    """Of each bin."""
+    return np.asarray((np.cumsum(both) - both / 2) * DECILES // both.sum(), np.int64)
+
+
 def _calibration(chance: Array, positive: Array, both: Array) -> list[list[float]]:
     """Points of (mean predicted probability, observed frequency). Deciles also suit rare outcomes."""
-    decile = ((np.cumsum(both) - both / 2) * DECILES // both.sum()).astype(np.int64)
+    decile = _deciles(both)
     rows, predicted, observed = (np.bincount(decile, each) for each in (both, both * chance, positive))
     return list((np.column_stack([predicted, observed])[rows > 0] / rows[rows > 0, None]).tolist())

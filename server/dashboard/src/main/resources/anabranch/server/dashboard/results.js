@@ -97,6 +97,15 @@ function addStatistics(section, run) {
   addSections(section, run, results.get(run.id));
 }
 
+/** It is part of the title, so that a downloaded plot keeps it. A result of an earlier release has no figures. */
+function calibrationCaveat(all) {
+  const grouped = all.filter(result => result.grouped?.length), largest = errorOf => d3.format(".2~g")(d3.max(grouped, errorOf));
+  if (!grouped.length) return "";
+  if (!grouped.every(result => result.usual_calibration_error)) return ". Sites have grouped rows, so it is approximate";
+  return `. Sites have grouped rows, so a frequency can be off by about ${largest(result => result.usual_calibration_error)}`
+    + `, and by ${largest(result => result.max_error.calibration)} in the worst case`;
+}
+
 function addEvaluations(section, evaluations) {
   const all = evaluations.map(run => results.get(run.id)), rows = all.map(result => Object.fromEntries(result.row));
   const names = evaluations.map(run => `Run ${run.id}`), file = `run-${evaluations.map(run => run.id).join("-")}`;
@@ -108,7 +117,7 @@ function addEvaluations(section, evaluations) {
   const plots = section.append("div").attr("class", "plots");
   for (const [key, title, xLabel, yLabel] of [
     ["roc", "Pooled ROC curve", "false positive rate", "true positive rate"],
-    ["calibration", "Pooled calibration by decile", "mean predicted probability", "observed frequency"],
+    ["calibration", `Pooled calibration by decile${calibrationCaveat(all)}`, "mean predicted probability", "observed frequency"],
   ]) {
     const lines = all.map(result => result[key]);
     if (!lines.flat().length) continue;

@@ -1,0 +1,45 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A result says what it has modeled and how exact it is, and a mistake gets its remedy."""
+
+import re
+import warnings
+
+import numpy as np
+import pytest
+from analysis_sites import fitted, tables
+from test_statistics import averaged
+from test_stored_analyses import state  # noqa: F401
+
+import anabranch
+from anabranch._analysis.definition import Analysis
+from anabranch._apps.analyses import read_analysis
+from anabranch._base import documents
+from anabranch._totals import flow
+from anabranch._totals.outcomes import LAYOUT, Outcomes
+from anabranch._totals.pooled_scores import effect_of_limits, pooled
+
+GLM = {"kind": "glm", "family": "binomial", "outcome": "died", "terms": ["age"]}
+
+
+@pytest.fixture(scope="module")
+def sites():
+    return tables(3, {"a": 30, "b": 300, "c": 400})
+
+
+@pytest.mark.parametrize(("count", "rows", "least", "shift"), [
+    (4, 255, 5, -1), (2, 900, 11, 0), (9, 300, 5, -2), (3, 3000, 20, -3), (4, 255, 1, -1)])
+def test_calibration_states_the_error_of_grouping(count, rows, least, shift):
+    random = np.random.default_rng(rows + count)
+    scores = random.normal(shift, 1.5, (count, rows))
+    labels = random.logistic(size=scores.shape) < scores
+    own = [Outcomes(rows, 0, 0, *each, True, least) for each in zip(scores, labels, strict=True)]
+    totals = averaged(LAYOUT, [each.totals for each in own])
+    found = effect_of_limits(totals[1], {str(site): each.changes(totals[:1]) for site, each in enumerate(own)})
+    exact = [each.mean() for each in np.array_split(labels.flat[np.argsort(scores, axis=None)], 10)]
+    errors = np.abs(np.array(pooled(totals)["calibration"])[:, 1] - exact)
+    worst, usual = found["max_error"].get("calibration"), found.get("usual_calibration_error")
+    if least == 1:
+        assert (worst, usual, found["notes"]) == (0, 0, [])
+    else:
+        assert worst and errors.max() <= worst and np.sort(errors)[-2] <= usual <= 4 * errors.max()
+        assert f"off by about {usual:.2g}, and by {worst:.2g} in the worst case" in found["notes"][0]
