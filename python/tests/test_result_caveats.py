@@ -43,3 +43,22 @@ def test_calibration_states_the_error_of_grouping(count, rows, least, shift):
     else:
         assert worst and errors.max() <= worst and np.sort(errors)[-2] <= usual <= 4 * errors.max()
         assert f"off by about {usual:.2g}, and by {worst:.2g} in the worst case" in found["notes"][0]
+
+
+@pytest.mark.parametrize("levels", [["Died", "Survived"], ["Survived", "Died"]])
+@pytest.mark.parametrize("given", [
+    GLM, {"kind": "boosting", "outcome": "died", "terms": ["age"], "num_boost_round": 1},
+    {"kind": "cox", "time": "days", "event": "died", "terms": ["age"]},
+    {"kind": "kaplan-meier", "time": "days", "event": "died", "times": [100, 700]}])
+def test_the_title_names_the_modeled_category(sites, given, levels):
+    named = {name: each.assign(died=np.where(each["died"], "Died", "Survived")) for name, each in sites.items()}
+    result = fitted(named, given | {"categories": {"died": levels}})
+    assert f"died = {levels[1]}" in result.summary().splitlines()[0]
+
+
+@pytest.mark.parametrize(("family", "outcome", "shown"), [
+    ("poisson", "visits", "exposure, on the log scale"), ("gaussian", "cost", "exposure"),
+    ("binomial", "died", "exposure, on the log-odds scale")])
+def test_the_summary_shows_the_offset(sites, family, outcome, shown):
+    result = fitted(sites, GLM | {"family": family, "outcome": outcome, "offset": "exposure"})
+    assert re.search(f"(?m)^offset +{shown}$", result.summary())

@@ -47,7 +47,7 @@ def report(analysis: Analysis, fit: Document, grouped_sites: Sequence[str] = ())
         is_delayed = any(_is_delayed(each, steps) for each in overview)
         notes = _coarse_grid(step, at_risk, events, censored, is_delayed)
     found = {"table": table, "overview": overview, "logrank": test, "facts": facts, "notes": notes,
-             "title": f"Kaplan-Meier estimate of {analysis['event']} by {analysis['time']}"}
+             "title": f"Kaplan-Meier estimate of {analysis.modeled} by {analysis['time']}"}
     if bounds:
         found |= {"grouped_sites": list(grouped_sites), "bounds": bounds.by_group,
                   "facts": facts + bounds.facts(), "notes": bounds.notes(grouped_sites, bool(test)) + notes}

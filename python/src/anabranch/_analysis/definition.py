@@ -136,6 +136,13 @@ class Analysis:
         return [self[key] for key in ("outcome", "time", "event") if key in self.options]
 
     @property
+    def modeled(self) -> str:
+        """The outcome or event. A binary one with categories is named with the one that counts as 1."""
+        name = str(self.options.get("outcome") or self["event"])
+        is_binary = name in self.categories and self.options.get("objective") != MULTICLASS
+        return f"{name} = {self.categories[name][1]}" if is_binary else name
+
+    @property
     def columns(self) -> list[str]:
         others = (self.options.get(key) for key in ("offset", "group", "cluster", "weights", "entry"))
         return list(dict.fromkeys([*self.responses, *itertools.chain(*self.terms), *filter(None, others),

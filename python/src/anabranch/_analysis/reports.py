@@ -21,6 +21,7 @@ from anabranch._totals import flow
 from anabranch.errors import AnabranchError
 
 RATIOS = {"binomial": "odds ratio", "poisson": "rate ratio", "gamma": "ratio of means"}
+SCALES = {"binomial": "log-odds", "poisson": "log", "gamma": "log"}  # of the linear predictor
 # The further tables that a result can have, by their keys.
 SECTIONS = {"site_effects": "Effects by site", "heterogeneity": "Tests of heterogeneity between the sites",
             "proportional_hazards": "Tests of proportional hazards", "flow": "Flow of rows"}
@@ -96,7 +97,7 @@ def with_current_notes(document: Document) -> Document:
     if current.get("df"):
         current["notes"].append("release 0.4 computed these tests and intervals with the normal "
                                 "distribution, which is too narrow for few rows: replay_analysis uses t")
-    return document | {"version": 1, "notes": current["notes"]}
+    return document | {"version": 1, "notes": current["notes"], "title": current["title"]}
 
 
 def require_result(document: Document) -> Document:
@@ -149,10 +150,12 @@ def _glm(analysis: Analysis, fit: Document) -> Document:
     tests = [["tests and intervals", f"t with {df:,} degrees of freedom"]] if df else []
     tests += [["weights", weights + "; sampling weights need errors: robust" * (errors == "classical")]
               ] if weights else []
+    scale = f", on the {SCALES[analysis['family']]} scale" if analysis["family"] in SCALES else ""
+    offset = [["offset", analysis["offset"] + scale]] if analysis["offset"] else []
     return {**_coefficients(fit, RATIOS.get(analysis["family"]), df), "llf": llf, "aic": aic,
-            "title": f"{analysis['family'].capitalize()} regression of {analysis['outcome']}",
+            "title": f"{analysis['family'].capitalize()} regression of {analysis.modeled}",
             "facts": [*_rows(fit), ["standard errors", errors], *tests, ["deviance", fit["deviance"]],
-                      ["log-likelihood", llf], ["AIC", aic]]}
+                      ["log-likelihood", llf], ["AIC", aic], *offset]}
 
 
 def _log_likelihood(family: str, fit: Document) -> float | None:
@@ -186,7 +189,7 @@ def _cox(analysis: Analysis, fit: Document) -> Document:
             for (name, df), statistic in zip(sizes.items(), fit["hazards"], strict=False)]
     return {**_coefficients(fit, "hazard ratio"), **tests, "llf": fit["llf"],
             "aic": 2 * (len(fit["names"]) - fit["llf"]),
-            "title": f"Cox regression of {analysis['event']} by {analysis['time']}",
+            "title": f"Cox regression of {analysis.modeled} by {analysis['time']}",
             "facts": [*_rows(fit), ["events", fit["events"]], ["baseline", baseline],
                       ["partial log-likelihood", fit["llf"]], *facts], "notes": notes}
 
@@ -229,7 +232,7 @@ def _boosting(analysis: Analysis, fit: Document) -> Document:
                   [f"held-out {METRICS[analysis['objective']]}", fit["losses"][kept]]]
     table: list[Document] = [{"feature": name, "splits": count, "total_gain": gain}
                              for name, count, gain in zip(names, splits, gains, strict=True)]
-    return {"title": f"Boosted trees for {analysis['outcome']}", "facts": facts,
+    return {"title": f"Boosted trees for {analysis.modeled}", "facts": facts,
             "table": sorted(table, key=lambda row: -row["total_gain"])}
 
 
