@@ -62,3 +62,28 @@ def test_the_title_names_the_modeled_category(sites, given, levels):
 def test_the_summary_shows_the_offset(sites, family, outcome, shown):
     result = fitted(sites, GLM | {"family": family, "outcome": outcome, "offset": "exposure"})
     assert re.search(f"(?m)^offset +{shown}$", result.summary())
+
+
+@pytest.mark.parametrize("excluded", [
+    [[90, 4, 4], [4, 4, 70], [50, 4, 4]], [[0, 1, 0], [9, 0, 30]], [[9, 5, 0], [0, 0, 6]]])
+def test_a_flow_marks_and_bounds_the_counts_that_sites_have_moved(excluded):
+    preparation = Analysis.of(GLM | {"where": {name: {"min": 1} for name in "xyz"}}).preparation
+    totals = np.sum([flow.shared(each, [], 5) for each in excluded], axis=0).tolist()
+    rows, notes = flow.report(preparation, totals, 500, 20)
+    errors = np.array([row["excluded"] for row in rows[1:4]]) - np.sum(excluded, axis=0)
+    if not errors.any():
+        assert not notes and list(rows[0]) == ["criterion", "excluded", "remaining"]
+        return
+    assert [row.get("approximate") for row in rows] == [
+        "remaining", "excluded and remaining", "excluded and remaining", "excluded", None]
+    low, high = map(int, re.search(r"(\d+) too low or (\d+) too high", notes[0]).groups())
+    assert -low <= errors.min() and errors.max() <= high
+
+
+@pytest.mark.parametrize("run", [1, 2])
+def test_exporting_a_folder_repeats_the_warnings(state, tmp_path, run):  # noqa: F811
+    runs = anabranch.Runs(state)
+    found = runs._decoded(runs.show(run), runs.show(run).task)
+    documents.write(state / f"run-store/{run}/result.json", found | {"notes": ["a count was moved"]})
+    with pytest.warns(anabranch.AnabranchWarning, match="a count was moved"):
+        runs.export(run, tmp_path / "folder")

@@ -42,11 +42,13 @@ def report(analysis: Analysis, outcome: Document, sites: Sequence[str]) -> Docum
         known["notes"].append(roll_call.note(empty, bool(analysis.preparation.criteria)))
     if "flow" in fit and "nobs" in fit:
         used = fit["nobs"] + (fit.get("held_out") or 0)
-        known["flow"], more = flow.report(analysis.preparation, fit["flow"], used, fit["dropped"][0])
+        known["flow"], more = flow.report(analysis.preparation, fit["flow"], used, fit["dropped"][0],
+                                          is_raised=bool(fit["dropped"][1]))
         known["notes"] += more
     elif "flow" in fit:  # the rows that an app gets are not counted
         known["flow"], more = flow.report(analysis.preparation, fit["flow"], 0, None)
         known["flow"] = [{"criterion": row["criterion"], "excluded": row["excluded"]}
+                         | ({"approximate": "excluded"} if "approximate" in row else {})
                          for row in known["flow"][1:]]
         known["notes"] += more
     if raised := fit.get("dropped", [0, 0])[1]:

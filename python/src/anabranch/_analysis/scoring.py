@@ -43,7 +43,7 @@ def flow_report(model: FittedModel, totals: Totals) -> tuple[list[Document], lis
     """Returns the rows of the table, and the notes. totals: of the last round"""
     preparation, counts = model.analysis.preparation, list(totals["flow"])
     incomplete = counts.pop(len(preparation.criteria))
-    return flow.report(preparation, counts, totals["rows"][0], incomplete)
+    return flow.report(preparation, counts, totals["rows"][0], incomplete, is_shared=True)
 
 
 def scored(model: FittedModel, rows: Rows) -> tuple[Outcomes, Score]:

@@ -491,6 +491,8 @@ class Runs:
                 if found.state in ENDED or not name.endswith(".safetensors"):  # as in export_folder
                     found._file(name)  # fetches a researcher's copy, and records the operator's read
             export_folder(found, result, target)
+            for note in result.get("notes", ()):  # its CSV files have no place for them
+                warnings.warn(note, AnabranchWarning, stacklevel=2)
             if found.state not in ENDED:
                 warnings.warn(f"run {found.id} is {found.phase}, so the folder has no model or result yet",
                               AnabranchWarning, stacklevel=2)

@@ -9,7 +9,7 @@ import numpy as np
 
 from anabranch._base.documents import Document
 from anabranch._tables.preparation import Preparation
-from anabranch._totals.small_cells import is_small
+from anabranch._totals.small_cells import DEFAULT_MIN_CELL, is_small
 
 
 def length(preparation: Preparation) -> int:
@@ -32,9 +32,14 @@ def shared(excluded: Sequence[int], listed: Sequence[int], least: int, is_exact:
     return [*counts.tolist(), int(moved.any()), *(int(rows >= least) for rows in listed)]
 
 
-def report(preparation: Preparation, totals: Sequence[int], used: int, incomplete: int | None
-           ) -> tuple[list[Document], list[str]]:
-    """Returns the rows of the table, and the notes. totals: of `shared`"""
+def report(preparation: Preparation, totals: Sequence[int], used: int, incomplete: int | None, *,
+           is_shared: bool = False, is_raised: bool = False) -> tuple[list[Document], list[str]]:
+    """Returns the rows of the table, and the notes.
+
+    totals: of `shared`
+    is_shared: whether the incomplete rows were among the counts that `shared` has taken
+    is_raised: whether a site has rounded up its incomplete rows
+    """
     criteria, notes = preparation.criteria, []
     excluded, (moved, *seen) = totals[:len(criteria)], totals[len(criteria):]
     steps = [*zip(map(str, criteria), excluded, strict=True),
@@ -43,9 +48,16 @@ def report(preparation: Preparation, totals: Sequence[int], used: int, incomplet
     rows: list[Document] = [{"criterion": "all rows", "excluded": None, "remaining": left}]
     for text, count in steps:
         rows.append({"criterion": text, "excluded": count, "remaining": (left := left - count)})
+    inexact = [False, *[bool(moved)] * len(criteria), is_raised or is_shared and bool(moved)][:len(rows)]
+    for index, row in enumerate(rows if any(inexact) else ()):
+        names = ["excluded"] * inexact[index] + ["remaining"] * any(inexact[index + 1:])
+        row["approximate"] = " and ".join(names) or None
     if moved:
+        low = moved * (DEFAULT_MIN_CELL - 1)  # a site's largest count can take that from each of its others
         notes.append(f"{moved} of the sites excluded only a few rows by some criterion, and counted them "
-                     "under another one or rounded them up. The last number of remaining rows is exact")
+                     f"under another one or rounded them up. That makes a count of excluded rows at most {low} "
+                     f"too low or {low * max(1, len(criteria) + is_shared - 1)} too high, or more if a site's "
+                     f"limit is above {DEFAULT_MIN_CELL} rows. The last number of remaining rows is exact")
     listed = [f"{value!r} in {each.column!r}" for each in criteria for value in each.values]
     if rare := [text for text, sites in zip(listed, seen, strict=True) if not sites]:
         notes.append(f"no site has more than a few rows with {', '.join(rare[:8])}"
