@@ -87,3 +87,28 @@ def test_exporting_a_folder_repeats_the_warnings(state, tmp_path, run):  # noqa:
     documents.write(state / f"run-store/{run}/result.json", found | {"notes": ["a count was moved"]})
     with pytest.warns(anabranch.AnabranchWarning, match="a count was moved"):
         runs.export(run, tmp_path / "folder")
+
+
+@pytest.mark.parametrize(("term", "remedy"), [
+    ("age*dose", "a:b"), ("factor(era)", "categories"), ("sex:C(era)", "categories"), ("log(dose)", "derive"),
+    ("I(age^2)", "age:age"), ("-1", "intercept"), ("(1|site)", '"@site"'), ("age + sex", "list"),
+    ("ns(age, 3)", "derive"), ("strata(sex)", "key of its own")])
+def test_a_piece_of_a_formula_is_accepted_with_its_remedy(term, remedy):
+    with pytest.warns(anabranch.AnabranchWarning, match=f"as the name of a column.*{re.escape(remedy)}"):
+        assert read_analysis(GLM | {"terms": [term]}, False)["terms"] == [term]
+
+
+def test_ordinary_and_derived_names_get_no_warning():
+    with warnings.catch_warnings(record=True) as shown:
+        warnings.simplefilter("always")
+        read_analysis(GLM | {"terms": ["CD4+", "weight (kg)", "il-6", "age:@site", "log(dose)"],
+                             "derive": {"log(dose)": {"log": "dose"}}}, False)
+    assert not shown
+
+
+@pytest.mark.parametrize(("given", "hint"), [
+    ({"kind": "glm", "family": "binomial", "formula": "died ~ age"}, "Terms are a list"),
+    ({"kind": "cox", "time": "t", "event": "e", "terms": ["age"], "ties": "breslow"}, "Efron")])
+def test_a_key_from_r_gets_its_remedy(given, hint):
+    with pytest.raises(anabranch.AnabranchError, match=hint):
+        read_analysis(given, False)

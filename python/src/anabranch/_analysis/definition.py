@@ -29,6 +29,7 @@ DEFAULT_DEPTH, DEFAULT_BINS = 4, 64
 MAX_TIMES, MAX_CLASSES = 20_000, 100
 ALIASES = {"features": "terms", "n_estimators": "num_boost_round", "learning_rate": "eta",
            "reg_lambda": "lambda", "reg_alpha": "alpha", "min_split_loss": "gamma"}
+NO_FORMULA = "Terms are a list of columns and of products such as age:sex, not a formula"
 NEWEST_KEYS = "weights", "strata", "entry"  # that need version 4
 VERSION = 4  # of the algorithms; see "Versions of analyses" in docs/protocol.md
 
@@ -54,6 +55,10 @@ class Analysis:
             raise AnabranchError('an analysis is a dict such as {"kind": "glm", ...}, or a YAML file')
         keys = _keys(given)
         kind = keys.take("kind", one_of(KINDS))
+        if "formula" in given:
+            raise AnabranchError(f"{kind} has no key 'formula'. {NO_FORMULA}; see docs/analyses.md")
+        if "ties" in given and kind == COX:
+            raise AnabranchError("cox has no key 'ties', because it always uses Efron's method: remove it")
         analysis = Analysis(kind, keys.take("dataset", as_name, "train"),
                             keys.take("categories", _categories, {}), _OPTIONS[kind](keys))
         preparation = Preparation.of(keys.take("derive", lambda each: each, None),
@@ -161,7 +166,7 @@ class Analysis:
     def advice(self) -> str:
         """Ends an error about a column that was not found. A name such as CD4+ is no error by itself."""
         is_formula = any(set("*+~(") & set(term) for term in self.options.get("terms", ()))
-        return is_formula * ". Terms are a list of columns and of products such as age:sex, not a formula"
+        return is_formula * f". {NO_FORMULA}"
 
     def _require_consistent(self) -> None:
         columns, used = self.columns, set(itertools.chain(*self.terms))

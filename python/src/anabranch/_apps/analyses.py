@@ -14,6 +14,7 @@ from typing import Any
 
 from anabranch._analysis import kinds
 from anabranch._analysis.definition import APP, Analysis
+from anabranch._analysis.formula_hints import formula_hints
 from anabranch._analysis.limits import RELEASED, Limits
 from anabranch._analysis.own_analysis import Analyze
 from anabranch._analysis.reports import report
@@ -60,6 +61,8 @@ def _checked(given: Mapping[str, Any], has_app: bool) -> Analysis:
     if has_app != (analysis.kind == APP):
         raise AnabranchError(f"{analysis.kind} is built in, so it takes no app" if has_app
                              else "kind: app needs the app's folder (--app)")
+    for hint in formula_hints(analysis):
+        warnings.warn(hint, AnabranchWarning, stacklevel=4)
     return analysis
 
 
