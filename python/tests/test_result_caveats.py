@@ -112,3 +112,18 @@ def test_ordinary_and_derived_names_get_no_warning():
 def test_a_key_from_r_gets_its_remedy(given, hint):
     with pytest.raises(anabranch.AnabranchError, match=hint):
         read_analysis(given, False)
+
+
+def test_a_forest_plot_warns_of_another_suffix_and_has_ticks_near_its_ends(sites, tmp_path):
+    result = fitted(sites, GLM)
+    result._document["table"][1] |= {"coef": 1.2, "[0.025": 0.9, "0.975]": np.log(4.5)}
+    with pytest.warns(anabranch.AnabranchWarning, match="is an SVG file"):
+        result.save_forest_plot(tmp_path / "plot.png")
+    assert re.findall(r'middle">([\d.]+)<', (tmp_path / "plot.png").read_text()) == ["1", "1.5", "2", "3", "4"]
+
+
+@pytest.mark.parametrize(("run", "file", "hint"), [
+    (2, "a.csv", "run show 2 --format csv"), (2, "a.svg", "dashboard"), (4, "a.svg", "dashboard")])
+def test_an_export_says_where_the_other_tables_and_plots_are(state, run, file, hint):  # noqa: F811
+    with pytest.raises(anabranch.AnabranchError, match=hint):
+        anabranch.Runs(state).export(run, state / file)

@@ -40,8 +40,9 @@ def _ticks(low: float, high: float, is_ratio: bool) -> list[float]:
     """low, high: on the scale of the coefficients"""
     if is_ratio and high - low > 1.5:
         powers = range(math.floor(low / math.log(10)), math.ceil(high / math.log(10)) + 1)
+        factors = (1, 1.5, 2, 3, 4, 5, 7) if high - low < 3 else (1, 2, 5) if high - low < 6 else (1,)
         found = [math.log(factor) + power * math.log(10) for power in powers[::1 + len(powers) // 8]
-                 for factor in ((1, 2, 5) if high - low < 6 else (1,))]
+                 for factor in factors]
     else:
         first, last = (math.exp(low), math.exp(high)) if is_ratio else (low, high)
         power = 10.0 ** math.floor(math.log10((last - first) / 6))

@@ -204,6 +204,9 @@ class RegressionResult(AnalysisResult):
             path: The file to create or replace.
         """
         pathlib.Path(path).write_text(forest_plot.svg(self._document), "utf-8")
+        if pathlib.Path(path).suffix.lower() != ".svg":
+            warnings.warn(f"{os.fspath(path)} is an SVG file despite its name: use the suffix .svg, and "
+                          "convert the file if you need another format", AnabranchWarning, stacklevel=2)
 
 
 class SurvivalResult(AnalysisResult):

@@ -105,8 +105,8 @@ def _parser() -> argparse.ArgumentParser:
     drain.add_argument("--undo", action="store_true", help="start runs again")
     export = add(_export, "copy a run's results", prints=False)
     export.add_argument("--output", metavar="PATH",
-                        help="a .safetensors file for one model, a .csv or .json file for an analysis, or a "
-                             "new folder for everything")
+                        help="a .safetensors file for one model, a .csv, .json or .svg file for an "
+                             "analysis, or a new folder for everything")
     export.add_argument("--version", choices=VERSIONS, help="the model for a file (default: final)")
     export.add_argument("--mlflow", metavar="URI", help="write the settings and metrics to MLflow")
     export.add_argument("--tensorboard", metavar="DIR", help="write the metrics to this log directory")

@@ -85,7 +85,7 @@ def export_file(document: Document, target: pathlib.Path) -> None:
     else:
         raise AnabranchError("an analysis is exported to a .csv file, boosted trees also to a .json file, a "
                              "regression's forest plot to a .svg file, and everything to a folder without a "
-                             "suffix")
+                             "suffix. The dashboard has the other plots, such as Kaplan-Meier curves")
 
 
 def export_beside(document: Document, folder: pathlib.Path) -> None:

@@ -482,6 +482,10 @@ class Runs:
             announced(document)  # the file has no place for notes
         elif target and target.suffix.lower() == ".safetensors":
             shutil.copyfile(found.model_file(version or "final"), target)
+        elif target and target.suffix[1:].isalpha() and found.task != "training":
+            raise AnabranchError(f"the result of run {found.id} is exported to a folder without a suffix. "
+                                 f"'anabranch run show {found.id} --format csv' prints its table, and the "
+                                 "dashboard has its plots as SVG")
         elif version or target and target.suffix[1:].isalpha():
             raise AnabranchError("one model is exported to a file that ends with .safetensors, and all "
                                  "results to a folder without a suffix")

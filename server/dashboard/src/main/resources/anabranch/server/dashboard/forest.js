@@ -30,7 +30,8 @@ function forestTicks(low, high, isRatio) {
   if (!isRatio) return d3.sort(d3.ticks(low, high, 6), Math.abs);
   if (high - low < 1.5) return d3.sort(d3.ticks(Math.exp(low), Math.exp(high), 6).map(Math.log), Math.abs);
   const powers = d3.sort(d3.ticks(low / Math.LN10 - 1, high / Math.LN10 + 1, 10).filter(Number.isInteger), Math.abs);
-  return (high - low < 6 ? [1, 2, 5] : [1]).flatMap(factor => powers.map(power => Math.log(factor) + power * Math.LN10))
+  const factors = high - low < 3 ? [1, 2, 5, 3, 4, 7, 1.5] : high - low < 6 ? [1, 2, 5] : [1];
+  return factors.flatMap(factor => powers.map(power => Math.log(factor) + power * Math.LN10))
     .filter(tick => low <= tick && tick <= high);
 }
 
