@@ -244,6 +244,9 @@ def survival(reader):
     assert {"days", "probability of survival", "frail = 0", "frail = 1"} <= set(texts_of(svg))
     assert svg.count('class="survival"') == 2 and "var(" not in svg
     reader.has_the_exported_csv(CURVES, "the curves")
+    assert list(pd.read_csv(reader.download("CSV: Medians"))["rows"]) == [
+        row["rows"] for row in reader.result(CURVES)["overview"]]
+    expect(reader.page.locator("#clients")).not_to_contain_text("of the weight")
 
 
 def plain_axes(reader):

@@ -24,7 +24,7 @@ def check(page, study):
 
     for path in "", "runs":
         page.goto(f"http://localhost:{study.page}/{path}")
-        expect(page.get_by_text("This page needs its access token")).to_be_visible()
+        expect(page.get_by_text("This page needs its access token")).to_contain_text("run dashboard")
     expect(page.locator("#list tbody tr")).to_have_count(0)
 
     address, requests = study.said("operator", r"page +(\S+)\n")[1], []

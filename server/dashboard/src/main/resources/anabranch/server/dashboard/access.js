@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The token stays in the URL's fragment, which a browser sends to nobody. A cookie would go to every port of the host.
 
-const NEEDS_TOKEN = "This page needs its access token. Open the link that the server printed at its last start.";
+const NEEDS_TOKEN = "This page needs its access token. Open the whole link that 'anabranch run dashboard' printed, "
+  + "or as the operator the one that the server printed at its last start.";
 
 /** The path of the home page, which a proxy may have given a prefix. */
 const ROOT = location.pathname.replace(/(run\/\d+\/|[^/]*)$/, "");

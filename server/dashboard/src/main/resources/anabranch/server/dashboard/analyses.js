@@ -4,7 +4,7 @@
 function addSurvival(plots, id, { table, analysis, title }) {
   const groups = d3.groups(table, row => row.group)
     .map(([name, rows]) => [name, [{ time: 0, survival: 1, low: 1, high: 1 }, ...rows]]);
-  addFigure(plots, `${title}, with 95% intervals`, `run-${id}-survival`, (svg, width) => {
+  const figure = addFigure(plots, `${title}, with 95% intervals`, `run-${id}-survival`, (svg, width) => {
     const x = d3.scaleLinear().domain([0, d3.max(table, row => row.time) || 1]), y = d3.scaleLinear();
     const height = Math.max(PLOT.height, Math.round(width / 2));
     const plot = addAxes(svg, width, { x, y, height, xLabel: analysis.time, yLabel: "probability of survival" });
@@ -16,6 +16,7 @@ function addSurvival(plots, id, { table, analysis, title }) {
     });
     return analysis.group ? addLegend(svg, width, height, groups.map(([name]) => `${analysis.group} = ${name}`)) : height;
   }).attr("class", "large");
+  addDownload(figure.select(".caption"), "the curves", `run-${id}-result.csv`, () => csvOf(table));
 }
 
 function addLosses(plots, id, losses) {
@@ -59,8 +60,9 @@ function addAnalysis(section, run) {
   if (result.fit.losses?.length) addLosses(plots, run.id, result.fit.losses);
 
   const caption = addTable(section, MAIN_TABLES.get(kind) ?? "Values", kind === "kaplan-meier" ? medians(result) : result.overview ?? result.table);
+  if (kind === "kaplan-meier") addDownload(caption, "Medians", `run-${run.id}-medians.csv`, () => csvOf(result.overview));
   // The file has the whole table, as that of 'anabranch run export' has.
-  addDownload(caption, kind === "kaplan-meier" ? "the curves" : "the main table", `run-${run.id}-result.csv`, () => csvOf(result.table));
+  else addDownload(caption, "the main table", `run-${run.id}-result.csv`, () => csvOf(result.table));
   if (result.site_effects?.some(row => !row.effect.startsWith(SITE))) {
     section.append("p").text(`The coefficient of a term that is also in a product with ${SITE} is that of the first site alone.`);
   }

@@ -97,6 +97,8 @@ function drawList(id, rows) {
 function drawClients() {
   const { counts = {}, rows = [], matching = 0, complete = true } = globalThis.runPage?.withSiteStates(view.sites) ?? view.sites ?? {};
   const alone = new Map(Object.entries(view.alone ?? {}));
+  // To the job, the sums of all sites have the same weight, whatever their rows.
+  const trains = !globalThis.runPage || runPage.run?.task === "training";
   setText(d3.select("#client-counts"), Object.entries(counts).map(([status, n]) => `${count(n)} ${status}`).join(" · "));
   d3.select("#client-filter").property("hidden", !!frozen || d3.sum(Object.values(counts)) < FILTER_FROM);
   drawList("#clients", rows.map(site => [
@@ -105,7 +107,7 @@ function drawClients() {
     site.status.replace(/\W/g, "-"),
     [site.lastSeen ? `last seen ${ago(site.lastSeen)} · ${count(site.rounds)} round${site.rounds === 1 ? "" : "s"}`
       : site.status === "never joined" ? "invited, but has never checked in" : "",
-      site.share && `${(100 * site.share).toFixed(1)}% of the weight`, site.detail].filter(Boolean).join(" · "),
+      trains && site.share && `${(100 * site.share).toFixed(1)}% of the weight`, site.detail].filter(Boolean).join(" · "),
   ]));
   setText(d3.select("#client-note"), [
     matching > rows.length && `Showing ${count(rows.length)} of ${count(matching)}, problems first.`,
