@@ -34,7 +34,8 @@ def test_calibration_states_the_error_of_grouping(count, rows, least, shift):
     labels = random.logistic(size=scores.shape) < scores
     own = [Outcomes(rows, 0, 0, *each, True, least) for each in zip(scores, labels, strict=True)]
     totals = averaged(LAYOUT, [each.totals for each in own])
-    found = effect_of_limits(totals[1], {str(site): each.changes(totals[:1]) for site, each in enumerate(own)})
+    changes = {str(site): each.changes(totals[:1]) for site, each in enumerate(own)}
+    found = effect_of_limits(totals[1], changes)
     exact = [each.mean() for each in np.array_split(labels.flat[np.argsort(scores, axis=None)], 10)]
     errors = np.abs(np.array(pooled(totals)["calibration"])[:, 1] - exact)
     worst, usual = found["max_error"].get("calibration"), found.get("usual_calibration_error")
@@ -51,7 +52,8 @@ def test_calibration_states_the_error_of_grouping(count, rows, least, shift):
     {"kind": "cox", "time": "days", "event": "died", "terms": ["age"]},
     {"kind": "kaplan-meier", "time": "days", "event": "died", "times": [100, 700]}])
 def test_the_title_names_the_modeled_category(sites, given, levels):
-    named = {name: each.assign(died=np.where(each["died"], "Died", "Survived")) for name, each in sites.items()}
+    named = {name: each.assign(died=np.where(each["died"], "Died", "Survived"))
+             for name, each in sites.items()}
     result = fitted(named, given | {"categories": {"died": levels}})
     assert f"died = {levels[1]}" in result.summary().splitlines()[0]
 
@@ -119,7 +121,8 @@ def test_a_forest_plot_warns_of_another_suffix_and_has_ticks_near_its_ends(sites
     result._document["table"][1] |= {"coef": 1.2, "[0.025": 0.9, "0.975]": np.log(4.5)}
     with pytest.warns(anabranch.AnabranchWarning, match="is an SVG file"):
         result.save_forest_plot(tmp_path / "plot.png")
-    assert re.findall(r'middle">([\d.]+)<', (tmp_path / "plot.png").read_text()) == ["1", "1.5", "2", "3", "4"]
+    ticks = re.findall(r'middle">([\d.]+)<', (tmp_path / "plot.png").read_text())
+    assert ticks == ["1", "1.5", "2", "3", "4"]
 
 
 @pytest.mark.parametrize(("run", "file", "hint"), [

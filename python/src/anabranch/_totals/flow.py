@@ -54,10 +54,11 @@ def report(preparation: Preparation, totals: Sequence[int], used: int, incomplet
         row["approximate"] = " and ".join(names) or None
     if moved:
         low = moved * (DEFAULT_MIN_CELL - 1)  # a site's largest count can take that from each of its others
+        high = low * max(1, len(criteria) + is_shared - 1)
         notes.append(f"{moved} of the sites excluded only a few rows by some criterion, and counted them "
-                     f"under another one or rounded them up. That makes a count of excluded rows at most {low} "
-                     f"too low or {low * max(1, len(criteria) + is_shared - 1)} too high, or more if a site's "
-                     f"limit is above {DEFAULT_MIN_CELL} rows. The last number of remaining rows is exact")
+                     "under another one or rounded them up. That makes a count of excluded rows at most "
+                     f"{low} too low or {high} too high, unless a site's limit is above "
+                     f"{DEFAULT_MIN_CELL} rows. The last number of remaining rows is exact")
     listed = [f"{value!r} in {each.column!r}" for each in criteria for value in each.values]
     if rare := [text for text, sites in zip(listed, seen, strict=True) if not sites]:
         notes.append(f"no site has more than a few rows with {', '.join(rare[:8])}"
