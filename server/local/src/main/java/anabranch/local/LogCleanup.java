@@ -162,7 +162,7 @@ final class LogCleanup implements AutoCloseable {
               deltas,
               Math.max(needed.get().deltasSince(), logs.timeOfNewest(topics.deltas(), budget)));
     }
-    if (VersionDeletion.isUsedFor(manifest)) {
+    if (VersionDeletion.isUsedFor(config, manifest)) {
       // Between rounds, a rollback may have named the records of a copy that is being renewed.
       versions = idleSince == 0 ? versions : Math.min(versions, idleSince);
       replaced.clean(Duration.ofMillis(now - versions).plus(MARGIN), delay);

@@ -31,7 +31,9 @@ final class CopyRenewal {
    */
   CopyRenewal(FederationConfig config, ModelManifest manifest, boolean isEmbedded) {
     isOn =
-        isEmbedded && !config.kafka().topics().keepUpdates() && VersionDeletion.isUsedFor(manifest);
+        isEmbedded
+            && !config.kafka().topics().keepUpdates()
+            && VersionDeletion.isUsedFor(config, manifest);
     period = 2 * manifest.ring() - 1;
   }
 

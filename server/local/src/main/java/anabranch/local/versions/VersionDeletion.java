@@ -3,6 +3,7 @@ package anabranch.local.versions;
 
 import anabranch.client.topic.CompactedTopic;
 import anabranch.client.topic.KafkaConnection;
+import anabranch.job.config.FederationConfig;
 import anabranch.kafka.broker.BrokerLogs;
 import anabranch.protocol.Internal;
 import anabranch.protocol.model.ModelManifest;
@@ -43,8 +44,12 @@ public final class VersionDeletion implements AutoCloseable {
     this.topic = topic;
   }
 
-  public static boolean isUsedFor(ModelManifest manifest) {
-    return (long) Float.BYTES * manifest.size() >= MIN_BYTES;
+  /**
+   * The manifest stays at the start of the first partition, so a topic with only that is compacted.
+   */
+  public static boolean isUsedFor(FederationConfig config, ModelManifest manifest) {
+    return config.kafka().partitions().model() > 1
+        && (long) Float.BYTES * manifest.size() >= MIN_BYTES;
   }
 
   /** Has the arguments and the effect of {@link BrokerLogs#compact}. */
