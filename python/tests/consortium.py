@@ -17,6 +17,7 @@ import numpy as np
 import anabranch
 
 PATIENCE = 600
+THIS = sys.executable, "-m", "anabranch"
 # Least squares with shuffled batches. A site waits in round `hold` until its folder has a file `go`.
 REGRESSION = """
 import pathlib
@@ -96,13 +97,13 @@ class Consortium(contextlib.AbstractContextManager):
             environment["JAVA_HOME"] = "nowhere"
         return {"cwd": self.home(name), "env": environment}
 
-    def command(self, name, *arguments, status=0):
-        done = subprocess.run([sys.executable, "-m", "anabranch", *map(str, arguments)], capture_output=True,
-                              text=True, timeout=PATIENCE, **self._options(name))
+    def command(self, name, *arguments, status=0, program=THIS):
+        done = subprocess.run([*program, *map(str, arguments)], capture_output=True, text=True,
+                              timeout=PATIENCE, **self._options(name))
         assert done.returncode == status, done.stdout + done.stderr
         return done.stderr if status else done.stdout
 
-    def start(self, name, *arguments, program=(sys.executable, "-m", "anabranch")):
+    def start(self, name, *arguments, program=THIS):
         with (self.home(name) / "output.txt").open("w") as log:
             self.processes[name] = subprocess.Popen(
                 [*program, *map(str, arguments)], stdout=log, stderr=log, **self._options(name))

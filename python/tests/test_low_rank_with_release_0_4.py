@@ -1,26 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A masked `shared-low-rank` run has the layout of release 0.4 while a member needs it, and names it.
-
-This needs the Git history and Maven, or a built checkout of release 0.4 in ANABRANCH_RELEASE_0_4.
-"""
+"""A masked `shared-low-rank` run has the layout of release 0.4 while a member needs it, and names it."""
 
 import json
-import os
-import pathlib
-import subprocess
-import sys
 import warnings
 
 import pytest
-from consortium import Consortium, write_app
-from manual import ROOT
+from consortium import write_app
+from release_0_4 import MixedConsortium, built_release
 
 import anabranch
 from anabranch._apps.folder import AppFolder
 
 pytestmark = pytest.mark.full
 SITES, OPENER, CLASSES = ("north", "south", "west"), "notary", 77
-THIS = sys.executable, "-m", "anabranch"
 APP = """
 import numpy as np
 
@@ -45,25 +37,13 @@ training.extra: {{classes: {CLASSES}}}
 
 @pytest.fixture(scope="module")
 def older(tmp_path_factory):
-    """The command of release 0.4."""
-    if not (checkout := os.environ.get("ANABRANCH_RELEASE_0_4")):
-        checkout = tmp_path_factory.mktemp("release")
-        archive = subprocess.check_output(["git", "archive", "fd2abbff"], cwd=ROOT)
-        subprocess.run(["tar", "x"], input=archive, cwd=checkout, check=True)
-        subprocess.run(["mvn", "-q", "-B", "-Dmaven.test.skip", "-Dspotless.check.skip", "-Dcheckstyle.skip",
-                        "-pl", "tools/cli", "-am", "package"], cwd=checkout, check=True)
-    return "env", f"PYTHONPATH={pathlib.Path(checkout) / 'python/src'}", *THIS
+    return built_release(tmp_path_factory)
 
 
-class Mixed(Consortium):
-    """Each member runs the release that `programs` has for it, or this one."""
-
+class Mixed(MixedConsortium):
     def __init__(self, folder, **programs):
-        super().__init__(folder)
-        self.programs, self.app = programs, write_app(folder / "app", APP, SETTINGS)
-
-    def start(self, name, *arguments):
-        super().start(name, *arguments, program=self.programs.get(name, THIS))
+        super().__init__(folder, **programs)
+        self.app = write_app(folder / "app", APP, SETTINGS)
 
     def set_up(self):
         self.serve()
