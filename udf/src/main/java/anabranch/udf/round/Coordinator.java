@@ -167,8 +167,10 @@ public final class Coordinator {
         heardOf(unusable.clientId(), now);
       }
     } else if (header instanceof RecordHeader.CheckIn checkIn) {
-      state.features.onCheckIn(checkIn.checkIn());
-      keys.noteCheckIn(checkIn.checkIn());
+      if (!state.registry.isFromReplacedSession(checkIn.checkIn())) {
+        state.features.onCheckIn(checkIn.checkIn());
+        keys.noteCheckIn(checkIn.checkIn());
+      }
       boolean returns = state.registry.silent().isDoubted(checkIn.checkIn().clientId());
       boolean newSession = state.registry.checkIn(checkIn.checkIn());
       if (newSession) {

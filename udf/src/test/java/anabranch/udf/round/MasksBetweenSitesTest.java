@@ -112,6 +112,22 @@ class MasksBetweenSitesTest {
   }
 
   @Test
+  void replacedProcessLeavesWithoutTakingItsSuccessorsKey() {
+    open(three(), null);
+    long replaced = UpdateBuilder.session("c") + 1;
+    MaskKey old = new MaskKey(Bytes.of(new byte[MaskKey.KEY_BYTES]), Bytes.EMPTY, 0);
+    plane.receive(
+        new RecordHeader.CheckIn(
+            UpdateBuilder.id(offset++),
+            new ClientCheckIn("c", replaced, ClientCheckIn.Status.LEAVING, 1, 0, "", old)));
+
+    SITES.forEach(this::answer);
+
+    assertThat(plane.lastReport().outcome()).isEqualTo(RoundOutcome.COMPLETED);
+    assertThat(keys()).containsExactly("a1", "b1", "c1");
+  }
+
+  @Test
   void roundIsReopenedOnceWhenAllSitesAreBack() {
     Plan first = open(three(), null);
     SITES.forEach(plane::leave);

@@ -69,6 +69,15 @@ public final class ClientRegistry {
     pages.values().forEach(page -> page.clients().forEach(eligible::add));
   }
 
+  /** Whether a process says that it leaves after another one has taken its name. */
+  @Internal
+  public boolean isFromReplacedSession(ClientCheckIn checkIn) {
+    ClientCheckIn registered = get(checkIn.clientId());
+    return checkIn.status() == ClientCheckIn.Status.LEAVING
+        && registered != null
+        && registered.session() != checkIn.session();
+  }
+
   /** Returns whether this is a session that was not known. */
   public boolean checkIn(ClientCheckIn checkIn) {
     ClientCheckIn registered = get(checkIn.clientId());
