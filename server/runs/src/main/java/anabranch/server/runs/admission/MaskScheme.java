@@ -50,7 +50,7 @@ final class MaskScheme {
     require(
         !run.definition().masksBetweenSites()
             || run.trains()
-            || !run.hasCompletedRound() && !hasOpenRound.getAsBoolean(),
+            || !run.hasClosedRound() && !hasOpenRound.getAsBoolean(),
         "run %d has begun a sum of all its sites, and a second one without some would reveal their values: bring them back, or submit it again with --sites",
         run.id());
   }

@@ -11,6 +11,7 @@ import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.function.Predicate;
 import java.util.stream.Stream;
 
 /** A stored run. */
@@ -78,11 +79,20 @@ public record Run(Path folder, RunDefinition definition, RunStatus status) {
   }
 
   public boolean hasCompletedRound() throws IOException {
+    return hasReport(line -> line.contains("\"outcome\":\"COMPLETED\""));
+  }
+
+  /** Whether a round that sites could answer has ended, with whatever outcome. */
+  public boolean hasClosedRound() throws IOException {
+    return hasReport(line -> !line.contains("\"outcome\":\"NO_ELIGIBLE_CLIENTS\""));
+  }
+
+  private boolean hasReport(Predicate<String> wanted) throws IOException {
     if (Files.notExists(reports())) {
       return false;
     }
     try (Stream<String> lines = Files.lines(reports())) {
-      return lines.anyMatch(line -> line.contains("\"outcome\":\"COMPLETED\""));
+      return lines.anyMatch(wanted);
     }
   }
 

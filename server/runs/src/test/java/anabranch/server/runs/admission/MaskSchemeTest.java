@@ -35,6 +35,17 @@ class MaskSchemeTest {
   }
 
   @Test
+  void siteCannotBeLeftOutAfterARoundThatOthersMayHaveAnswered() throws IOException {
+    Run run = stored("statistics", false);
+    Files.writeString(run.reports(), "{\"outcome\":\"NO_ELIGIBLE_CLIENTS\"}\n");
+    MaskScheme.requireNoOpenSum(run, () -> false);
+    Files.writeString(run.reports(), "{\"outcome\":\"QUORUM_MISSED\"}\n");
+
+    assertThatThrownBy(() -> MaskScheme.requireNoOpenSum(run, () -> false))
+        .hasMessageContaining("has begun a sum of all its sites");
+  }
+
+  @Test
   void siteCanBeLeftOutBeforeTheFirstSum() throws IOException {
     Run run = stored("statistics", false);
 
