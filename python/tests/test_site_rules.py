@@ -210,3 +210,9 @@ def test_the_site_is_told_if_its_limit_on_cells_refuses_permitted_trees(read, pr
                          "terms": ["age"]})
     assert bool(objection(config, "analysis", trees.run_input(), "alice", "plain")) == is_refused
     assert ["does not apply to boosting" in each for each in conflicts(config)] == [True] * is_refused
+
+
+def test_an_empty_mapping_restricts_only_the_lists_of_what_may_leave(tmp_path):
+    (file := tmp_path / "site.yaml").write_text("privacy: {metrics: {}}\nresearchers: {}\nmax_memory: {}\n")
+    config = SiteConfig.read(file)
+    assert (config.privacy["metrics"], config.researchers, config.max_memory) == ([], None, None)

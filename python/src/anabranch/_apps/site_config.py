@@ -25,6 +25,7 @@ from anabranch.privacy.floor import NOISES
 FILE = "site.yaml"
 PROTECTIONS = "plain", "masked"
 SECTIONS = "analyses", "data", "derive", "privacy", "statistics", "tables", "where"
+OPT_INS = "analyses", "statistics", "privacy.metrics"  # empty ones permit nothing, unlike absent ones
 WHOLE = "a whole number from 1"
 T = TypeVar("T")
 
@@ -137,7 +138,7 @@ class _Keys:
     """Converts the file's values, and remembers which keys were asked for."""
 
     def __init__(self, file: pathlib.Path) -> None:
-        self._file, self._entries = file, read_yaml(file, keep_empty=True, named=SECTION)
+        self._file, self._entries = file, read_yaml(file, keep_empty=True, named=SECTION, lists=OPT_INS)
         self._known = ["data.NAME", "statistics.NAME", "analyses.NAME.KIND", "derive.NAME", "where.NAME",
                        "tables.NAME", f"{SECTION}.NAME"]
 

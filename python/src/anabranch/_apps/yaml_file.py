@@ -15,12 +15,13 @@ Entries = dict[str, str | list[str]]
 
 
 def read_yaml(file: pathlib.Path, keep_empty: bool = False, named: str | None = None,
-              nested: dict[str, Any] | None = None) -> Entries:
+              nested: dict[str, Any] | None = None, lists: tuple[str, ...] = ()) -> Entries:
     """Values stay text, because YAML would turn `no` into false and a hexadecimal key into a number.
 
     keep_empty: whether a key without a value gives an empty list, instead of being left out
     named: a section of named entries, in which `{}` is an empty value and no name may be repeated
     nested: has top-level keys, and receives their values as dicts and lists, because names may contain dots
+    lists: further keys for which `{}` is an empty value, instead of being left out
     """
     import yaml  # only runs need it
 
@@ -30,7 +31,7 @@ def read_yaml(file: pathlib.Path, keep_empty: bool = False, named: str | None = 
             raise AnabranchError(f"{file} is too large: the limit is {MAX_CHARACTERS:,} characters")
         root = yaml.compose(text, yaml.SafeLoader)
         is_empty = root is None or root.tag.endswith(":null")
-        entries = {} if is_empty else _Flattener(file, named, nested or {}).section(root, "")
+        entries = {} if is_empty else _Flattener(file, named, nested or {}, lists).section(root, "")
         return {key: value for key, value in entries.items() if keep_empty or value != []}
     except OSError as problem:
         raise AnabranchError(f"{file} cannot be read: {problem.strerror}") from None
@@ -46,7 +47,9 @@ def read_yaml(file: pathlib.Path, keep_empty: bool = False, named: str | None = 
 
 
 class _Flattener:
-    def __init__(self, file: pathlib.Path, named: str | None, nested: dict[str, Any]) -> None:
+    def __init__(self, file: pathlib.Path, named: str | None, nested: dict[str, Any],
+                 lists: tuple[str, ...]) -> None:
+        self._lists = lists
         self._file, self._nodes, self._named, self._nested = file, 0, named, nested
 
     def section(self, node: Any, prefix: str) -> Entries:
@@ -73,7 +76,7 @@ class _Flattener:
 
     def _entries(self, node: Any, path: str) -> Entries:
         if node.id == "mapping":
-            is_kept = "." not in path or path.partition(".")[0] == self._named  # {} is like no value there
+            is_kept = path in self._lists or path.partition(".")[0] == self._named
             return self.section(node, f"{path}.") or ({path: []} if is_kept else {})
         if node.id == "sequence" and path == self._named:  # it has no names
             return {path: []}
